@@ -95,9 +95,10 @@ struct ReplicaState {
 
 /// Why a store has no object for a key although the catalog lists a version of the key.
 enum class Gap : std::uint8_t {
-  none,  ///< no gap: the store holds the object
-  kept,  ///< deleted externally from this store, and kept in the other stores
-  held   ///< like `kept`, until an operator decides whether to propagate the delete
+  none,    ///< no gap: the store holds the object
+  kept,    ///< deleted externally from this store, and kept in the other stores
+  held,    ///< like `kept`, until an operator decides whether to propagate the delete
+  skipped  ///< never copied, because only an upload in an `async` group needs the object
 };
 
 /// The attributes of a key's object, as last reported by the store.

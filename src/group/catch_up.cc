@@ -296,11 +296,16 @@ Task<void> CatchUp::ensure_upload(const Context& context, const transfer::Upload
     if (member_.replica->status().pending.contains(key))
       GODWIT_CO_CHECK(co_await member_.replica->read_resolved_key(context, key));
     GODWIT_CO_TRY(const catalog::Entry own, co_await member_.replica->entry_of(context, key));
-    if (!own.record.versions.empty() && own.stored.gap == catalog::Gap::none) continue;
+    const bool is_readable =
+        own.stored.gap == catalog::Gap::none || catalog::kind_of(key).has_value_in_catalog;
+    if (!own.record.versions.empty() && is_readable) continue;
     Result<void> result = no_such_object();
     for (replica::Peer* const peer : replicas_.peers()) {
       if (result || peer == member_.replica.get()) continue;
       if (replicas_.is_unavailable(*peer)) {
+        // An `async` failover loses the parts, and the client need not wait for their return.
+        const bool is_former = replicas_.roster().of(peer->name()).is_former;
+        if (is_former && member_.replica->applier().skips_uploads()) continue;
         result = fail(Code::unavailable, peer->name() + " may hold a part but is unavailable");
         continue;
       }

@@ -12,6 +12,7 @@ class FollowerTest : public GroupFixture {
  protected:
   void SetUp() override {
     options_.part_size = kPart;
+    options_.max_kept_bytes = options_.max_spooled_bytes = 0;  // the targets must download
     open({"sgp1", "nyc3"});
   }
   std::unique_ptr<Store> store_of(const std::string& region) override {

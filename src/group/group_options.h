@@ -47,8 +47,9 @@ struct GroupOptions {
   Duration health_check_interval = std::chrono::seconds(30);
   Duration health_check_timeout = std::chrono::seconds(5);
   Bytes part_size = 16 * kMiB;  ///< part size for copying large objects between stores
-  /// Memory for the bodies that await their copies; see BodyRelay.
+  /// Memory, and space in `data_dir`, for the bodies that await their copies; see BodyRelay.
   Bytes max_kept_bytes = 128 * kMiB;
+  Bytes max_spooled_bytes = 8 * kGiB;
   AlertLimits alerts = {};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
   Duration archive_retention = std::chrono::days(30);      ///< keeps conflict losers; 0: forever

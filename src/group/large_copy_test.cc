@@ -54,6 +54,7 @@ class LargeCopyTest : public GroupFixture {
   }
   void open_pair() {
     options_.part_size = kLargePart;
+    options_.max_kept_bytes = options_.max_spooled_bytes = 0;  // the targets must download
     open({"sgp1", "nyc3"});
   }
   /// Returns the object in nyc3's store, or "" if there is none.

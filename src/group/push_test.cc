@@ -16,6 +16,7 @@ class PushTest : public GroupFixture {
   PushTest() {
     registry_.add(file::file_scheme());
     options_.mode = Mode::sync;
+    options_.max_kept_bytes = options_.max_spooled_bytes = 0;  // the targets must download
   }
   std::unique_ptr<Store> store_of(const std::string& region) override {
     if (!region.starts_with("files")) {

@@ -152,6 +152,28 @@ Task<Receipt> WritePath::resend(const Context& context, const Member& primary, s
                  acks.last_error.empty() ? "too few targets are available" : acks.last_error);
 }
 
+Task<void> WritePath::send_parts(const Context& context, const Member& primary,
+                                 const replica::Peer& target, catalog::FeedPosition& sent) {
+  if (!primary.replica->applier().skips_uploads()) co_return Result<void>();
+  const catalog::FeedPosition after = std::exchange(sent, primary.replica->self().last);
+  const std::string prefix(kPartKeys);
+  const Voters only{.targets = {&target}, .needed = 1};
+  const replica::Written current;
+  for (std::string last;;) {
+    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(prefix, last));
+    if (rows.empty()) co_return Result<void>();
+    for (const catalog::CatalogRow& row : rows) {
+      const catalog::Entry& entry = row.entry;
+      const bool exists = !entry.record.versions.empty() && entry.stored.gap == catalog::Gap::none;
+      if (!exists || entry.position <= after) continue;
+      GODWIT_CO_TRY(const Acks acks, co_await ask(context, primary, row.key, only, current));
+      GODWIT_CO_CHECK(acks.waited);
+      if (!acks.has_quorum()) co_return fail(Code::unavailable, acks.last_error);
+    }
+    last = rows.back().key;
+  }
+}
+
 Task<KeyRwLocks::Held> WritePath::lock_key(const Context& context, const ClientWrite& write) {
   if (!write.options.expected) co_return co_await locks_.lock_shared(context, write.key);
   const bool is_only_writer = options_.remote.empty() || replicas_.roles().has_primary;

@@ -43,6 +43,11 @@ class WritePath {
   [[nodiscard]] Task<Receipt> resend(const Context& context, const Member& primary,
                                      std::string key);
 
+  /// Copies the parts of uploads that `target` has skipped, and that `primary` wrote after the feed
+  /// position `sent`. Advances `sent`. Errors: unavailable, timed_out, cancelled; catalog errors.
+  [[nodiscard]] Task<void> send_parts(const Context& context, const Member& primary,
+                                      const replica::Peer& target, catalog::FeedPosition& sent);
+
   /// Announces that a write of `key` is waiting. See StreamedPuts.
   void announce(const std::string& key) { streamed_.announce(key); }
 
@@ -98,7 +103,7 @@ class WritePath {
   World& world_ = background_.world();
   const GroupOptions& options_ = replicas_.options();
   CommitTracker commits_{world_, replicas_};
-  BodyRelay relay_{replicas_};
+  BodyRelay relay_{world_, replicas_};
   StreamedPuts streamed_;
   KeyRwLocks locks_{world_};  ///< exclusive for a conditional write, shared for other writes
 };

@@ -60,7 +60,7 @@ TEST_F(OlderVersions, replaced_versions_are_kept_in_every_store_without_a_transf
   wait(1s);
   ASSERT_TRUE(remove("k"));
   wait(1s);
-  EXPECT_EQ(requests_["sgp1"].gets, 2U) << "the second body, for version target";
+  EXPECT_EQ(requests_["sgp1"].gets, 0U);
   for (const std::string& store : kStores) EXPECT_EQ(requests_[store].puts, 1U);
   EXPECT_THAT(kept("k"), ElementsAre("2|2|2", "1|1|1"));
   EXPECT_EQ(list(), "");

@@ -68,6 +68,7 @@ constexpr int wire_number(catalog::Gap value) {
     case catalog::Gap::none: return wire::GAP_NONE;
     case catalog::Gap::kept: return wire::GAP_KEPT;
     case catalog::Gap::held: return wire::GAP_HELD;
+    case catalog::Gap::skipped: return wire::GAP_SKIPPED;
   }
   return kNoNumber;
 }

@@ -1,5 +1,8 @@
 // Tests how many requests and downloads replication costs, and what a rejected object harms.
+#include "base/checksum.h"
+#include "replica/upload_state.h"
 #include "replica/versioning.h"
+#include "store/etag.h"
 #include "store/layers/around.h"
 #include "support/primary_fixture.h"
 
@@ -9,8 +12,9 @@ namespace {
 /// The requests that a store has received, and the requests that the store refuses.
 struct Bill {
   std::size_t all = 0;
-  std::size_t downloads = 0;  ///< of client objects
-  std::size_t heads = 0;      ///< of client objects and their older versions
+  int downloads = 0;       ///< of client objects and parts
+  std::size_t writes = 0;  ///< of everything but the marker
+  std::size_t heads = 0;   ///< of client objects and their older versions
   std::size_t listings = 0;
   std::size_t marker_reads = 0;
   std::size_t rejections = 0;
@@ -27,7 +31,14 @@ class BilledStore final : public Around {
     if (bill_.is_down) co_return fail(Error(Code::unavailable, "down").with(Outcome::not_applied));
     const bool is_object = catalog::kind_of(catalog::client_key_of(call.key)).is_user_data;
     ++bill_.all;
-    if (call.operation == Operation::get && is_object) ++bill_.downloads;
+    const bool is_part = call.key.starts_with(kPartKeys) && replica::part_number_in(call.key) > 0;
+    if (call.operation == Operation::get && (is_object || is_part)) ++bill_.downloads;
+    if (call.operation == Operation::copy_part) --bill_.downloads;  // a memory store sends a GET
+    constexpr std::array kWrites{Operation::put,       Operation::copy,
+                                 Operation::put_part,  Operation::create_upload,
+                                 Operation::copy_part, Operation::complete_upload};
+    if (std::ranges::count(kWrites, call.operation) > 0 && call.key != ".godwit/group")
+      ++bill_.writes;
     if (call.operation == Operation::head && is_object) ++bill_.heads;
     if (call.operation == Operation::get && call.key == ".godwit/group") ++bill_.marker_reads;
     if (call.operation == Operation::list) ++bill_.listings;
@@ -39,6 +50,8 @@ class BilledStore final : public Around {
   }
   Bill& bill_;
 };
+
+const std::string kUploaded = "111222333444555666777888";
 
 class CostTest : public PrimaryReplicaTest {
  protected:
@@ -52,7 +65,10 @@ class CostTest : public PrimaryReplicaTest {
                                .topology = Topology::primary_replica,
                                .primary = primary_at_start(),
                                .mode = mode_,
-                               .max_kept_bytes = max_kept_bytes_};
+                               .on_insufficient_acks = on_insufficient_acks_,
+                               .part_size = part_size_,
+                               .max_kept_bytes = max_kept_bytes_,
+                               .max_spooled_bytes = max_spooled_bytes_};
     auto opened = run(Group::open(context_, engine_, options, std::move(all))).value();
     group_ =
         run(PrimaryReplica::open(context_, *coordinator_, options_, std::move(opened))).value();
@@ -69,6 +85,31 @@ class CostTest : public PrimaryReplicaTest {
         .body = &body, .size = text.size(), .s3_etag = true, .may_buffer = false};
     const WriteOptions defaults;
     return run(group_->put(context_, key, incoming, defaults));
+  }
+  /// Writes the state of an upload of "k" with eight parts, as the S3 endpoint does.
+  transfer::Uploaded upload_parts() {
+    transfer::Uploaded upload{.id = "id"};
+    EXPECT_TRUE(put(replica::upload_record_key(upload.id), replica::encode_upload({.key = "k"})));
+    std::vector<PartInfo> infos;
+    for (std::uint32_t number = 1; number <= 8; ++number) {
+      const std::string text = std::string(3, static_cast<char>('0' + number));
+      const transfer::UploadedPart& part =
+          upload.parts.emplace_back(number, text.size(), to_hex(md5(as_bytes(text))));
+      infos.push_back({part.number, part.size, part.etag});
+      EXPECT_TRUE(stream(replica::part_key(upload.id, part), text));
+      EXPECT_TRUE(put(replica::part_record_key(upload.id, number), replica::encode_part(part)));
+      wait(100ms);
+    }
+    upload.etag = compose_etag(infos).value();
+    return upload;
+  }
+  Result<Receipt> complete(const transfer::Uploaded& upload) {
+    EXPECT_TRUE(put(replica::part_list_key(upload), replica::encode_part_list(upload)));
+    const transfer::Incoming body{.size = upload.size(), .etag = upload.etag, .uploaded = &upload};
+    const WriteOptions defaults;
+    Result<Receipt> receipt = run(group_->put(context_, "k", body, defaults));
+    wait(1s);
+    return receipt;
   }
   /// Has the only target, nyc3, reject an overwrite of "k", and then lets the primary fail.
   void reject_and_lose_primary() {
@@ -87,7 +128,9 @@ class CostTest : public PrimaryReplicaTest {
   }
 
   std::map<std::string, Bill> bills_;
+  Bytes part_size_ = kMiB;
   Bytes max_kept_bytes_ = kMiB;
+  Bytes max_spooled_bytes_ = kGiB;
 };
 
 TEST_F(CostTest, healthy_targets_download_nothing) {
@@ -99,7 +142,7 @@ TEST_F(CostTest, healthy_targets_download_nothing) {
     wait(1s);
   }
   for (const std::string& store : kStores) {
-    EXPECT_EQ(bills_[store].downloads, 0U) << store;
+    EXPECT_EQ(bills_[store].downloads, 0) << store;
     for (const char* const key : {"buffered", "streamed"}) {
       EXPECT_TRUE(held(store, key) == text + "2") << store;
       EXPECT_EQ(metadata_at(store, key), metadata_at("sgp1", key));
@@ -112,7 +155,7 @@ TEST_F(CostTest, a_write_that_waits_for_its_targets_is_not_downloaded_either) {
   start();
   ASSERT_TRUE(stream("k", "1"));
   EXPECT_EQ(held("k"), "1|1|1");
-  EXPECT_EQ(bills_["sgp1"].downloads, 0U);
+  EXPECT_EQ(bills_["sgp1"].downloads, 0);
 }
 
 TEST_F(CostTest, a_body_beyond_the_memory_limit_is_downloaded) {
@@ -121,7 +164,81 @@ TEST_F(CostTest, a_body_beyond_the_memory_limit_is_downloaded) {
   ASSERT_TRUE(put("k", std::string(8 * kKiB, 'x')));
   wait(1s);
   EXPECT_EQ(held("nyc3", "k").size(), 8 * kKiB);
-  EXPECT_GT(bills_["sgp1"].downloads, 0U);
+  EXPECT_GT(bills_["sgp1"].downloads, 0);
+}
+
+TEST_F(CostTest, a_body_larger_than_a_part_reaches_the_targets_through_the_disk) {
+  part_size_ = 100 * kKiB;
+  max_spooled_bytes_ = 8 * kMiB;  // one spool
+  start();
+  for (const char letter : {'a', 'b'}) {
+    const std::string text = std::string(replica::Spool::kChunkSize, letter) + "tail";
+    ASSERT_TRUE(stream("k", text));
+    wait(1s);
+    for (const std::string& store : kStores) {
+      EXPECT_EQ(bills_[store].downloads, 0) << store;
+      EXPECT_TRUE(held(store, "k") == text) << store;
+    }
+  }
+}
+
+TEST_F(CostTest, a_large_body_is_downloaded_if_the_disk_cannot_keep_it) {
+  part_size_ = kKiB;
+  start();
+  world_.disk().faults("/data").no_unnamed = true;
+  const std::string text(2 * kKiB, 'x');
+  ASSERT_TRUE(stream("k", text));
+  wait(5s);
+  EXPECT_EQ(held("nyc3", "k"), text);
+  EXPECT_GT(bills_["sgp1"].downloads, 0);
+}
+
+TEST_F(CostTest, an_async_target_writes_only_the_finished_object_of_an_upload) {
+  start();
+  bills_["nyc3"] = {};
+  const transfer::Uploaded upload = upload_parts();
+  EXPECT_TRUE(status("nyc3").caught_up);
+  ASSERT_TRUE(complete(upload));
+  EXPECT_EQ(held("nyc3", "k"), kUploaded);
+  EXPECT_EQ(metadata_at("nyc3", "k"), metadata_at("sgp1", "k"));
+  EXPECT_EQ(bills_["nyc3"].writes, 10U);
+  EXPECT_EQ(bills_["sgp1"].downloads, 0);
+}
+
+TEST_F(CostTest, parts_that_find_no_room_on_disk_are_copied_instead_of_downloaded) {
+  max_spooled_bytes_ = 24 * kMiB;  // three parts
+  start();
+  ASSERT_TRUE(complete(upload_parts()));
+  EXPECT_EQ(held("nyc3", "k"), kUploaded);
+  EXPECT_EQ(bills_["sgp1"].downloads, 0);
+}
+
+TEST_F(CostTest, an_async_upload_outlives_the_old_primary_after_a_switchover) {
+  start();
+  const transfer::Uploaded upload = upload_parts();
+  ASSERT_TRUE(run(group_->move_primary(context_, {.to = "nyc3"})));
+  bills_["sgp1"].is_down = true;
+  wait(10s);
+  ASSERT_TRUE(complete(upload));
+  EXPECT_EQ(held("nyc3", "k"), kUploaded);
+  EXPECT_EQ(held("fra1", "k"), kUploaded);
+}
+
+TEST_F(CostTest, an_async_upload_cannot_be_completed_between_a_failover_and_the_return) {
+  start();
+  const transfer::Uploaded upload = upload_parts();
+  wait(5min);
+  ASSERT_TRUE(put("other", "1"));
+  wait(1s);
+  bills_["sgp1"].is_down = true;
+  wait(10s);
+  ASSERT_NE(primary_at_start(), "sgp1") << "an open upload must not count as lag";
+  EXPECT_EQ(complete(upload).error().code(), Code::not_found);
+  EXPECT_EQ(get("k"), "not_found");
+  bills_["sgp1"].is_down = false;
+  wait(1min);
+  ASSERT_TRUE(complete(upload));
+  for (const std::string& store : kStores) EXPECT_EQ(held(store, "k"), kUploaded) << store;
 }
 
 TEST_F(CostTest, a_versioned_overwrite_costs_one_head_per_store) {
@@ -198,7 +315,7 @@ TEST_F(CostTest, a_rejected_object_allows_a_failover_and_is_then_unavailable) {
 TEST_F(CostTest, a_rejected_object_is_readable_once_the_new_primary_accepts_it) {
   ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary());
   bills_["sgp1"].is_down = false;
-  wait(5min);
+  wait(80s);  // the next retry of the dead letter is minutes away
   EXPECT_EQ(get("k"), "unavailable");
   EXPECT_TRUE(put("other", "2"));
   bills_["nyc3"].rejected_key.clear();

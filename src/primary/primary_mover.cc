@@ -316,6 +316,8 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   Context limited = context.with_deadline(std::max(deadline, world.mono_now() + extra));
   GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
   GODWIT_CO_CHECK(co_await until_merged(limited, to));
+  catalog::FeedPosition sent = 0;
+  co_await send_parts(limited, to, sent);
 
   limited = context.with_timeout(options.patience);
   drained = co_await role_.block_writes(limited);
@@ -323,7 +325,18 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
     drained = co_await wait_for_progress(limited, primary);
   }
   if (!drained) co_return still_in_flight(drained.error());
+  co_await send_parts(limited.with_timeout(extra / 2), to, sent);
   co_return co_await until_caught_up(limited, primary, to);
+}
+
+/// Sends the parts of open uploads, so that the uploads outlive the old primary. After an error,
+/// the completion of an upload fetches the remaining parts from that store.
+asio::awaitable<void> PrimaryMover::send_parts(Context context, const replica::Peer& to,
+                                               catalog::FeedPosition& sent) {
+  const Member* const primary = lease_.locate_primary().local;
+  if (primary == nullptr) co_return;
+  replicas_.failures().report({"hand over the parts of uploads", to.name()},
+                              co_await writes_.send_parts(context, *primary, to, sent));
 }
 
 /// If `to` is a former primary, waits until its leftovers are accepted or rolled back. Otherwise

@@ -16,6 +16,7 @@ class PrimaryMover {
   /// All references must outlive this object.
   PrimaryMover(const LocalNode& node, PrimaryLease& lease, OnMoved on_moved)
       : replicas_(node.group.replicas()),
+        writes_(node.group.writes()),
         role_(node.role),
         detector_(node.detector),
         lease_(lease),
@@ -36,11 +37,14 @@ class PrimaryMover {
   [[nodiscard]] Duration missing_span(const replica::Peer& target) const;
   [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
                                     const replica::Peer& to);
+  [[nodiscard]] asio::awaitable<void> send_parts(Context context, const replica::Peer& to,
+                                                 catalog::FeedPosition& sent);
   [[nodiscard]] Task<void> until_merged(const Context& context, const replica::Peer& to) const;
   [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
                                         const StoreNames& unreachable, MoveReport& report) const;
 
   ReplicaSet& replicas_;
+  group::WritePath& writes_;
   PrimaryRole& role_;
   const group::FailureDetector& detector_;
   PrimaryLease& lease_;

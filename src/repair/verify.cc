@@ -234,6 +234,9 @@ Task<void> VerifyRun::recheck_key(Difference& diff) {
   const auto& versions = source_entry.record.versions;
   diff.is_in_flight = is_written() || versions != target_entry.record.versions;
   if (diff.is_in_flight) co_return Result<void>();
+  for (const catalog::FeedEntry* const entry : {&source_entry, &target_entry}) {
+    if (entry->stored.gap == catalog::Gap::skipped) co_return Result<void>();
+  }
   co_await compare(diff, source_entry, target_entry);
   if (!diff.kind) co_return Result<void>();
   diff.is_in_flight = is_written();

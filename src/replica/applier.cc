@@ -1,6 +1,7 @@
 #include "replica/applier.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "replica/upload_state.h"
@@ -23,6 +24,24 @@ Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
   const std::string record_key = attribute_key(Attribute::lock, key, before.time);
   GODWIT_CO_TRY(const catalog::Entry lock, co_await core.catalog.find_latest(record_key));
   co_return !lock.record.versions.empty();
+}
+
+/// Returns true if the store holds the object of the row `entry`, or should hold it.
+bool expects_object(const catalog::Entry& entry) {
+  return !entry.record.versions.empty() && entry.stored.gap != catalog::Gap::skipped;
+}
+
+/// Records `offer` without touching the store. REQUIRES: the store has no object for the key.
+Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& changes,
+                          const catalog::FeedEntry& offer) {
+  GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
+  GODWIT_TRY(const catalog::Entry taken, catalog::CatalogTables::find(changes, offer.key));
+  catalog::StoredObject stored;
+  if (!taken.record.versions.empty()) {
+    // Without an ETag, a listing would ask the store, and omit the key.
+    stored = {std::max(offer.stored.size, taken.stored.size), "skipped", catalog::Gap::skipped};
+  }
+  return tables.set_stored(changes, offer.key, stored);
 }
 
 template <class T>
@@ -77,6 +96,15 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   const bool has_unmanaged = reconciler_.has_unmanaged();
   const std::uint32_t epoch = core_.roles.epoch;
   const bool is_primary = !core_.is_target();
+  std::set<std::string> skippable;
+  for (const FeedEntry& offer : offers) {
+    if (!is_upload_state(offer.key)) continue;
+    // A part that found no room on disk would have to be downloaded later, so it is copied now.
+    const KeptObject* const kept = kept_bodies().find(offer.key);
+    const bool is_in_memory = kept != nullptr && kept->spools.empty();
+    if ((skips_uploads() && !is_in_memory) || offer.stored.gap == catalog::Gap::skipped)
+      skippable.insert(offer.key);
+  }
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<std::vector<FeedEntry>> {
     std::vector<FeedEntry> remaining;
     for (FeedEntry& offer : offers) {
@@ -90,7 +118,10 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       const bool may_be_leftover =
           offer.own && predates(offer.record, epoch) &&
           (may_be_unsettled || !seen(old.record, tables.self().clock).covers(offer.own->id));
-      if (!needs_store && !may_be_leftover && !tables.intents().contains(offer.key)) {
+      const bool is_settled = !may_be_leftover && !tables.intents().contains(offer.key);
+      if (is_settled && skippable.contains(offer.key) && !expects_object(old)) {
+        GODWIT_CHECK(take_skipped(tables, changes, offer));
+      } else if (is_settled && !needs_store) {
         GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
         remaining.push_back(std::move(offer));
@@ -224,7 +255,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
   Applied applied;
   std::optional<catalog::Version> archived;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    GODWIT_CO_TRY(const Effect effect, co_await begin_apply(held, offer.record, archived));
+    GODWIT_CO_TRY(const Effect effect, co_await begin_apply(held, offer, archived));
     if (effect.loser && effect.loser != archived) {
       GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
       if (is_adopted) co_return applied;
@@ -258,15 +289,23 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
 
 /// Records the peer's change, or the intent to copy its object, and returns the effect. Records
 /// nothing if a version would lose a conflict and the caller has not yet `archived` that version.
-Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer,
+Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& change,
                                            const std::optional<catalog::Version>& archived) {
   const std::string& key = held.key();
+  const Record& offer = change.record;
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
-    if (effect.loser && effect.loser != archived) {
+    if (old.stored.gap == catalog::Gap::skipped) {
+      const bool is_offered = effect.after == core_.winner(offer.versions);
+      if (effect.after && is_offered) effect.before.reset();  // the object is copied after all
+    }
+    if (change.stored.gap == catalog::Gap::skipped && !expects_object(old)) {
+      GODWIT_CHECK(take_skipped(tables, changes, change));
+      effect.before = effect.after;
+    } else if (effect.loser && effect.loser != archived) {
       effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
     } else if (effect.before == effect.after) {
       GODWIT_CHECK(tables.take(changes, key, offer));
@@ -310,7 +349,7 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
                                          const Effect& effect, Peer& peer, const FeedEntry& offer,
                                          GetResult& opened) {
   const catalog::KeyKind& kind = kind_of(offer.key);
-  const bool has_object = effect.before && !effect.stored.is_removed();
+  const bool has_object = effect.before && effect.stored.gap == catalog::Gap::none;
   if (has_object && kind.is_user_data) {
     auto kept = co_await save_replaced(context, held, effect, peer, offer);
     if (!kept) co_return intents_.end_unsent(held, std::move(kept).error());
@@ -320,7 +359,8 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   source.opened = &opened;
   const auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
   Result<Fetcher::Assembly> assembly;
-  if (effect.after && !source.part_sizes.empty() && kind.is_user_data) {
+  const bool is_kept = kept_bodies().find(offer.key) != nullptr;
+  if (effect.after && !source.part_sizes.empty() && kind.is_user_data && !is_kept) {
     assembly = co_await gather_parts(context, peer, offer.key, effect.after->dot);
     if (assembly) source.assembly = &*assembly;  // otherwise, the object is copied as usual
   }
@@ -332,7 +372,8 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
 }
 
 /// Copies the missing parts of the upload that `write` completed.
-/// Errors: also not_found if `write` completed no upload, or the parts have been deleted.
+/// Errors: also not_found if `write` completed no upload, if the parts have been deleted, or if all
+/// of them would have to be downloaded.
 Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer,
                                               const std::string& key, catalog::Dot write) {
   GODWIT_CO_TRY(ObjectInfo object, co_await peer.store().head(context, key));
@@ -342,6 +383,12 @@ Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer
     co_return no_such_object();
   }
   const std::string list_key = std::string(kPartKeys) + name->second;
+  if (skips_uploads()) {
+    const std::string id = upload_id_in(list_key);
+    GODWIT_CO_TRY(const bool has_part, co_await fetcher_.assembler().has_any_part(id));
+    if (!has_part && !kept_bodies().has_below(std::string(kPartKeys) + id + '.'))
+      co_return no_such_object();
+  }
   GODWIT_CO_CHECK(co_await fetch_if_absent(context, peer, list_key));
   GODWIT_CO_TRY(const std::string list,
                 co_await fetcher_.assembler().read_state(context, list_key));

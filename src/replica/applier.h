@@ -52,6 +52,13 @@ class Applier {
   /// Copies the version in `offer` to the conflict archive.
   [[nodiscard]] Task<void> archive(const Context& context, const catalog::FeedEntry& offer);
 
+  /// Returns true if the feed only records the state of uploads, without copying it (Gap::skipped).
+  /// No write waits for such a copy, and the finished object costs fewer requests than its parts.
+  /// `apply` still copies a skipped object.
+  [[nodiscard]] bool skips_uploads() const {
+    return core_.roles.has_primary && core_.options.mode == Mode::async;
+  }
+
   /// Returns false until this node knows which store is the primary, if the group has a primary.
   [[nodiscard]] bool knows_roles() const {
     return !core_.roles.has_primary || core_.roles.is_known;
@@ -91,7 +98,7 @@ class Applier {
                                          const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
                                          const catalog::FeedEntry& offer, GetResult& opened);
-  [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::Record& offer,
+  [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::FeedEntry& change,
                                          const std::optional<catalog::Version>& archived);
   [[nodiscard]] Task<bool> adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                           const catalog::FeedEntry& offer);

@@ -122,7 +122,19 @@ Task<PutResult> rewrite_upload(const Context& context, Store& store, const std::
 
 Task<bool> Assembler::has_object(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
-  co_return !entry.record.versions.empty() && entry.stored.gap == catalog::Gap::none;
+  co_return !entry.record.versions.empty() &&
+      (entry.stored.gap == catalog::Gap::none || kind_of(key).has_value_in_catalog);
+}
+
+Task<bool> Assembler::has_any_part(const std::string& id) const {
+  const std::string prefix = std::string(kPartKeys) + id + '.';
+  bool is_found = false;
+  const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& entry) {
+    is_found = !entry.record.versions.empty() && entry.stored.gap == catalog::Gap::none;
+    return kv::WalkStep{.stops = is_found};
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.walk(prefix, prefix, visit));
+  co_return is_found;
 }
 
 Task<UploadRecord> Assembler::find_upload(const std::string& id) const {

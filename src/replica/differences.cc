@@ -45,6 +45,7 @@ Task<std::vector<Mismatch>> Differences::next(const Context& context) {
         !listed_.empty() && (rows_.empty() || listed_.front().key <= rows_.front().key);
     const bool has_row = !rows_.empty() && (!is_listed || listed_.front().key == rows_.front().key);
     const bool is_expected = has_row && !rows_.front().entry.record.versions.empty() &&
+                             rows_.front().entry.stored.gap != catalog::Gap::skipped &&
                              (options_.wants_removed || !rows_.front().entry.stored.is_removed());
     const bool matches =
         is_listed ? has_row && is_same(listed_.front(), rows_.front()) : !is_expected;

@@ -53,12 +53,13 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
   const auto pending = core_.exposed.contains(key) ? std::nullopt : state.pending;
   if (object == nullptr) {
     const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
-    const bool matches = pending == kNoObject || stays_removed || !expected;
+    const bool is_skipped = state.stored.gap == catalog::Gap::skipped;
+    const bool matches = pending == kNoObject || stays_removed || is_skipped || !expected;
     return matches ? std::optional(Version()) : std::nullopt;
   }
   const auto stamp = core_.stamp(*object, key);
   if (stamp && pending == stamp->dot) return stamp->version;
-  if (!expected || state.stored.is_removed()) return std::nullopt;
+  if (!expected || state.stored.gap != catalog::Gap::none) return std::nullopt;
   const bool is_stamped = stamp && stamp->dot == expected->dot;
   // A late write with the same content has the same ETag, but may have other metadata.
   if (stamp && !is_stamped && core_.exposed.is_abandoned(key, stamp->dot)) return std::nullopt;

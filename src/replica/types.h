@@ -131,8 +131,9 @@ struct ClientWrite {
 
 /// How the group replicates a write.
 struct Replication {
-  bool is_pushed = false;  ///< the write will be pushed; see Written::object
-  bool is_kept = false;    ///< the object stays in memory for this node's other stores
+  bool is_pushed = false;   ///< the write will be pushed; see Written::object
+  bool is_kept = false;     ///< the object stays in memory for this node's other stores
+  bool is_spooled = false;  ///< the caller has the body, and needs Written::object without it
   catalog::Firmness firmness = catalog::Firmness::internal;  ///< of every step of the write
 };
 

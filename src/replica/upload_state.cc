@@ -38,6 +38,15 @@ std::string part_list_key(const transfer::Uploaded& upload) {
   return fmt::format("{}{}.list.{:x}", kPartKeys, upload.id, upload.token);
 }
 
+std::string part_list_name(const transfer::Uploaded& upload) {
+  return part_list_key(upload).substr(kPartKeys.size());
+}
+
+bool is_upload_state(std::string_view key) {
+  return key.starts_with(kUploadRecords) || key.starts_with(kPartRecords) ||
+         key.starts_with(kPartKeys);
+}
+
 std::string upload_id_in(std::string_view key) {
   key.remove_prefix(key.rfind('/') + 1);
   return std::string(key.substr(0, key.find('.')));

@@ -138,7 +138,7 @@ Task<StoredObject> store_upload(const Context& context, Assembler& assembler,
                                 const std::string& key, const transfer::PrefetchedBody& body,
                                 PutOptions options) {
   const transfer::Uploaded& upload = *body.rest.uploaded;
-  options.metadata.user[kPartListMetadata] = part_list_key(upload).substr(kPartKeys.size());
+  options.metadata.user[kPartListMetadata] = part_list_name(upload);
   GODWIT_CO_TRY(PutResult put,
                 co_await assembler.assemble(context, key, upload, std::move(options)));
   co_return StoredObject{.size = upload.size(),
@@ -240,7 +240,9 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
   if (upload != nullptr) written.etag = upload->etag;
   const bool is_small = body.is_whole && body.begun.size() <= kMaxPushedSize;
-  if (replication.is_kept || (replication.is_pushed && is_small && !is_record)) {
+  if (replication.is_spooled) {
+    written.object = object_to_push(core_, "", std::move(options.metadata), written);
+  } else if (replication.is_kept || (replication.is_pushed && is_small && !is_record)) {
     written.object = object_to_push(core_, body.is_whole ? body.begun : std::move(streamed),
                                     std::move(options.metadata), written);
   }

@@ -76,9 +76,9 @@ def test_an_upload_survives_the_loss_of_the_primary_store(gateway):
     assert etag_of(gateway.get("k")) == etag_of(BODY)
 
 
-@pytest.mark.parametrize("mode", ["async", "semi_sync"])
-@pytest.mark.parametrize("primary", ["dir", "s3"])
-def test_a_completion_sends_no_data_between_the_stores(gateway, bucket, primary, mode):
+@pytest.mark.parametrize("primary, mode",
+                         [("dir", "semi_sync"), ("s3", "semi_sync"), ("s3", "async")])
+def test_a_completion_transfers_the_object_to_or_from_no_bucket(gateway, bucket, primary, mode):
     gateway.start(primary, group=f'mode = "{mode}"\n').upload("k", PARTS)
     gateway.daemon.wait_settled()
     transfers = [each for each in bucket.requests if each.key == "k"
@@ -113,7 +113,7 @@ def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
 
 
 def test_parts_that_the_primary_has_lost_are_restored_for_the_retry(gateway):
-    upload = gateway.start().create_upload("k")
+    upload = gateway.start(group='mode = "sync"\n').create_upload("k")
     etags = send_parts(gateway, upload)
     for folder in ("parts", "uploads"):
         shutil.rmtree(gateway.home / "dir/.godwit" / folder)
@@ -124,7 +124,7 @@ def test_parts_that_the_primary_has_lost_are_restored_for_the_retry(gateway):
 
 @pytest.mark.parametrize("store", ["dir", "dir2"], ids=["primary", "target"])
 def test_a_damaged_part_never_becomes_an_object(gateway, store):
-    upload = gateway.start().create_upload("k")
+    upload = gateway.start(group='mode = "sync"\n').create_upload("k")
     etags = {1: gateway.upload_part(upload, 1, b"data")}
     [part] = gateway.home.glob(f"{store}/.godwit/parts/*")
     before = part.stat()

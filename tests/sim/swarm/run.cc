@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "replica/stamp.h"
+#include "replica/upload_state.h"
 #include "sim/region.h"
 #include "sim/swarm/nemesis.h"
 #include "sim/swarm/workload.h"
@@ -181,7 +182,9 @@ class Run {
       const auto listing = store.list({.page_size = 1'000'000});
       const std::vector<ListEntry> entries = (co_await listing->next(context_)).value();
       for (const ListEntry& entry : entries) {
-        if (is_replicated(entry.key))
+        const bool is_skipped =
+            plan_.has_primary() && plan_.mode == Mode::async && replica::is_upload_state(entry.key);
+        if (is_replicated(entry.key) && !is_skipped)
           digests[entry.key][name] = co_await fingerprint(store, entry.key);
       }
     }
