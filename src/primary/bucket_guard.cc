@@ -258,7 +258,6 @@ Task<void> BucketGuard::check_no_settings(const Context& context, const Member& 
 /// Checks that `folder` is empty, and that no failover can undo the deletes that have emptied it.
 Task<void> BucketGuard::check_empty(const Context& context, const Member& primary,
                                     const std::string& folder) {
-  GODWIT_CO_CHECK(co_await primary.replica->applier().rejected().check_known_below(folder));
   GODWIT_CO_CHECK(co_await primary.replica->drain(context));
   std::vector<std::string> in_doubt;
   const replica::ReplicaStatus status = primary.replica->status();

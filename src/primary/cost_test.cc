@@ -111,14 +111,14 @@ class CostTest : public PrimaryReplicaTest {
     wait(1s);
     return receipt;
   }
-  /// Has the only target, nyc3, reject an overwrite of "k", and then lets the primary fail.
-  void reject_and_lose_primary() {
+  /// Has the only target, nyc3, reject an overwrite of `key`, and then lets the primary fail.
+  void reject_and_lose_primary(const std::string& key = "k") {
     names_ = {"sgp1", "nyc3"};
     start();
-    ASSERT_TRUE(put("k", "old"));
+    ASSERT_TRUE(put(key, "old"));
     wait(1s);
-    bills_["nyc3"].rejected_key = "k";
-    ASSERT_TRUE(put("k", "new"));
+    bills_["nyc3"].rejected_key = key;
+    ASSERT_TRUE(put(key, "new"));
     wait(5min);
     ASSERT_TRUE(put("other", "1"));
     wait(1s);
@@ -319,8 +319,25 @@ TEST_F(CostTest, a_rejected_object_is_readable_once_the_new_primary_accepts_it) 
   EXPECT_EQ(get("k"), "unavailable");
   EXPECT_TRUE(put("other", "2"));
   bills_["nyc3"].rejected_key.clear();
-  wait(15min);
+  EXPECT_EQ(get("k"), "unavailable") << "each attempt may be a download";
+  wait(11s);
   EXPECT_EQ(get("k"), "new");
+}
+
+TEST_F(CostTest, a_rejected_object_keeps_its_bucket_its_versions_and_its_locks_unchanged) {
+  ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary("b/k"));
+  const auto error_of = [this](const std::string& key, replica::Operation operation) {
+    const WriteOptions defaults;
+    const Result<Receipt> result = run(group_->apply(context_, key, operation, defaults));
+    return result ? "" : result.error().message();
+  };
+  const auto is_guarded = HasSubstr("rejected the latest version of 'b/k'");
+  EXPECT_THAT(error_of("b/", replica::DeleteBucket()), is_guarded);
+  EXPECT_THAT(error_of("b/k", replica::SetLock{.legal_hold = false}), is_guarded);
+  EXPECT_THAT(error_of("b/k", replica::DeleteVersion()), is_guarded);
+  EXPECT_EQ(error_of("c/", replica::DeleteBucket()), "");
+  ASSERT_TRUE(remove("b/k"));
+  EXPECT_EQ(error_of("b/", replica::DeleteBucket()), "");
 }
 
 }  // namespace

@@ -120,8 +120,6 @@ template <class T, class Local>
 Task<T> ReadRouter::read_committed(const Context& context, Member& primary, const std::string& key,
                                    const Local& local) {
   const std::uint32_t epoch = node_.role.epoch();
-  replica::RejectedKeys& rejected = primary.replica->applier().rejected();
-  if (rejected.contains(key)) GODWIT_CO_CHECK(co_await rejected.check_known(key));
   // `local` tries to stream the large versions that remain uncopied.
   GODWIT_CO_TRY(const std::vector<catalog::Version> uncopied,
                 co_await takeover_.ensure_key(context, primary, key, group::kMaxCopiedForRead));

@@ -127,8 +127,6 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const CommitGate::Observation observed{.epoch = role_.epoch()};
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
-  if (write.options.expected || needs_history(write.operation))
-    GODWIT_CO_CHECK(co_await primary.replica->applier().rejected().check_known(write.key));
   GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));
   write.may_miss_versions = takeover_.may_miss_writes();
   const bool is_watched = !write.is_large();

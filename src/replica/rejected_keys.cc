@@ -11,6 +11,7 @@ namespace {
 
 /// The key of the catalog's row; see catalog/rows.h.
 const std::string kRejectedRow = "x";
+const std::string kRejectsObject = "the store rejects this one object: ";
 
 }  // namespace
 
@@ -89,12 +90,26 @@ Task<void> RejectedKeys::check_known(const std::string& key) const {
           .with_hint("fail back, or write the key again"));
 }
 
-Task<void> RejectedKeys::check_known_below(const std::string& prefix) const {
-  const Keys snapshot = keys_;
-  for (const auto& [key, rejection] : snapshot) {
-    if (key.starts_with(prefix)) GODWIT_CO_CHECK(co_await check_known(key));
+std::vector<std::string> RejectedKeys::below(const std::string& prefix) const {
+  std::vector<std::string> keys;
+  for (const auto& [key, rejection] : keys_) {
+    if (key.starts_with(prefix)) keys.push_back(key);
   }
-  co_return Result<void>();
+  return keys;
 }
+
+bool RejectedKeys::take_attempt(const catalog::FeedEntry& offer) {
+  constexpr Duration kMinInterval = std::chrono::seconds(10);
+  const MonoTime now = core_.world.mono_now();
+  std::erase_if(next_attempts_, [now](const auto& entry) { return entry.second <= now; });
+  const MonoTime next = now + kMinInterval + std::chrono::seconds(offer.stored.size / kMiB);
+  return next_attempts_.try_emplace(offer.key, next).second;
+}
+
+Error key_is_rejected(const Error& cause) {
+  return Error(Code::unavailable, kRejectsObject + cause.message()).with(Retry::never);
+}
+
+bool reports_rejected_key(std::string_view message) { return message.contains(kRejectsObject); }
 
 }  // namespace godwit::replica

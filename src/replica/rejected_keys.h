@@ -2,6 +2,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "replica/replica_core.h"
 
@@ -29,8 +30,11 @@ class RejectedKeys {
   /// Checks that this replica, as the primary, knows the state of `key`.
   /// Errors: also unavailable if the replica lacks a version that it rejected in an earlier epoch.
   [[nodiscard]] Task<void> check_known(const std::string& key) const;
-  /// Like `check_known`, for every key that starts with `prefix`.
-  [[nodiscard]] Task<void> check_known_below(const std::string& prefix) const;
+  /// Returns the recorded keys that start with `prefix`.
+  [[nodiscard]] std::vector<std::string> below(const std::string& prefix) const;
+  /// Returns true if a client's request may try to copy the object in `offer` again, and then
+  /// counts that attempt. A larger object gets fewer attempts, because each may be a download.
+  [[nodiscard]] bool take_attempt(const catalog::FeedEntry& offer);
 
  private:
   struct Rejection {
@@ -46,6 +50,12 @@ class RejectedKeys {
   ReplicaCore& core_;
   KeyLocks changing_{core_.world};  ///< one lock, for the whole list
   Keys keys_;                       ///< as saved in the catalog
+  std::map<std::string, MonoTime> next_attempts_;
 };
+
+/// Returns the response to a push whose key the store has rejected with `cause`, and has recorded.
+[[nodiscard]] Error key_is_rejected(const Error& cause);
+/// Returns true if `message` quotes an error from `key_is_rejected`, even from another node.
+[[nodiscard]] bool reports_rejected_key(std::string_view message);
 
 }  // namespace godwit::replica
