@@ -441,7 +441,16 @@ Task<replica::Holding> Follower::accept(const Context& context, const replica::P
   if (push.history)
     GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
-  GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
+  const auto applied = co_await replicate_now(context, push.entry, replica::KeyHistory::applied);
+  // A key with versions accepts no write before its last one is committed, so only a commit without
+  // this store can free such a key.
+  if (!applied && !push.history &&
+      replica::is_rejection(member_.replica->store(), applied.error())) {
+    GODWIT_CO_CHECK(co_await applier_.rejected().add(push.entry));
+    if (applier_.rejected().contains(push.entry.key))
+      co_return fail(replica::key_is_rejected(applied.error()));
+  }
+  GODWIT_CO_CHECK(applied);
   co_return co_await applier_.holding_of(push);
 }
 

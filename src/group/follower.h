@@ -40,7 +40,7 @@ class Follower {
       const Context& context, const catalog::FeedEntry& entry,
       replica::KeyHistory history = replica::KeyHistory::to_fetch);
   /// Applies a write that the peer has pushed, and returns what the local replica then durably
-  /// holds. Errors: as for `replicate_now` and Applier::holding_of.
+  /// holds. Errors: as for `replicate_now` and Applier::holding_of; replica::key_is_rejected.
   [[nodiscard]] Task<replica::Holding> accept(const Context& context, const replica::Push& push);
   /// Like `replicate_now`, but first asks the peer for its current version of `key`.
   [[nodiscard]] Task<void> replicate_key(const Context& context, const std::string& key);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/duration.h"
+#include "replica/rejected_keys.h"
 
 namespace godwit::group {
 namespace {
@@ -123,6 +124,8 @@ asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks
       acks->acknowledged_.push_back(request.store);
       break;
     }
+    if (replica::reports_rejected_key(sent.error().message()))
+      acks->rejecting_.push_back(request.store);
     acks->last_error_ = fmt::format("{}: {}", request.store, sent.error().to_string());
   }
   --acks->in_flight_;

@@ -40,6 +40,17 @@ void add_seat(const Seat& seat, TargetStatus& status) {
   }
 }
 
+/// Returns SelfReport::rejected_until for `member`.
+catalog::FeedPosition rejected_until(const ReplicaSet& replicas, const Member& member) {
+  for (const Follower* const follower : replicas.followers_of(member)) {
+    if (follower->peer().name() != replicas.roles().primary) continue;
+    const WallTime last = HybridTime{follower->peer().self().last}.wall();
+    const Duration span = follower->lag(last, Rejected::ignored);
+    if (span < follower->lag(last)) return HybridTime::at(last - span).value;
+  }
+  return 0;
+}
+
 }  // namespace
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
@@ -137,7 +148,8 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .sync = status.sync,
           .last_comparison = status.last_comparison,
           .stores = std::move(stores),
-          .scrub = (*found)->replica->scrubber().status()};
+          .scrub = (*found)->replica->scrubber().status(),
+          .rejected_until = rejected_until(replicas_, **found)};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes

@@ -313,8 +313,10 @@ Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& w
     for (const replica::Peer* const target : acks.voters.targets) {
       const bool may_drop =
           may_degrade ? !was_cut_short || keeper->is_lost(*target) : target->self().is_paused;
-      if (may_drop && std::ranges::count(acks.stores, target->name()) == 0)
-        failed.insert(target->name());
+      // One rejected object must not cost all other keys a copy.
+      const bool works = std::ranges::count(acks.stores, target->name()) > 0 ||
+                         (may_degrade && std::ranges::count(acks.rejecting, target->name()) > 0);
+      if (may_drop && !works) failed.insert(target->name());
     }
     if (may_degrade || !failed.empty()) {
       const Result<void> dropped = co_await keeper->drop(context, failed);
@@ -344,6 +346,7 @@ Task<WritePath::Acks> WritePath::ask(const Context& context, const Member& write
     acks.stores = collector->acknowledged();
   } while (!acks.waited && may_degrade && context.check() && !is_hopeless(acks));
   if (may_degrade && !acks.waited) acks.waited = context.check();
+  acks.rejecting = collector->rejecting();
   acks.last_error = collector->last_error();
   co_return acks;
 }

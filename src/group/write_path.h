@@ -57,7 +57,8 @@ class WritePath {
   /// The result of waiting for the acknowledgements of one write.
   struct Acks {
     Voters voters = {};
-    std::vector<std::string> stores = {};  ///< that have acknowledged the write
+    std::vector<std::string> stores = {};     ///< that have acknowledged the write
+    std::vector<std::string> rejecting = {};  ///< see AckCollector::rejecting
     std::string last_error = {};
     Result<void> waited = {};   ///< an error if the wait was cancelled or has timed out
     bool has_degraded = false;  ///< the write has given up on targets

@@ -57,7 +57,8 @@ GODWIT_MAP(LastComparison, LastComparison, (when, by, compared, differ, extra, p
 GODWIT_MAP(ScrubStatus, ScrubStatus, (store, finished, objects, bytes, repaired, damaged));
 GODWIT_MAP(replica::SelfReport, SelfReport,
            (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
-            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub));
+            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub,
+            rejected_until));
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,

@@ -175,7 +175,7 @@ Task<void> CommitGate::confirm_listing(const Context& context, const Member& pri
     if (!has_versions && refusal(primary)) break;
     Result<void> confirmed = co_await confirm_key(context, primary, key, end);
     if (!confirmed && (has_versions || !context.check())) co_return confirmed;
-    if (!confirmed) break;
+    if (!confirmed && !replica::reports_rejected_key(confirmed.error().message())) break;
   }
   co_return Result<void>();
 }
@@ -205,7 +205,9 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
     world.mark("a read commits the write that it saw");
     const auto committed = co_await committer_.commit(context, primary, key);
     if (!committed) cause = committed.error().message();
-    next_attempt = world.mono_now() + kCommitRetryDelay;
+    // A store that has rejected the object would only download it again.
+    const bool is_rejected = replica::reports_rejected_key(cause);
+    next_attempt = is_rejected ? MonoTime::max() : world.mono_now() + kCommitRetryDelay;
   }
   co_return Result<void>();
 }

@@ -18,7 +18,7 @@ struct Bill {
   std::size_t listings = 0;
   std::size_t marker_reads = 0;
   std::size_t rejections = 0;
-  std::string rejected_key = {};
+  std::string rejected_key = {};  ///< and all keys that start with it
   bool is_down = false;
 };
 
@@ -42,7 +42,9 @@ class BilledStore final : public Around {
     if (call.operation == Operation::head && is_object) ++bill_.heads;
     if (call.operation == Operation::get && call.key == ".godwit/group") ++bill_.marker_reads;
     if (call.operation == Operation::list) ++bill_.listings;
-    if (call.operation != Operation::put || call.key != bill_.rejected_key) co_return context;
+    const bool is_rejected =
+        !bill_.rejected_key.empty() && call.key.starts_with(bill_.rejected_key);
+    if (call.operation != Operation::put || !is_rejected) co_return context;
     ++bill_.rejections;
     co_return fail(Error(Code::invalid_argument, "rejected")
                        .with(Outcome::not_applied)
@@ -295,6 +297,38 @@ TEST_F(CostTest, a_rejected_object_is_retried_less_and_less_often) {
   ASSERT_TRUE(put("k", "1"));
   wait(16min);
   EXPECT_EQ(bills_["nyc3"].rejections, 5U) << "at 0, 1, 3, 7 and 15 minutes";
+}
+
+TEST_F(CostTest, a_rejected_write_fails_instead_of_degrading_the_group) {
+  names_ = {"sgp1", "nyc3"};
+  mode_ = Mode::semi_sync;
+  on_insufficient_acks_ = OnInsufficientAcks::degrade;
+  start();
+  bills_["nyc3"].rejected_key = "k";
+  const Result<Receipt> rejected = put("k", "1");
+  ASSERT_FALSE(rejected);
+  EXPECT_THAT(rejected.error().message(), HasSubstr("rejects this one object"));
+  const MonoTime begun = world_.mono_now();
+  EXPECT_EQ(get("k"), "unavailable");
+  list();
+  EXPECT_LT(world_.mono_now() - begun, 1s);
+  EXPECT_EQ(status("nyc3").standing, Standing::in_sync);
+  ASSERT_TRUE(put("other", "1"));
+  EXPECT_EQ(held("nyc3", "other"), "1");
+  ASSERT_TRUE(remove("k"));
+  EXPECT_EQ(get("k"), "not_found");
+}
+
+TEST_F(CostTest, a_store_that_rejects_too_many_objects_is_recorded_as_behind) {
+  names_ = {"sgp1", "nyc3"};
+  mode_ = Mode::semi_sync;
+  on_insufficient_acks_ = OnInsufficientAcks::degrade;
+  start();
+  bills_["nyc3"].rejected_key = "k";
+  for (std::size_t i = 0; i <= replica::RejectedKeys::kMaxKeys; ++i) {
+    ASSERT_EQ(put("k" + std::to_string(i), "1").has_value(), i == replica::RejectedKeys::kMaxKeys);
+  }
+  EXPECT_EQ(status("nyc3").standing, Standing::behind);
 }
 
 TEST_F(CostTest, a_rejected_object_allows_a_failover_and_is_then_unavailable) {

@@ -291,9 +291,11 @@ Duration PrimaryMover::missing_span(const replica::Peer& target) const {
     return replicas_.follower(**member, primary.peer()).lag(last, group::Rejected::ignored);
   }
   // The primary's node knows what each target has yet to read. Other nodes use the target's report.
-  const catalog::FeedPosition unread = catalog::position_of(source.missing, target.self().id);
-  if (unread != 0) return last - HybridTime{unread}.wall();
   OtherNode* const node = lease_.node_of(target.name()).remote;
+  const catalog::FeedPosition unread =
+      std::max(catalog::position_of(source.missing, target.self().id),
+               node == nullptr ? 0 : node->replica().report().rejected_until);
+  if (unread != 0) return last - HybridTime{unread}.wall();
   const WallTime since = node == nullptr ? WallTime() : node->replica().report().lacks_since;
   return since == WallTime() ? Duration() : last - since;
 }

@@ -222,6 +222,7 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
   };
   Border border{.away = &away_[store],
                 .stalls = &stalled_[store],
+                .rejected_key = &rejected_keys_[store],
                 .on_put = [this, store](auto&&...) { on_change_(store); },
                 .on_remove = [this, store] { on_change_(store); },
                 .lateness = lateness,

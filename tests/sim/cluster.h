@@ -120,6 +120,10 @@ class Cluster {
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
   /// Makes the writes of `store` hang, while its reads work.
   void set_stalled(const std::string& store, bool is_stalled) { stalled_[store] = is_stalled; }
+  /// Makes `store` reject the puts of `key` as invalid.
+  void set_rejected(const std::string& store, const std::string& key) {
+    rejected_keys_[store] = key;
+  }
   /// Sets the fraction of lost requests and responses, between nodes and to etcd.
   void lose(double share);
   /// Sets a hook that runs whenever a node has changed an object in `store`.
@@ -169,6 +173,7 @@ class Cluster {
   std::map<std::string, std::unique_ptr<Store>> stores_;
   std::map<std::string, bool> away_;
   std::map<std::string, bool> stalled_;
+  std::map<std::string, std::string> rejected_keys_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
   bool has_failed_over_ = false;

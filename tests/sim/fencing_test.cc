@@ -331,6 +331,29 @@ TEST_P(OneWayPartitionTest, a_primary_that_one_node_cannot_call_stays) {
 INSTANTIATE_TEST_SUITE_P(Modes, OneWayPartitionTest,
                          testing::Values(Mode::async, Mode::semi_sync, Mode::sync));
 
+class RejectedKeyTest : public FencingTest {
+ protected:
+  RejectedKeyTest() : FencingTest({.mode = Mode::async}) {}
+  Task<Receipt> put_other() {
+    MemoryBody body("1");
+    const transfer::Incoming incoming{.body = &body, .size = 1};
+    const std::string key = "other";
+    co_return co_await node("a").put(context_, key, incoming, options_);
+  }
+};
+
+TEST_F(RejectedKeyTest, a_key_that_the_other_nodes_have_rejected_does_not_prevent_a_failover) {
+  for (const char* const store : {"b", "c"}) cluster_.set_rejected(store, key_);
+  ASSERT_TRUE(result_of(put("a", "1")));
+  wait(70s);
+  ASSERT_TRUE(result_of(put_other()));
+  wait(2s);
+  cluster_.set_away("a", true);
+  wait(15s);
+  EXPECT_NE(cluster_.primary(), "a");
+  EXPECT_EQ(get("b"), "failed");
+}
+
 /// The second parameter is the seed, and also shifts the crash relative to the heartbeats.
 class DistantCrashTest : public FencingTest,
                          public testing::WithParamInterface<std::tuple<Mode, unsigned>> {

@@ -62,6 +62,11 @@ class Guarded final : public ForwardingStore {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await until_writable(context));
     GODWIT_CO_CHECK(reach());
+    if (border_.rejected_key != nullptr && key == *border_.rejected_key) {
+      co_return fail(Error(Code::invalid_argument, "rejected")
+                         .with(Outcome::not_applied)
+                         .at(location_of(*this, "put", key)));
+    }
     const bool fits = co_await condition_holds(context, key, options);
     const auto late = border_.lateness();
     if (!late) {
