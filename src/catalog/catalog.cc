@@ -27,7 +27,7 @@ struct Catalog::Batch {
   ReplicaState self;       ///< the state after the commit
   bool is_loaded = false;  ///< tables were reloaded, so `pending` has all unfinished writes
   std::vector<PendingWrite> pending;
-  std::set<std::string> changed_folders;
+  std::set<std::string> changed_records;
   bool is_done = false;
   ConditionVariable done;
 };
@@ -292,7 +292,13 @@ void Catalog::wake() {
 
 void Catalog::publish(Batch& batch) {
   self_ = std::move(batch.self);
-  for (const std::string& folder : batch.changed_folders) ++generations_[folder];
+  for (const std::string& key : batch.changed_records) {
+    const std::string name = key.substr(kSystemKeys.size());
+    ++generations_[name.substr(0, name.find('/'))];
+    if (record_watcher_) record_watcher_(key);
+  }
+  // The batch that failed before this one may have been written nonetheless.
+  if (batch.is_loaded && record_watcher_) record_watcher_(std::nullopt);
   if (batch.is_loaded) pending_.clear();
   for (PendingWrite& write : batch.pending) {
     if (write.stored_dot) {
@@ -323,7 +329,7 @@ Result<void> Catalog::execute(Batch& batch) {
   for (Read& read : batch.reads) GODWIT_CHECK(read(*tables));
   batch.self = tables->self();
   batch.pending = tables->take_pending();
-  batch.changed_folders = tables->take_changed_folders();
+  batch.changed_records = tables->take_changed_records();
   tables_ = std::move(tables);
   return {};
 }

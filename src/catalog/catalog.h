@@ -121,7 +121,11 @@ class Catalog {
   /// Counts the committed user objects below `prefix`. Cost: constant for "" and for a first
   /// segment such as "photos/". Other prefixes need a scan, which fails when `context` ends.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
-  /// Returns a counter of the commits that changed a system record in `folder`, such as "keys".
+  /// Calls `watcher` after each commit of a system record, with the record's key. Passes nullopt if
+  /// unknown records may have changed.
+  using RecordWatcher = std::function<void(const std::optional<std::string>& key)>;
+  void watch_records(RecordWatcher watcher) { record_watcher_ = std::move(watcher); }
+  /// Returns a counter of the changes of the system records in `folder`, such as "keys".
   [[nodiscard]] std::uint64_t generation(std::string_view folder) const;
   /// Waits until all queued writes are committed. Stops waiting for a hung disk as `write` does.
   [[nodiscard]] Task<void> drain(const Context& context);
@@ -175,6 +179,7 @@ class Catalog {
   ReplicaState self_;
   std::unordered_map<std::string, PendingWrite> pending_;
   std::map<std::string, std::uint64_t, std::less<>> generations_;
+  RecordWatcher record_watcher_;
   std::shared_ptr<Batch> next_;
   Signal wake_;
   Signal changed_;

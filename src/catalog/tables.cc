@@ -394,8 +394,7 @@ Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key,
   changes.put(record_key(key), encode(entry));
   const KeyKind& kind = kind_of(key);
   if (kind.has_value_in_catalog) {
-    const std::string_view name = std::string_view(key).substr(kSystemKeys.size());
-    changed_folders_.emplace(name.substr(0, name.find('/')));
+    changed_records_.emplace(key);
     return {};
   }
   if (kind.is_in_history) {

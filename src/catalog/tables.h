@@ -109,9 +109,9 @@ class CatalogTables {
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
   /// Returns, in order, the store writes that began or ended since the last call or since `load`.
   [[nodiscard]] std::vector<PendingWrite> take_pending() { return std::exchange(pending_, {}); }
-  /// Returns the folders below kSystemKeys whose records have changed since the last call.
-  [[nodiscard]] std::set<std::string> take_changed_folders() {
-    return std::exchange(changed_folders_, {});
+  /// Returns the keys of the system records that have changed since the last call.
+  [[nodiscard]] std::set<std::string> take_changed_records() {
+    return std::exchange(changed_records_, {});
   }
   /// Sets the current time. Change feed positions are timestamps, and new ones are at least `now`.
   void set_time(HybridTime now) { now_ = now; }
@@ -145,7 +145,7 @@ class CatalogTables {
   std::map<std::string, Intent> intents_;  ///< unfinished store writes, by object key
   std::uint64_t last_intent_ = 0;
   std::vector<PendingWrite> pending_;
-  std::set<std::string> changed_folders_;
+  std::set<std::string> changed_records_;
   std::set<std::uint64_t> in_flight_;  ///< sequence numbers of unfinished local writes
   HybridTime now_;
 };

@@ -39,7 +39,7 @@ Group::Group(World& world, kv::Engine& engine, GroupOptions options)
     : background_(Context(world).with_cancel(stopped_.token()).with_request_id("replication")),
       tasks_(world.executor()),
       events_(world),
-      replicas_(world, engine, std::move(options), events_, counts_.copy_time) {}
+      replicas_(world, engine, std::move(options), events_, counts_.copy_time, journal_) {}
 
 Task<std::unique_ptr<Group>> Group::open(const Context& context, kv::Engine& engine,
                                          GroupOptions options, std::vector<ReplicaStore> stores) {

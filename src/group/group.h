@@ -36,6 +36,10 @@ class Group final : public GroupInterface {
                                               const ReadOptions& options) override {
     return list_from(reads_.candidates(options), range);
   }
+  [[nodiscard]] Task<RecordChanges> record_changes(const Context& context,
+                                                   const RecordQuery& query) override {
+    return journal_.read(context, *this, query);
+  }
   [[nodiscard]] LocalView& local_view() override { return local_view_; }
   [[nodiscard]] GroupStatus status() const override { return reporter_.status(); }
   [[nodiscard]] ReplicationMetrics metrics() const override { return reporter_.metrics(); }
@@ -48,6 +52,7 @@ class Group final : public GroupInterface {
   [[nodiscard]] const ReplicaSet& replicas() const { return replicas_; }
   [[nodiscard]] WritePath& writes() { return writes_; }
   [[nodiscard]] ReadPath& reads() { return reads_; }
+  [[nodiscard]] RecordJournal& journal() { return journal_; }
 
   /// Adds a local store and starts copying the group's objects to it. Errors: see ReplicaSet::add.
   [[nodiscard]] Task<void> add_store(const Context& context, ReplicaStore store, TargetRole role);
@@ -98,6 +103,7 @@ class Group final : public GroupInterface {
   TaskGroup tasks_;
   Events events_;
   GroupCounts counts_;
+  RecordJournal journal_;
   ReplicaSet replicas_;
   WritePath writes_{replicas_, events_, counts_, tasks_, background_};
   ReadPath reads_{replicas_, counts_};

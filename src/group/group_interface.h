@@ -9,6 +9,7 @@
 #include "godwit/replicated_store.h"
 #include "group/events.h"
 #include "group/local_view.h"
+#include "group/record_journal.h"
 #include "replica/types.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
@@ -62,6 +63,10 @@ class GroupInterface {
   /// Creates a listing without performing I/O. The listing must not outlive the group.
   [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
                                                       const ReadOptions& options) = 0;
+
+  /// Returns the changes of a folder of system records since `query.cursor`, or waits for some.
+  [[nodiscard]] virtual Task<RecordChanges> record_changes(const Context& context,
+                                                           const RecordQuery& query) = 0;
 
   /// Returns the view of this node's catalogs, which is valid for the lifetime of the group.
   [[nodiscard]] virtual LocalView& local_view() = 0;

@@ -95,6 +95,8 @@ Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) 
   co_return co_await source->replica->usage(context, prefix);
 }
 
+bool LocalView::has_primary() const { return replicas_.roles().has_primary; }
+
 bool LocalView::has_single_writer() const {
   return replicas_.roles().has_primary || replicas_.options().remote.empty();
 }

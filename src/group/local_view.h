@@ -48,6 +48,7 @@ class LocalView {
   /// Returns the history of `key`. See replica::History::versions_of.
   [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
                                                              const std::string& key) const;
+  [[nodiscard]] bool has_primary() const;
   /// Returns true if one node orders all writes, so that the group supports conditional writes.
   [[nodiscard]] bool has_single_writer() const;
   /// Returns true if this node has the primary, or if the group has no primary.

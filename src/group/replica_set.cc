@@ -43,12 +43,13 @@ auto is_follower_of(const Member& member, const replica::Peer& peer) {
 }  // namespace
 
 ReplicaSet::ReplicaSet(World& world, kv::Engine& engine, GroupOptions options, Events& events,
-                       BusyTime& copy_time)
+                       BusyTime& copy_time, RecordJournal& journal)
     : world_(world),
       engine_(engine),
       options_(std::move(options)),
       events_(events),
       copy_time_(copy_time),
+      journal_(journal),
       clock_(options_.max_clock_drift, {}),
       roles_{.has_primary = options_.topology == Topology::primary_replica,
              .primary = options_.primary} {}
@@ -96,6 +97,9 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
   (*replica)->set_bandwidth(role_of(store.name).bandwidth);
+  (*replica)->catalog().watch_records([this](const std::optional<std::string>& key) {
+    key ? journal_.add(*key) : journal_.restart();
+  });
   all_members_.push_back({.replica = *std::move(replica),
                           .part_size = options_.part_size,
                           .limits = role_of(store.name).limits,
@@ -274,6 +278,7 @@ asio::awaitable<void> renew_ids(const ReplicaSet& replicas, replica::Outdated ou
 }
 
 void ReplicaSet::set_primary(const std::string& store, std::uint32_t epoch) {
+  if (epoch != roles_.epoch) journal_.restart();
   const auto former = find(roles_.primary);
   if (former && roles_.primary != store) (*former)->replica->record_demotion();
   roles_.primary = store;

@@ -6,6 +6,7 @@
 
 #include "group/follower.h"
 #include "group/group_options.h"
+#include "group/record_journal.h"
 #include "group/roster.h"
 
 namespace godwit::group {
@@ -26,7 +27,7 @@ class ReplicaSet {
 
   /// All references must outlive this object. Followers report to `events` and `copy_time`.
   ReplicaSet(World& world, kv::Engine& engine, GroupOptions options, Events& events,
-             BusyTime& copy_time);
+             BusyTime& copy_time, RecordJournal& journal);
   ReplicaSet(ReplicaSet&&) = delete;
 
   /// Opens a replica for each store, without contacting the stores. Call `close` even on failure.
@@ -121,6 +122,7 @@ class ReplicaSet {
   GroupOptions options_;
   Events& events_;
   BusyTime& copy_time_;
+  RecordJournal& journal_;
   HybridClock clock_;
   mutable FailureLog failures_{world_, *options_.log};
   std::unique_ptr<LastMarkers> markers_;

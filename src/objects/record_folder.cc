@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
-#include "base/checksum.h"
 #include "base/packing.h"
 #include "group/local_view.h"
 #include "replica/system_record.h"
@@ -15,7 +15,12 @@ namespace {
 /// Maximum number of attempts when a record keeps changing.
 constexpr int kMaxEditAttempts = 16;
 constexpr Duration kListTimeout = std::chrono::seconds(5);
+/// How long a request waits for a change. A lost request is noticed only after `kListTimeout`.
+constexpr Duration kMaxChangeWait = std::chrono::seconds(1);
+/// Minimum interval between two requests, which batches a burst of changes.
+constexpr Duration kMinRequestInterval = std::chrono::milliseconds(100);
 constexpr Duration kFirstLoadRetry = std::chrono::milliseconds(200);
+constexpr std::size_t kMaxNamesPerQuery = 256;
 
 }  // namespace
 
@@ -38,16 +43,20 @@ RecordFolder::RecordFolder(const Group& group, std::string folder)
       prefix_(fmt::format("{}{}/", replica::kSystemKeys, folder_)) {}
 
 asio::awaitable<void> RecordFolder::run() {
-  do {
-    // The local copy saves a round trip per record, but is trusted only if the group is
-    // unreachable.
+  const Context& context = group_.context;
+  for (MonoTime next{}; co_await context.world().sleep_until(next, context.cancel());) {
+    const MonoTime begun = context.world().mono_now();
+    // The local copy is trusted only if the group is unreachable.
     const bool has_local_copy = !is_loaded_ && (co_await load_local_copy()).has_value();
-    const Result<void> refreshed = co_await refresh();
+    const Result<void> refreshed = co_await catch_up(kMaxChangeWait);
     if (has_local_copy) set_loaded();
+    if (!context.check()) break;
+    const Duration retry = is_loaded_ ? kMaxChangeWait : kFirstLoadRetry;
+    next = begun + (refreshed ? kMinRequestInterval : retry);
     if (group_.failures != nullptr) {
       group_.failures->record({"refresh the S3 " + folder_, ""}, refreshed);
     }
-  } while (co_await group_.context.sleep(is_loaded_ ? kRefreshInterval : kFirstLoadRetry));
+  }
 }
 
 Task<void> RecordFolder::load_local_copy() {
@@ -59,45 +68,51 @@ Task<void> RecordFolder::load_local_copy() {
   co_return Result<void>();
 }
 
-Task<void> RecordFolder::refresh() {
-  const Values before = values_;
-  Values listed;
-  const auto listing = group_.replicas->list({.prefix = prefix_}, group_.latest_reads());
-  for (;;) {
-    const Context context = group_.context.with_timeout(kListTimeout);
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    if (page.empty()) break;
-    for (const ListEntry& entry : page) {
-      const std::string name = entry.key.substr(prefix_.size());
-      const auto known = before.find(name);
-      if (known != before.end() && to_hex(md5(as_bytes(known->second))) == entry.etag) {
-        listed.insert(*known);
-        continue;
-      }
-      GODWIT_CO_TRY(Current current, co_await read(name));
-      if (current.value) listed[name] = *std::move(current.value);
-    }
-  }
-  // Unlike a read, the listing can show a delete that is not committed.
-  for (const auto& [name, value] : before) {
-    if (listed.contains(name)) continue;
-    GODWIT_CO_TRY(Current current, co_await read(name));
-    if (current.value) listed[name] = *std::move(current.value);
-  }
-  // A record that has changed in the copy meanwhile may be newer than the listing.
-  for (const auto& [name, value] : before) {
-    if (!values_.contains(name)) listed.erase(name);
-  }
-  for (const auto& [name, value] : values_) {
-    const auto known = before.find(name);
-    if (known == before.end() || known->second != value) listed[name] = value;
-  }
-  if (listed != values_) {
-    values_ = std::move(listed);
-    ++generation_;
+Task<void> RecordFolder::refresh() { return catch_up(Duration::zero()); }
+
+Task<void> RecordFolder::catch_up(Duration max_wait) {
+  for (bool has_more = true; has_more; max_wait = Duration::zero()) {
+    GODWIT_CO_TRY(has_more, co_await fetch_page(max_wait));
   }
   set_loaded();
   co_return Result<void>();
+}
+
+/// Requests one page of changes and applies it. Returns true if the copy is still incomplete.
+Task<bool> RecordFolder::fetch_page(Duration max_wait) {
+  group::RecordQuery query{.prefix = prefix_, .cursor = cursor_, .max_wait = max_wait};
+  const auto has_unlisted = [this] {
+    return std::ranges::any_of(unconfirmed_, [](const auto& entry) { return entry.second == 0; });
+  };
+  const bool wants_unlisted = has_unlisted();
+  for (const auto& [name, since] : unconfirmed_) {
+    if (cursor_.is_listing || query.names.size() == kMaxNamesPerQuery) break;
+    if (!wants_unlisted || since == 0) query.names.push_back(name);
+  }
+  const Context context = group_.context.with_timeout(kListTimeout);
+  const std::uint64_t requested = generation_;
+  const auto request = requests_.insert(requested);
+  Result<group::RecordChanges> response = co_await group_.replicas->record_changes(context, query);
+  requests_.erase(request);
+  GODWIT_CO_TRY(group::RecordChanges changes, std::move(response));
+  if (changes.is_restart) {
+    // A listing omits deleted records, but also uncommitted deletes and records that a new primary
+    // has yet to copy. So ask for each record that the listing does not show.
+    for (const auto& [name, value] : values_) unconfirmed_.try_emplace(name, 0);
+  }
+  for (group::RecordValue& record : changes.records) apply(std::move(record), requested);
+  if (cursor_ == query.cursor) cursor_ = changes.cursor;
+  co_return changes.has_more || has_unlisted();
+}
+
+/// Applies a value from the response to a request that was sent in the generation `requested`.
+void RecordFolder::apply(group::RecordValue record, std::uint64_t requested) {
+  const std::string& name = record.name;
+  if (unconfirmed_[name] > requested) return;
+  const auto known = values_.find(name);
+  const bool is_same = known == values_.end() ? !record.value : known->second == record.value;
+  if (!is_same) set(name, std::move(record.value));
+  if (requests_.empty() || unconfirmed_[name] <= *requests_.begin()) unconfirmed_.erase(name);
 }
 
 Task<void> RecordFolder::reload(std::string name) {
@@ -114,7 +129,7 @@ Task<void> RecordFolder::reload(std::string name) {
 void RecordFolder::set(const std::string& name, std::optional<std::string> value) {
   values_.erase(name);
   if (value) values_[name] = *std::move(value);
-  ++generation_;
+  unconfirmed_[name] = ++generation_;
 }
 
 void RecordFolder::set_loaded() {

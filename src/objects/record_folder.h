@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "objects/group.h"
@@ -17,15 +18,14 @@ using Fields = std::map<std::string, std::string>;
 [[nodiscard]] Result<Fields> decode_fields(std::string_view text);
 
 /// An in-memory copy of one folder of a group's system records, for settings that every request
-/// needs. A change through this object applies immediately, and a change on another node within
-/// `kRefreshInterval`. The copy follows the group, not the local catalog, so that a node whose own
-/// store is down still learns of changes. While the group is unreachable, the last copy stays.
+/// needs. A change through this object applies immediately. Other changes arrive as the
+/// response to a waiting request (group/record_journal.h). The copy follows the primary, not the
+/// local catalog, so that it holds committed values only, and so that a node whose own store is
+/// down still learns of changes. While the group is unreachable, the last copy stays.
 ///
 /// Thread safety: event loop thread only.
 class RecordFolder {
  public:
-  static constexpr Duration kRefreshInterval = std::chrono::seconds(1);
-
   using Values = std::map<std::string, std::string, std::less<>>;
   /// Changes a record's value in place; nullopt stands for no record. May run several times.
   using Edit = std::function<Result<void>(std::optional<std::string>& value)>;
@@ -33,7 +33,7 @@ class RecordFolder {
   /// `group` must outlive this object. `folder` is a name such as "keys".
   RecordFolder(const Group& group, std::string folder);
 
-  /// Refreshes the copy until the group's context is cancelled.
+  /// Applies the group's changes until the group's context is cancelled.
   [[nodiscard]] asio::awaitable<void> run();
   /// Refreshes the copy now. Errors: those of the group's reads.
   [[nodiscard]] Task<void> refresh();
@@ -66,6 +66,9 @@ class RecordFolder {
                                     const std::optional<std::string>& value,
                                     const WriteOptions& options) const;
   [[nodiscard]] Task<void> load_local_copy();
+  [[nodiscard]] Task<void> catch_up(Duration max_wait);
+  [[nodiscard]] Task<bool> fetch_page(Duration max_wait);
+  void apply(group::RecordValue record, std::uint64_t requested);
   void set_loaded();
 
   const Group& group_;
@@ -73,6 +76,12 @@ class RecordFolder {
   const std::string prefix_;
   Values values_;
   std::uint64_t generation_ = 0;
+  group::RecordCursor cursor_;
+  /// The records to read again, each with the generation in which the copy's value was set, or 0 if
+  /// a listing has yet to show the record. Responses and `set` can overtake each other, so only a
+  /// request that was sent later may replace such a value.
+  std::map<std::string, std::uint64_t> unconfirmed_;
+  std::multiset<std::uint64_t> requests_;  ///< the generation at the start of each one in flight
   bool is_loaded_ = false;
   ConditionVariable loaded_;
 };

@@ -88,9 +88,13 @@ GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id));
 GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, request_id));
+GODWIT_MAP(group::RecordCursor, RecordCursor, (journal, changes, is_listing, listed));
+GODWIT_MAP(group::RecordQuery, RecordQuery, (prefix, cursor, names, max_wait));
+GODWIT_MAP(group::RecordValue, RecordValue, (name, value));
+GODWIT_MAP(group::RecordChanges, RecordChanges, (records, cursor, is_restart, has_more));
 GODWIT_MAP(Forwarded, Forwarded,
-           (state, timeout, key, write, replaced, read, list, move, s3_etag, etag, deadline,
-            keeps_replaced, delete_version, set_lock, create_bucket, deletes_bucket,
+           (state, timeout, key, write, replaced, read, list, move, records, s3_etag, etag,
+            deadline, keeps_replaced, delete_version, set_lock, create_bucket, deletes_bucket,
             must_lack_settings));
 GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
                 /*not sent:*/ (attributes));
@@ -192,6 +196,7 @@ GODWIT_INSTANTIATE(WriteResult);
 GODWIT_INSTANTIATE(WriterRequest);
 GODWIT_INSTANTIATE(catalog::FeedEntry);
 GODWIT_INSTANTIATE(catalog::FeedPage);
+GODWIT_INSTANTIATE(group::RecordChanges);
 GODWIT_INSTANTIATE(primary::Heartbeat);
 GODWIT_INSTANTIATE(replica::Vote);
 GODWIT_INSTANTIATE(transfer::Uploaded);

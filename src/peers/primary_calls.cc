@@ -100,6 +100,7 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
     GODWIT_CO_TRY(auto record, co_await group.newest(context, call.key));
     co_return encode(Newest{std::move(record)});
   }
+  if (name == "records") co_return encoded(co_await group.record_changes(context, call.records));
   if (name == "move") co_return encoded(co_await group.move_primary(context, call.move));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return encoded(co_await listing->next(context));
@@ -117,7 +118,8 @@ Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchan
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
                            const std::string& name) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
-  const bool is_query = name == "head" || name == "newest" || name == "move" || name == "list";
+  const bool is_query =
+      name == "head" || name == "newest" || name == "move" || name == "list" || name == "records";
   if (!is_write && !is_query && name != "get") {
     co_return needs_upgrade(fmt::format("the node does not know the call 'primary/{}'", name));
   }

@@ -118,6 +118,13 @@ Task<primary::NewestRecord> RemoteNode::newest(const Context& context, const Gro
   co_return std::move(newest.record);
 }
 
+Task<group::RecordChanges> RemoteNode::record_changes(const Context& context,
+                                                      const GroupState& state,
+                                                      const group::RecordQuery& query) {
+  return ask<group::RecordChanges>(context, calls_, "records",
+                                   encode_call(context, {.state = state, .records = query}));
+}
+
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,
                                               const ListOptions& range) {
   return ask<std::vector<ListEntry>>(context, calls_, "list",

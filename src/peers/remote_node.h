@@ -41,6 +41,9 @@ class RemoteNode final : public primary::OtherNode {
                                 const std::string& key, const ReadOptions& options) override;
   [[nodiscard]] Task<primary::NewestRecord> newest(const Context& context, const GroupState& state,
                                                    const std::string& key) override;
+  [[nodiscard]] Task<group::RecordChanges> record_changes(const Context& context,
+                                                          const GroupState& state,
+                                                          const group::RecordQuery& query) override;
   [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
                                                   const ListOptions& range) override;
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,

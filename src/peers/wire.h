@@ -95,6 +95,7 @@ struct Forwarded {
   ReadOptions read = {};
   ListOptions list = {};
   MoveOptions move = {};
+  group::RecordQuery records = {};
   bool s3_etag = false;  ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
   primary::ClockReading deadline = {};  ///< for the start of a write, on the receiver's clock

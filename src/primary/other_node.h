@@ -76,6 +76,8 @@ class OtherNode {
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,
                                                   const std::string& key) = 0;
+  [[nodiscard]] virtual Task<group::RecordChanges> record_changes(
+      const Context& context, const GroupState& state, const group::RecordQuery& query) = 0;
   /// Returns the first page of a listing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
                                                           const GroupState& state,

@@ -60,6 +60,10 @@ class PrimaryReplica final : public group::GroupInterface {
                                               const ReadOptions& options) override {
     return reads_.list(range, options);
   }
+  [[nodiscard]] Task<group::RecordChanges> record_changes(
+      const Context& context, const group::RecordQuery& query) override {
+    return reads_.record_changes(context, *this, query);
+  }
   [[nodiscard]] group::LocalView& local_view() override { return group_->local_view(); }
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;

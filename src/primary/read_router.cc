@@ -90,8 +90,9 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
   for (bool is_ready = lease_.may_read_primary();; is_ready = false) {
     if (!is_ready) GODWIT_CO_CHECK(co_await locator_.until_serving(context));
     const PrimaryLocation primary = lease_.locate_primary();
-    // A listing comes from the catalog: it neither uses the store nor shows the store's health.
-    constexpr bool kUsesStore = !std::is_same_v<T, std::vector<ListEntry>>;
+    // A call that only reads the catalog neither uses the store nor shows the store's health.
+    constexpr bool kUsesStore = std::is_same_v<T, group::ReadResult> || std::is_same_v<T, Head> ||
+                                std::is_same_v<T, NewestRecord>;
     if (kUsesStore && primary.local != nullptr)
       primary.local->idle.record_use(node_.world.mono_now());
     const std::uint32_t epoch = node_.role.epoch();
@@ -221,6 +222,18 @@ Task<NewestRecord> ReadRouter::newest(const Context& context, const std::string&
     return node.newest(call, node_.role.state(), key);
   };
   co_return co_await read_primary<NewestRecord>(context, key, local, remote);
+}
+
+Task<group::RecordChanges> ReadRouter::record_changes(const Context& context,
+                                                      group::GroupInterface& group,
+                                                      const group::RecordQuery& query) {
+  const auto local = [&](const Context& call, Member& /*primary*/) {
+    return node_.group.journal().read(call, group, query);
+  };
+  const auto remote = [&](const Context& call, OtherNode& node) {
+    return node.record_changes(call, node_.role.state(), query);
+  };
+  co_return co_await at_primary<group::RecordChanges>(context, local, remote);
 }
 
 /// Returns the local store that ReadOptions::from names, as a list of one.

@@ -35,6 +35,10 @@ class ReadRouter {
                                 const ReadOptions& options);
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range, const ReadOptions& options);
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key);
+  /// `group` is the facade that this router belongs to.
+  [[nodiscard]] Task<group::RecordChanges> record_changes(const Context& context,
+                                                          group::GroupInterface& group,
+                                                          const group::RecordQuery& query);
   [[nodiscard]] const HedgeCounts& hedges() const { return hedges_; }
 
  private:

@@ -166,7 +166,7 @@ Task<void> Takeover::ensure_range(const Context& context, const Member& primary,
     // Poll, because nothing signals when a silent node times out and counts as unreachable.
     std::ignore = co_await advanced_.wait(limited, world_.mono_now() + kPollInterval);
   }
-  // The settings are listed every second, and a restart or an initial sync hides no write.
+  // Late records reach their readers as changes, and a restart or an initial sync hides no write.
   const bool has_objects = catalog::kind_of(range.prefix).is_user_data ||
                            range.prefix.starts_with(replica::kHistoryKeys);
   if (has_objects && !primary.lacks_keys && role_.epoch() > catalog::kFirstEpoch) {

@@ -263,7 +263,7 @@ SWARM_MUTANTS = [
      "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
     ("changed_tags_unread", "src/replica/version_attributes.cc", "if (!value) co_return stored;",
      "if (BUG || !value) co_return stored;"),
-    ("settings_never_refreshed", "src/objects/record_folder.cc", "if (listed != values_) {", "if (!BUG && listed != values_) {"),
+    ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same) set(", "if (!BUG && !is_same) set("),
 ]
 MUTANTS += SWARM_MUTANTS
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))

@@ -119,6 +119,7 @@ class Network::Way final : public http::Transport {
     const auto call = std::make_shared<Asked>();
     call->head = {.method = request.method, .target = request.target, .headers = request.headers};
     GODWIT_CO_TRY(call->body, co_await read_all(*request.body, request.body_size));
+    network_.traffic_ += call->body.size();
     if (network_.blocked_[{from_, to}]) {
       co_await network_.wait(context);
       co_return broken();
@@ -147,6 +148,7 @@ class Network::Way final : public http::Transport {
     GODWIT_CO_CHECK(co_await network_.travel(context, to, from_));
     if (!call->is_whole) co_return broken();
     http::ServerResponse& answer = call->answer;
+    network_.traffic_ += answer.body.size();
     co_return http::Response{.status = answer.status,
                              .headers = std::move(answer.headers),
                              .body = std::make_unique<MemoryBody>(std::move(answer.body))};

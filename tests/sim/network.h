@@ -40,6 +40,8 @@ class Network {
   /// Keeps the requests to `host` in its sockets for `duration`, as a frozen process does. The host
   /// then serves the requests in random order, even if their senders have stopped waiting.
   void stall(const std::string& host, Duration duration);
+  /// Returns the size of all request and response bodies so far.
+  [[nodiscard]] Bytes traffic() const { return traffic_; }
 
  private:
   struct Host;
@@ -51,6 +53,7 @@ class Network {
 
   World& world_;
   double lost_ = 0;
+  Bytes traffic_ = 0;
   Duration round_trip_{};
   std::map<std::string, std::unique_ptr<Host>> hosts_;
   std::map<std::string, bool> refusing_;

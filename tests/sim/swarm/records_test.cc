@@ -1,0 +1,76 @@
+// Changes of access keys and bucket settings are pushed to the nodes.
+#include <fmt/format.h>
+
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+class PushedRecords : public ScriptedTest {
+ protected:
+  objects::AccessKeys& keys_at(const std::string& store) {
+    return cluster_.node_of(store).gateway->registry().keys();
+  }
+  bool accepts(const std::string& store, const std::string& id) {
+    return std::ranges::count(keys_at(store).usable(), id, &objects::AccessKey::id) > 0;
+  }
+  asio::awaitable<void> create_key(std::string id) {
+    EXPECT_TRUE(co_await keys_at(cluster_.primary()).create(id, ""));
+  }
+  asio::awaitable<void> create_keys(int count) {
+    TaskGroup requests(world_.executor());
+    for (int i = 0; i < count; ++i) requests.spawn(create_key(fmt::format("user{}", i)));
+    co_await requests.join();
+  }
+  Bytes idle_traffic() {
+    settle();
+    const Bytes before = cluster_.network().traffic();
+    wait(5s);
+    return cluster_.network().traffic() - before;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, PushedRecords, testing::Values(Variant{.mode = Mode::semi_sync}),
+                         testing::PrintToStringParamName());
+
+TEST_P(PushedRecords, new_keys_neither_delay_a_revocation_nor_cause_idle_traffic) {
+  run(create_key("leaked"));
+  const Bytes with_one_key = idle_traffic();
+  ASSERT_TRUE(accepts("b", "leaked"));
+  run(create_keys(40));
+  ASSERT_TRUE(result_of(keys_at("a").revoke("leaked")));
+  wait(500ms);
+  EXPECT_FALSE(accepts("b", "leaked"));
+  EXPECT_FALSE(accepts("c", "leaked"));
+  EXPECT_TRUE(accepts("c", "user39"));
+  EXPECT_LT(idle_traffic(), with_one_key * 5 / 4);
+}
+
+TEST_P(PushedRecords, a_returning_primary_learns_what_changed_in_the_next_epoch) {
+  run(create_key("leaked"));
+  must({Verb::create_bucket, "old"});
+  settle();
+  fail_over();
+  ASSERT_TRUE(result_of(keys_at(cluster_.primary()).revoke("leaked")));
+  must({Verb::delete_bucket, "old"});
+  wait(1s);
+  EXPECT_FALSE(accepts("b", "leaked"));
+  EXPECT_FALSE(accepts("c", "leaked"));
+  bring_back();
+  EXPECT_FALSE(accepts("a", "leaked"));
+  EXPECT_FALSE(cluster_.node_of("a").gateway->registry().buckets().records().contains("old"));
+}
+
+TEST_P(PushedRecords, a_key_that_is_rolled_back_is_never_accepted) {
+  settle();
+  isolate_only_a();
+  EXPECT_FALSE(result_of(keys_at("a").create("lost", "")));
+  EXPECT_FALSE(accepts("a", "lost"));
+  fail_over();
+  bring_back();
+  for (const std::string& store : cluster_.options().stores) EXPECT_FALSE(accepts(store, "lost"));
+}
+
+}  // namespace
+}  // namespace godwit::swarm
