@@ -20,6 +20,8 @@ using asio::ip::tcp;
 using boost::system::error_code;
 
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
+/// Limits how long a flood of new connections can delay the open ones.
+constexpr int kMaxAcceptsPerTurn = 256;
 
 ServerResponse plain_error_response(unsigned status, const std::string& why) {
   ServerResponse response{.status = status, .body = why + "\n"};
@@ -116,6 +118,7 @@ Result<void> AsioServer::open() {
   if (!error) acceptor_.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error) acceptor_.bind(local_address, error);
   if (!error) acceptor_.listen(tcp::acceptor::max_listen_connections, error);
+  if (!error) acceptor_.non_blocking(true, error);
   if (error) return fail(cannot_listen(endpoint_.authority(), error));
   endpoint_.port = acceptor_.local_endpoint(error).port();
   tasks_.spawn(accept_all(*this));
@@ -159,9 +162,16 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
       (void)co_await context.sleep(kAcceptPause);
       continue;
     }
-    // Accept up to twice the limit so that excess clients can get a 503. Drop any beyond that.
-    if (server.connections_.size() >= 2 * server.options_.max_connections) continue;
-    server.tasks_.spawn(serve(server, server.make_connection(std::move(socket), peer)));
+    // A turn of the event loop serves every open connection, so also accept all that are waiting.
+    for (int accepted = 1; !error; ++accepted) {
+      // Accept up to twice the limit so that excess clients can get a 503. Drop any beyond that.
+      if (server.connections_.size() < 2 * server.options_.max_connections)
+        server.tasks_.spawn(serve(server, server.make_connection(std::move(socket), peer)));
+      // At the limit, each newcomer evicts a connection, which needs a turn to close.
+      const bool is_full = server.connections_.size() >= server.options_.max_connections;
+      if (is_full || accepted == kMaxAcceptsPerTurn) break;
+      socket = server.acceptor_.accept(peer, error);
+    }
   }
 }
 

@@ -136,6 +136,26 @@ class ServerTest : public testing::Test {
   std::thread thread_;
 };
 
+/// Returns the number of turns of the event loop that pass until `server` has `count` connections.
+Task<std::size_t> turns_until_accepted(World& world, Server& server, std::size_t count) {
+  std::size_t turns = 0;
+  for (; server.connections() < count; ++turns) {
+    co_await asio::post(world.executor(), asio::use_awaitable);
+  }
+  co_await server.stop(0s);
+  co_return turns;
+}
+
+TEST_F(ServerTest, accepts_all_waiting_connections_in_one_turn) {
+  constexpr std::size_t kClients = 60;
+  const auto server = listen(world_, {}, echo);
+  ASSERT_TRUE(server);
+  std::list<RawClient> clients;
+  while (clients.size() < kClients) clients.emplace_back((*server)->endpoint().port);
+  const auto turns = test::run_task(world_, turns_until_accepted(world_, **server, kClients));
+  EXPECT_LT(turns.value(), kClients / 4);
+}
+
 TEST_F(ServerTest, serves_sequential_requests_on_one_connection) {
   start();
   const RawClient client(port_);
