@@ -20,6 +20,9 @@
 
 namespace godwit {
 
+/// The `max_staleness` with which a target also serves reads while it is cut off.
+inline constexpr Duration kUnboundedStaleness = Duration::max();
+
 /// The initial primary of a primary-replica group, or one of the writable stores of a multi-primary
 /// or leaderless group.
 struct StoreConfig {
@@ -112,6 +115,9 @@ struct ReplicationConfig {
   bool allow_weak_quorum = false;  ///< allow write + read quorum <= stores; reads may be stale
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   ReadPreference read_preference = ReadPreference::primary;  ///< default for reads
+  /// How far this node's target may lag behind a primary on another node, and still serve reads
+  /// with `ReadOptions::may_be_stale` alone. 0: never. Otherwise at least one second.
+  Duration max_staleness{};
   ConflictPolicy conflict_resolution = ConflictPolicy::last_write_wins;
   /// The merger for ConflictPolicy::merge: `json`, `join`, `counter`, `set`, `max`, `min`, or a
   /// name from `mergers`.

@@ -524,7 +524,7 @@ std::vector<std::string> ineffective_keys(const Config& config, const Replicatio
   for (const char* const key :
        {"on_insufficient_acks", "read_preference", "enable_failover", "failover_check_interval",
         "failover_check_timeout", "failover_detection_window", "failover_cooldown",
-        "failover_most_per_day", "max_failover_lag"}) {
+        "failover_most_per_day", "max_failover_lag", "max_staleness"}) {
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }
   return ineffective;

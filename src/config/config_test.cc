@@ -241,6 +241,7 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
       world,
       std::string(kTwoStores) +
           "[groups.backups]\nprimary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 1\n"
+          "max_staleness = \"unbounded\"\n"
           "read_preference = \"nearest\"\nconflict_resolution = \"manual\"\n"
           "max_replication_lag_ms = 2500\nlag_alert = \"5m\"\nenable_failover = false\n"
           "failover_cooldown = \"10m\"\nhealth_check_interval_seconds = 0.5\n"
@@ -259,6 +260,7 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   EXPECT_EQ(group.primary.url.find("HIDDEN"), std::string::npos);
   EXPECT_EQ(group.mode, Mode::semi_sync);
   EXPECT_EQ(group.read_preference, ReadPreference::nearest);
+  EXPECT_EQ(group.max_staleness, kUnboundedStaleness);
   EXPECT_EQ(group.conflict_resolution, ConflictPolicy::manual);
   EXPECT_EQ(group.max_replication_lag, 2500ms);
   EXPECT_EQ(group.alerts.lag, Duration(5min));

@@ -120,6 +120,14 @@ Keys<GroupDraft> make_node_link_keys() {
   return keys;
 }
 
+Result<void> read_staleness(GroupDraft& group, const Value& given) {
+  Duration& into = group.config.max_staleness;
+  const auto* const text = std::get_if<std::string>(&given.any);
+  if (text == nullptr || *text != "unbounded") return read_value(given, into);
+  into = kUnboundedStaleness;
+  return {};
+}
+
 Keys<GroupDraft> make_write_keys() {
   using T = GroupDraft;
   return {
@@ -139,7 +147,12 @@ Keys<GroupDraft> make_write_keys() {
           "what a write does without enough targets: `fail` returns an error; `degrade` records "
           "the missing targets as behind, which keeps them from being promoted automatically, and "
           "succeeds"),
-      key("read_preference", GODWIT_FIELD(config.read_preference), "which stores serve reads")};
+      key("read_preference", GODWIT_FIELD(config.read_preference), "which stores serve reads"),
+      {{"max_staleness", "duration, or `unbounded`", "",
+        "how old the data may be with which a target's node serves "
+        "[reads](../concepts/how-it-works.md#local-reads) without asking the primary (default: "
+        "reads are never stale)"},
+       read_staleness}};
 }
 
 Keys<GroupDraft> make_conflict_keys() {

@@ -161,6 +161,17 @@ S3Task<void> authorize_route(Call& call, const Route& route) {
   co_return attempt.check();
 }
 
+bool may_read_stale(const Call& call, const Route& route, const objects::AccessKeys& keys) {
+  const Request& request = call.request;
+  const bool is_listing = route.name == "ListObjects";
+  const bool is_plain_read = route.handler == &get_object && !request.parameter("versionId");
+  if ((!is_listing && !is_plain_read) || call.authorized_version) return false;
+  if (keys.is_recent() && call.buckets.is_recent(request.bucket)) return true;
+  const std::string_view key = is_listing ? request.parameter("prefix").value_or("") : request.key;
+  return keys.is_configured(call.signer.id) &&
+         call.signer.may(route.action.right, request.bucket, key);
+}
+
 S3Task<void> authorize_by_version(const Call& call, Action action, const Object& object,
                                   const group::ReadResult& read) {
   Attempt attempt = attempt_of(call, action.on_version(object.version_id), call.request.key);

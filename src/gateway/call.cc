@@ -58,6 +58,12 @@ http::ServerResponse Call::xml_response(const std::string& document) const {
   return with_document(response(), document);
 }
 
+S3Task<Bucket> Call::bucket() const {
+  GODWIT_CO_TRY(Bucket found, co_await buckets.find(request.bucket, id));
+  found.reads.may_be_stale = may_be_stale;
+  co_return found;
+}
+
 http::ServerResponse Call::upload_response(const std::string& etag,
                                            const Attributes& checksum) const {
   http::ServerResponse result = response();

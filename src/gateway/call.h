@@ -7,6 +7,7 @@
 #include "gateway/admission_control.h"
 #include "gateway/payload.h"
 #include "gateway/xml.h"
+#include "objects/access_keys.h"
 #include "objects/acl.h"
 #include "objects/action.h"
 #include "objects/buckets.h"
@@ -36,6 +37,7 @@ struct Call {
   const BucketSettings* settings = nullptr;
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
+  bool may_be_stale = false;  ///< see `may_read_stale`
 
   [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.
@@ -46,7 +48,7 @@ struct Call {
   [[nodiscard]] http::ServerResponse upload_response(const std::string& etag,
                                                      const Attributes& checksum) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
-  [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
+  [[nodiscard]] S3Task<Bucket> bucket() const;
   [[nodiscard]] ObjectAcl acl_of(const Object& object) const {
     return {buckets, config, request.bucket, id, object};
   }
@@ -84,6 +86,10 @@ struct Route {
 /// Authorizes the route's action. DeleteObjects and CreateBucket need the right only on some part
 /// of the bucket, and their handlers check the rest. Errors: see `Call::authorize`.
 [[nodiscard]] S3Task<void> authorize_route(Call& call, const Route& route);
+/// Returns true if `max_staleness` applies to an authorized request. The request must be a plain
+/// read or listing, and must not rely on a key or a policy that may have been revoked long ago.
+[[nodiscard]] bool may_read_stale(const Call& call, const Route& route,
+                                  const objects::AccessKeys& keys);
 /// Checks that the ACL or the tags of the version in `read` allow `action`.
 /// Errors: AccessDenied; those of the group.
 [[nodiscard]] S3Task<void> authorize_by_version(const Call& call, Action action,

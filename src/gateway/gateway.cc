@@ -234,6 +234,7 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
             headers,
             visitor.settings.get()};
   GODWIT_CO_CHECK(co_await authorize_route(call, *route));
+  call.may_be_stale = may_read_stale(call, *route, registry_.keys());
   Reply operation = visitor.upload ? post_object(call, *visitor.upload, visitor.upload_sizes)
                                    : route->handler(call);
   S3Result<http::ServerResponse> reply = co_await std::move(operation);

@@ -112,6 +112,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   primary::PrimaryReplicaOptions roles{
       .first = config.primary.name,
       .read_preference = config.read_preference,
+      .max_staleness = config.max_staleness,
       .failover = config.failover,
       .nodes = links_->nodes(),
       .has_shared_coordinator = plan.witness || !config.etcd.endpoints.empty()};

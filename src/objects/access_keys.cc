@@ -105,6 +105,10 @@ bool AccessKeys::is_loaded() const {
   return config_.cluster_secret.empty() || (records_ && records_->is_loaded());
 }
 
+bool AccessKeys::is_configured(const std::string& id) const {
+  return std::ranges::count(configured_, id, &AccessKey::id) > 0;
+}
+
 Task<void> AccessKeys::wait_until_loaded() {
   if (is_loaded()) co_return Result<void>();
   GODWIT_CO_TRY(RecordFolder* const folder, records());
@@ -120,7 +124,7 @@ std::vector<KeyInfo> AccessKeys::snapshot() const {
   for (const AccessKey& key : configured_) keys.push_back({.key = key, .is_configured = true});
   if (!records_ || !records_->is_loaded()) return keys;
   for (const auto& [id, record] : records_->values()) {
-    if (record == kRevoked || std::ranges::count(configured_, id, &AccessKey::id) > 0) continue;
+    if (record == kRevoked || is_configured(id)) continue;
     Result<AccessKey> key = decrypt_key(config_.cluster_secret, id, record);
     keys.push_back(key ? KeyInfo{.key = *std::move(key)}
                        : KeyInfo{.key = {.id = id}, .error = key.error().to_string()});
@@ -147,7 +151,7 @@ SecretUse AccessKeys::count_records(const std::string& secrets) const {
   SecretUse use;
   if (!records_ || !records_->is_loaded()) return use;
   for (const auto& [id, record] : records_->values()) {
-    if (record == kRevoked || std::ranges::count(configured_, id, &AccessKey::id) > 0) continue;
+    if (record == kRevoked || is_configured(id)) continue;
     use.add(decrypt_record(secrets, key_label(id), record).secret);
   }
   return use;
@@ -187,7 +191,7 @@ Result<RecordFolder*> AccessKeys::records() {
 }
 
 Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {
-  if (std::ranges::count(configured_, id, &AccessKey::id) > 0) {
+  if (is_configured(id)) {
     co_return fail(Error(Code::precondition_failed,
                          fmt::format("the access key '{}' is defined in the config", id))
                        .with_hint("change the key there, and reload"));

@@ -48,6 +48,10 @@ class AccessKeys {
 
   /// Returns false while `usable` lacks the run-time keys.
   [[nodiscard]] bool is_loaded() const;
+  /// Returns true if the config defines the key, so that no other node can revoke it.
+  [[nodiscard]] bool is_configured(const std::string& id) const;
+  /// See RecordFolder::is_recent.
+  [[nodiscard]] bool is_recent() const { return !records_ || records_->is_recent(); }
   /// Waits until `is_loaded`. Errors: unavailable; timed_out.
   [[nodiscard]] Task<void> wait_until_loaded();
   /// Returns a number that changes whenever `usable` may have.

@@ -237,6 +237,11 @@ std::map<std::string, Fields> Buckets::records() const {
   return all;
 }
 
+bool Buckets::is_recent(const std::string& name) const {
+  const auto found = records_.find(config_.location_of(name).group);
+  return found != records_.end() && found->second.is_recent();
+}
+
 Task<void> Buckets::refresh() {
   for (auto& [group, folder] : records_) GODWIT_CO_CHECK(co_await folder.refresh());
   co_return Result<void>();

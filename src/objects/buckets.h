@@ -55,6 +55,8 @@ class Buckets {
                                                                 BucketSetting setting) const;
   /// Returns this node's copies of the records of all buckets, by bucket name.
   [[nodiscard]] std::map<std::string, Fields> records() const;
+  /// Returns RecordFolder::is_recent for the settings of a bucket.
+  [[nodiscard]] bool is_recent(const std::string& name) const;
   /// Refreshes those copies now.
   [[nodiscard]] Task<void> refresh();
   /// Returns a number that changes whenever `records` may have.

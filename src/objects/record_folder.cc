@@ -71,9 +71,11 @@ Task<void> RecordFolder::load_local_copy() {
 Task<void> RecordFolder::refresh() { return catch_up(Duration::zero()); }
 
 Task<void> RecordFolder::catch_up(Duration max_wait) {
+  const MonoTime begun = group_.context.world().mono_now();
   for (bool has_more = true; has_more; max_wait = Duration::zero()) {
     GODWIT_CO_TRY(has_more, co_await fetch_page(max_wait));
   }
+  complete_at_ = std::max(complete_at_, begun);
   set_loaded();
   co_return Result<void>();
 }

@@ -50,6 +50,10 @@ class RecordFolder {
   void set(const std::string& name, std::optional<std::string> value);
 
   [[nodiscard]] bool is_loaded() const { return is_loaded_; }
+  /// Returns true if the copy has all changes up to ten seconds ago, which outlasts a failover.
+  [[nodiscard]] bool is_recent() const {
+    return group_.context.world().mono_now() < complete_at_ + std::chrono::seconds(10);
+  }
   /// Returns the values by record name. References are valid until the caller suspends.
   [[nodiscard]] const Values& values() const { return values_; }
   /// Returns a number that changes whenever `values` does.
@@ -81,7 +85,8 @@ class RecordFolder {
   /// a listing has yet to show the record. Responses and `set` can overtake each other, so only a
   /// request that was sent later may replace such a value.
   std::map<std::string, std::uint64_t> unconfirmed_;
-  std::multiset<std::uint64_t> requests_;  ///< the generation at the start of each one in flight
+  std::multiset<std::uint64_t> requests_;   ///< the generation at the start of each one in flight
+  MonoTime complete_at_ = MonoTime::min();  ///< the copy has all changes before this time
   bool is_loaded_ = false;
   ConditionVariable loaded_;
 };

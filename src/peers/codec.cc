@@ -85,7 +85,7 @@ GODWIT_MAP_PART(WriteOptions, WriteOptions,
                 (metadata, expected, mode, priority, lock, attributes, bucket, incarnation),
                 /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
-                /*not sent:*/ (preference, region, max_bytes, timeout, request_id));
+                /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_stale));
 GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, request_id));
 GODWIT_MAP(group::RecordCursor, RecordCursor, (journal, changes, is_listing, listed));
@@ -104,6 +104,7 @@ GODWIT_MAP(Receipt, Receipt, (version, etag, superseded, targets, label));
 GODWIT_MAP(WriteResult, WriteResult, (error, receipt, should_retry, replaced));
 GODWIT_MAP(Head, Head, (info, version, from));
 GODWIT_MAP(Newest, Newest, (record));
+GODWIT_MAP(primary::FeedProgress, FeedProgress, (epoch, feed, end, committed));
 GODWIT_MAP(WriteAtRisk, WriteAtRisk, (key, version, removal));
 GODWIT_MAP_PART(MoveReport, MoveReport,
                 (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync),
@@ -197,6 +198,7 @@ GODWIT_INSTANTIATE(WriterRequest);
 GODWIT_INSTANTIATE(catalog::FeedEntry);
 GODWIT_INSTANTIATE(catalog::FeedPage);
 GODWIT_INSTANTIATE(group::RecordChanges);
+GODWIT_INSTANTIATE(primary::FeedProgress);
 GODWIT_INSTANTIATE(primary::Heartbeat);
 GODWIT_INSTANTIATE(replica::Vote);
 GODWIT_INSTANTIATE(transfer::Uploaded);

@@ -97,10 +97,11 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
                               const std::string& name, const Forwarded& call) {
   if (name == "head") co_return encoded(co_await group.head(context, call.key, call.read));
   if (name == "newest") {
-    GODWIT_CO_TRY(auto record, co_await group.newest(context, call.key));
+    GODWIT_CO_TRY(auto record, co_await group.reads().newest(context, call.key));
     co_return encode(Newest{std::move(record)});
   }
   if (name == "records") co_return encoded(co_await group.record_changes(context, call.records));
+  if (name == "progress") co_return encoded(co_await group.reads().progress(context));
   if (name == "move") co_return encoded(co_await group.move_primary(context, call.move));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return encoded(co_await listing->next(context));
@@ -118,8 +119,8 @@ Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchan
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
                            const std::string& name) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
-  const bool is_query =
-      name == "head" || name == "newest" || name == "move" || name == "list" || name == "records";
+  const bool is_query = name == "head" || name == "newest" || name == "move" || name == "list" ||
+                        name == "records" || name == "progress";
   if (!is_write && !is_query && name != "get") {
     co_return needs_upgrade(fmt::format("the node does not know the call 'primary/{}'", name));
   }

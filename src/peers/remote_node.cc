@@ -125,6 +125,11 @@ Task<group::RecordChanges> RemoteNode::record_changes(const Context& context,
                                    encode_call(context, {.state = state, .records = query}));
 }
 
+Task<primary::FeedProgress> RemoteNode::progress(const Context& context, const GroupState& state) {
+  return ask<primary::FeedProgress>(context, calls_, "progress",
+                                    encode_call(context, {.state = state}));
+}
+
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,
                                               const ListOptions& range) {
   return ask<std::vector<ListEntry>>(context, calls_, "list",

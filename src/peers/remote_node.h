@@ -44,6 +44,8 @@ class RemoteNode final : public primary::OtherNode {
   [[nodiscard]] Task<group::RecordChanges> record_changes(const Context& context,
                                                           const GroupState& state,
                                                           const group::RecordQuery& query) override;
+  [[nodiscard]] Task<primary::FeedProgress> progress(const Context& context,
+                                                     const GroupState& state) override;
   [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
                                                   const ListOptions& range) override;
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,

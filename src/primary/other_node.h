@@ -43,6 +43,14 @@ struct WriteAttempt {
 /// the key is being written, in which case only the primary can serve the read.
 using NewestRecord = std::optional<catalog::Record>;
 
+/// The state of the primary's change feed. All writes acknowledged so far are before `end`.
+struct FeedProgress {
+  std::uint32_t epoch = 0;
+  catalog::ReplicaId feed = 0;  ///< the primary's ID; 0 while the primary may still lack writes
+  catalog::FeedPosition end = 0;
+  catalog::FeedPosition committed = 0;
+};
+
 /// The interface to another node of a primary-replica group. Implemented in src/peers.
 ///
 /// Errors of all calls: those of the remote PrimaryReplica; unavailable or timed_out if the node
@@ -78,6 +86,8 @@ class OtherNode {
                                                   const std::string& key) = 0;
   [[nodiscard]] virtual Task<group::RecordChanges> record_changes(
       const Context& context, const GroupState& state, const group::RecordQuery& query) = 0;
+  [[nodiscard]] virtual Task<FeedProgress> progress(const Context& context,
+                                                    const GroupState& state) = 0;
   /// Returns the first page of a listing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
                                                           const GroupState& state,

@@ -61,7 +61,8 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, monitor_),
-      reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, options_.read_preference),
+      reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, local_reads_,
+             options_.read_preference),
       tasks_(world.executor()) {
   group_->replicas().set_arbiter(std::bind_front(&Rollback::judge, &rollback_));
 }
@@ -116,6 +117,8 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   opened->tasks_.spawn(opened->takeover_.run(background));
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
+  opened->tasks_.spawn(opened->local_reads_.run(
+      background, std::bind_front(&ReadRouter::progress, &opened->reads_)));
   co_return opened;
 }
 

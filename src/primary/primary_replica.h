@@ -14,6 +14,7 @@ namespace godwit::primary {
 struct PrimaryReplicaOptions {
   std::string first;  ///< the initial primary of a new group
   ReadPreference read_preference = ReadPreference::primary;
+  Duration max_staleness{};  ///< see ReplicationConfig
   FailoverConfig failover = {};
   /// The other nodes, if each store has its own node. They must outlive the group.
   std::vector<OtherNode*> nodes = {};
@@ -127,10 +128,8 @@ class PrimaryReplica final : public group::GroupInterface {
                                                               ClockReading deadline) {
     return writes_.write_forwarded(context, write, epoch, deadline);
   }
-  /// Returns the primary's versions of `key` from its catalog, without contacting a store.
-  [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key) {
-    return reads_.newest(context, key);
-  }
+  /// Returns the router, for the queries that only other nodes make.
+  [[nodiscard]] ReadRouter& reads() { return reads_; }
   /// Checks that a write that was pushed in `epoch` may be acknowledged.
   /// Errors: unavailable if this node knows a later epoch, whichever store is its primary.
   [[nodiscard]] Result<void> check_writer(std::uint32_t epoch) const;
@@ -161,6 +160,7 @@ class PrimaryReplica final : public group::GroupInterface {
   PrimaryMover mover_;
   PrimaryLocator locator_;
   WriteRouter writes_;
+  LocalReads local_reads_{node_, *lease_, options_.max_staleness};
   ReadRouter reads_;
   CancelSource stopped_;
   TaskGroup tasks_;

@@ -168,6 +168,12 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
     if (options.from != node_.role.primary()) co_return co_await remote(context, *node);
     co_return co_await read_primary<T>(context, key, local, remote);
   }
+  if (Member* const store = stale_store(key, options)) {
+    Result<T> result = co_await local(context, *store);
+    const Result<NewestRecord> committed = co_await local_reads_.confirm_key(*store, key);
+    const bool is_confirmed = committed && *committed && is_wanted(result, **committed);
+    if (is_final(result) && is_confirmed && stale_store(key, options) == store) co_return result;
+  }
   const ReadPreference preference = options.preference.value_or(default_preference_);
   const bool avoids_primary = preference == ReadPreference::secondary_only;
   std::vector<Member*> order = preferred_stores(options);
@@ -236,6 +242,37 @@ Task<group::RecordChanges> ReadRouter::record_changes(const Context& context,
   co_return co_await at_primary<group::RecordChanges>(context, local, remote);
 }
 
+Task<FeedProgress> ReadRouter::progress(const Context& context) {
+  const auto local = [&](const Context& call, Member& primary) {
+    return progress_of(call, primary);
+  };
+  const auto remote = [&](const Context& call, OtherNode& node) {
+    return node.progress(call, node_.role.state());
+  };
+  co_return co_await at_primary<FeedProgress>(context, local, remote);
+}
+
+Task<FeedProgress> ReadRouter::progress_of(const Context& context, const Member& primary) {
+  FeedProgress progress{.epoch = node_.role.epoch()};
+  replica::Replica& source = *primary.replica;
+  if (!takeover_.is_done() || primary.lacks_keys || !source.self().is_complete) co_return progress;
+  if (source.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await source.catalog().drain(context));
+  // Targets keep following a deposed primary's feed, so their progress counts only while it serves.
+  if (node_.role.epoch() != progress.epoch || !lease_.check_serving()) co_return progress;
+  progress.feed = source.self().id;
+  progress.end = progress.committed = source.self().last;
+  if (gate_.is_enabled())
+    progress.committed = node_.group.writes().commits().committed_position(primary);
+  co_return progress;
+}
+
+/// Returns the target that may serve `key`, or a listing below `key`, without asking the primary.
+Member* ReadRouter::stale_store(const std::string& key, const ReadOptions& options) const {
+  const bool may_be_stale = options.may_be_stale && options.preference != ReadPreference::primary &&
+                            catalog::kind_of(key).is_user_data;
+  return may_be_stale ? local_reads_.recent_store() : nullptr;
+}
+
 /// Returns the local store that ReadOptions::from names, as a list of one.
 Result<std::vector<Member*>> ReadRouter::named_store(const std::string& store) const {
   const auto member = node_.group.replicas().find(store);
@@ -278,7 +315,8 @@ bool ReadRouter::is_readable(const Member& target, const replica::Peer& primary)
   return works && !target.is_paused() && lag <= node_.group.options().max_replication_lag;
 }
 
-/// A listing. It is served by the primary's node, which alone knows which stores are caught up.
+/// A listing. It is served by the primary's node, which alone knows which stores are caught up,
+/// unless the listing may be stale.
 class ReadRouter::RoutedListing final : public Listing {
  public:
   using Entries = std::vector<ListEntry>;
@@ -291,12 +329,29 @@ class ReadRouter::RoutedListing final : public Listing {
     const auto remote = [&](const Context& call, OtherNode& node) {
       return node.list(call, router_.node_.role.state(), range_);
     };
-    GODWIT_CO_TRY(Entries page, co_await router_.at_primary<Entries>(context, local, remote));
-    if (!page.empty()) range_.start_after = page.back().key;
-    co_return page;
+    std::optional<Entries> page;
+    if (Member* const store = router_.stale_store(range_.prefix, options_))
+      page = co_await stale_page(context, *store);
+    if (!page) {
+      GODWIT_CO_TRY(page, co_await router_.at_primary<Entries>(context, local, remote));
+    }
+    if (!page->empty()) range_.start_after = page->back().key;
+    co_return *std::move(page);
   }
 
  private:
+  /// Returns the next page from this node's target, or nullopt if the primary must serve the page.
+  asio::awaitable<std::optional<Entries>> stale_page(const Context& context, Member& store) {
+    local_.reset();
+    const std::unique_ptr<Listing> listing = group::list_from(std::vector{&store}, range_);
+    Result<Entries> page = co_await listing->next(context);
+    const Result<bool> is_committed =
+        co_await router_.local_reads_.confirm_range(context, store, range_);
+    const bool is_recent = router_.stale_store(range_.prefix, options_) == &store;
+    if (!page || !is_committed.value_or(false) || !is_recent) co_return std::nullopt;
+    co_return *std::move(page);
+  }
+
   /// Returns the next page. Chooses the stores again after an error or a change of the primary.
   Task<Entries> resume(const Context& context, Member& primary) {
     const std::uint32_t epoch = router_.node_.role.epoch();

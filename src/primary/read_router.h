@@ -7,26 +7,29 @@
 #include "primary/commit_gate.h"
 #include "primary/hedged_read.h"
 #include "primary/inherited_versions.h"
+#include "primary/local_reads.h"
 #include "primary/primary_locator.h"
 #include "primary/takeover.h"
 
 namespace godwit::primary {
 
 /// Chooses the store that serves each read or listing. A target serves a key only if it has the
-/// primary's version of the key, so every read that names no store passes through `read_primary`.
+/// primary's version of the key, so every read that names no store passes through `read_primary`,
+/// unless the read may be stale and LocalReads allows it.
 /// The public calls are those of PrimaryReplica. Thread safety: engine executor only.
 class ReadRouter {
  public:
   /// `preference` applies to reads that specify none. All references must outlive this object.
   ReadRouter(const LocalNode& node, const PrimaryLease& lease, PrimaryLocator& locator,
              Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
-             ReadPreference preference)
+             const LocalReads& local_reads, ReadPreference preference)
       : node_(node),
         lease_(lease),
         locator_(locator),
         takeover_(takeover),
         gate_(gate),
         inherited_(inherited),
+        local_reads_(local_reads),
         default_preference_(preference) {}
 
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
@@ -34,11 +37,13 @@ class ReadRouter {
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
                                 const ReadOptions& options);
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range, const ReadOptions& options);
+  /// Returns the primary's versions of `key` from its catalog, without contacting a store.
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key);
   /// `group` is the facade that this router belongs to.
   [[nodiscard]] Task<group::RecordChanges> record_changes(const Context& context,
                                                           group::GroupInterface& group,
                                                           const group::RecordQuery& query);
+  [[nodiscard]] Task<FeedProgress> progress(const Context& context);
   [[nodiscard]] const HedgeCounts& hedges() const { return hedges_; }
 
  private:
@@ -59,6 +64,8 @@ class ReadRouter {
                                        const std::string& key, const Local& local);
   [[nodiscard]] Result<std::vector<Member*>> named_store(const std::string& store) const;
   [[nodiscard]] std::vector<Member*> preferred_stores(const ReadOptions& options);
+  [[nodiscard]] Member* stale_store(const std::string& key, const ReadOptions& options) const;
+  [[nodiscard]] Task<FeedProgress> progress_of(const Context& context, const Member& primary);
   [[nodiscard]] bool is_readable(const Member& target, const replica::Peer& primary) const;
 
   const LocalNode& node_;
@@ -67,6 +74,7 @@ class ReadRouter {
   Takeover& takeover_;
   CommitGate& gate_;
   InheritedVersions& inherited_;
+  const LocalReads& local_reads_;
   const ReadPreference default_preference_;
   HedgeCounts hedges_;
   std::size_t round_robin_ = 0;

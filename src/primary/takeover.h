@@ -33,6 +33,8 @@ class Takeover {
 
   /// Tracks which stores the primary has caught up with, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context);
+  /// Returns true if no other store can have a write that the primary lacks.
+  [[nodiscard]] bool is_done();
   /// Returns the stores that may hold writes that the primary lacks, but are not asked.
   [[nodiscard]] std::vector<const replica::Peer*> unqueried();
   /// Returns the stores that the primary has not caught up with in this epoch.
@@ -85,7 +87,6 @@ class Takeover {
     }
   };
   [[nodiscard]] std::deque<Source>& sources();
-  [[nodiscard]] bool is_done();
   void add_source(replica::Peer* peer);
   [[nodiscard]] Task<void> fetch_from(const Context& context, const Member& primary,
                                       const Source& source, const catalog::FeedEntry& entry,

@@ -326,6 +326,7 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node,
     node.coordinator = std::move(local).value();
   }
   primary::PrimaryReplicaOptions roles{.first = options_.stores.front(),
+                                       .max_staleness = options_.max_staleness,
                                        .failover = {.cooldown = 0s, .most_per_day = 1000},
                                        .nodes = node.links->nodes(),
                                        .has_shared_coordinator = has_shared_coordinator};

@@ -49,6 +49,7 @@ class Cluster {
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
     double late = 0;  ///< fraction of store writes that get no response but take effect later
+    Duration max_staleness{};
     Duration keep_versions{};
     Duration scrub_interval{};
     Detection detection = {};
