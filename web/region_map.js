@@ -104,6 +104,7 @@ function Target({group, target}) {
         ['Lag', duration(target.lag_ms)],
         ['Queue', target.tasks === null ? 'unknown' : count(target.tasks)],
         target.round_trip_ms > 0 && target.health !== 'unhealthy' && ['Round trip', duration(target.round_trip_ms)],
+        target.reads_locally && ['Reads', 'local'],
         target.dead_letters > 0 && ['Dead letters', count(target.dead_letters)],
         target.last_comparison && ['Compared', target.compared],
       ]}/>

@@ -103,9 +103,12 @@ struct TargetStatus {
   /// The age of the oldest acknowledged write, or detected external change at the primary, that has
   /// not reached the target. 0 if there is none.
   Duration lag{};
-  Duration round_trip{};      ///< smoothed health-check latency; 0: not measured yet
-  std::uint64_t workers = 0;  ///< maximum number of concurrent copies
-  std::uint64_t active = 0;   ///< copies in flight
+  /// With a primary and a node per store, the smoothed round trip between the target's node and the
+  /// primary's node. Otherwise the latency of health checks. 0: unknown.
+  Duration round_trip{};
+  std::uint64_t workers = 0;   ///< maximum number of concurrent copies
+  std::uint64_t active = 0;    ///< copies in flight
+  bool reads_locally = false;  ///< the target's node now serves reads within `max_staleness`
 
   /// Returns the end time of the last comparison of all keys, provided that the target now has
   /// everything that the comparison found missing.

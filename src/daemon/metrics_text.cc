@@ -161,7 +161,7 @@ const std::vector<TargetMetric>& target_metrics() {
       {"godwit_deliveries_active", Kind::gauge, "Deliveries in flight.",
        [](T t) { return double(t.active); }},
       {"godwit_round_trip_seconds", Kind::gauge,
-       "Smoothed probe round-trip time; 0 before the first.",
+       "Smoothed round trip of probes, or from the target's node to the primary's; 0 if unknown.",
        [](T t) { return seconds(t.round_trip); }},
       {"godwit_replicated_total", Kind::counter, "Writes replicated, each counted once.",
        [](T t) { return double(t.counts.replicated); }},

@@ -61,7 +61,10 @@ Shape shape_of(const TargetStatus& target) {
         "end of the last comparison, if it covered all keys and the target misses no object"},
        {"why_failed", if_any(target.why_failed)},
        {"last_error", if_any(target.last_error)},
-       {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip)}}};
+       {"reads_locally", only_if(target.reads_locally, true),
+        "the target's node now serves reads within max_staleness"},
+       {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip),
+        "with a node per store: to the primary's node; otherwise of health checks"}}};
 }
 
 Shape shape_of(const Refusal& refusal) {

@@ -43,6 +43,7 @@ struct Neighbour {
   std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
   MonoTime responded{};  ///< when `response` arrived
   MonoTime called{};     ///< when the node's last heartbeat request arrived
+  MovingAverage round_trip = {};
   MonoTime reachable_until{};
   MonoTime vouches_until{};  ///< until when the node cannot find this node dead
   MonoTime follows_until{};  ///< until when the node has promised not to start a failover
@@ -116,7 +117,10 @@ class MultiNodeLease final : public PrimaryLease {
             .is_reconfiguring = !other->failure && other->is_reconfiguring,
             .forwards_streams = !other->failure && other->response.forwards_streams,
             .clock = {.reading = other->response.clock, .arrival = other->responded},
-            .time = other->time_at(world_.mono_now())};
+            .time = other->time_at(world_.mono_now()),
+            .round_trip = other->failure ? Duration() : other->round_trip.value,
+            .primary_round_trip = other->failure ? Duration() : other->response.primary_round_trip,
+            .reads_locally = !other->failure && other->response.reads_locally};
   }
 
   asio::awaitable<void> refresh(const Context& context, const std::string& store) override {
@@ -356,6 +360,7 @@ class MultiNodeLease final : public PrimaryLease {
       other.response = *std::move(response);
       other.observe(other.response);
       other.responded = world_.mono_now();
+      other.round_trip.add(other.responded - sent);
       other.reachable_until = other.responded + ttl_;
       other.vouches_until =
           other.response.follows ? sent + less_drift(kSilenceUntilDead) : MonoTime();

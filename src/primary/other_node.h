@@ -30,6 +30,9 @@ struct Heartbeat {
   ClockReading clock = {};        ///< the sender's time
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   HybridTime time = {};           ///< the timestamp that the sender would give a write
+  // In a response only: see TargetStatus.
+  Duration primary_round_trip{};
+  bool reads_locally = false;
 };
 
 /// The result of one attempt at a write.

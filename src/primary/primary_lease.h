@@ -54,6 +54,9 @@ struct NodeView {
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   RemoteClock clock = {};
   HybridTime time = {};  ///< at least the timestamp of any write that the node has made; 0: unknown
+  Duration round_trip{};          ///< of this node's heartbeats, smoothed
+  Duration primary_round_trip{};  ///< as the node reports it; 0: unknown
+  bool reads_locally = false;     ///< as the node reports it
 };
 
 /// Decides which node may serve the primary, when the primary is lost, and when it may be replaced.

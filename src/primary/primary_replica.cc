@@ -143,6 +143,13 @@ Result<void> PrimaryReplica::check_writer(std::uint32_t epoch) const {
                           role_.primary(), role_.epoch()));
 }
 
+Heartbeat PrimaryReplica::receive(const Heartbeat& heartbeat) {
+  Heartbeat response = lease_->receive(heartbeat);
+  response.primary_round_trip = lease_->node_of(role_.primary()).round_trip;
+  response.reads_locally = local_reads_.recent_store() != nullptr;
+  return response;
+}
+
 // Status and metrics.
 
 GroupStatus PrimaryReplica::status() const {
@@ -165,6 +172,13 @@ GroupStatus PrimaryReplica::status() const {
   for (replica::Peer* const peer : group_->replicas().peers()) {
     const auto target = std::ranges::find(status.targets, peer->name(), &TargetStatus::name);
     if (target == status.targets.end()) continue;
+    if (!options_.nodes.empty()) {
+      const NodeView node = lease_->node_of(target->name);
+      const bool is_own = node.remote == nullptr;
+      target->round_trip =
+          is_own ? lease_->node_of(role_.primary()).round_trip : node.primary_round_trip;
+      target->reads_locally = is_own ? local_reads_.recent_store() != nullptr : node.reads_locally;
+    }
     const bool primary_lacks_writes = local != nullptr && !peer->self().is_paused &&
                                       !group_->replicas().follower(*local, *peer).has_all();
     if (primary_lacks_writes) {

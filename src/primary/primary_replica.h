@@ -114,7 +114,7 @@ class PrimaryReplica final : public group::GroupInterface {
 
   // Calls from other nodes (other_node.h).
 
-  [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat) { return lease_->receive(heartbeat); }
+  [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat);
   /// Makes this node's epoch durable. Call before responding to a heartbeat. Errors: disk errors.
   [[nodiscard]] Task<void> save_epoch(const Context& context) { return saved_epoch_.save(context); }
   /// Adopts the sending node's view of the primary and epoch, if newer, before a forwarded call.

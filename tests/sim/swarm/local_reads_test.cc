@@ -65,6 +65,16 @@ TEST_P(StaleReads, cost_no_round_trip_and_end_during_a_partition) {
   EXPECT_EQ(read_at("b"), "new");
 }
 
+TEST_P(StaleReads, every_node_reports_the_round_trip_and_the_local_reads_of_each_target) {
+  for (const sim::Cluster::Node& node : cluster_.nodes()) {
+    for (const TargetStatus& target : node.group->status().targets) {
+      EXPECT_GE(target.round_trip, kRoundTrip) << node.name << " on " << target.name;
+      EXPECT_LT(target.round_trip, 2 * kRoundTrip);
+      EXPECT_TRUE(target.reads_locally);
+    }
+  }
+}
+
 TEST_P(StaleReads, a_freeze_does_not_extend_the_bound) {
   cluster_.freeze(cluster_.node_of("b"), kBound + 1s);
   put("new");
