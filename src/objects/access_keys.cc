@@ -125,9 +125,14 @@ std::vector<KeyInfo> AccessKeys::snapshot() const {
   if (!records_ || !records_->is_loaded()) return keys;
   for (const auto& [id, record] : records_->values()) {
     if (record == kRevoked || is_configured(id)) continue;
-    Result<AccessKey> key = decrypt_key(config_.cluster_secret, id, record);
-    keys.push_back(key ? KeyInfo{.key = *std::move(key)}
-                       : KeyInfo{.key = {.id = id}, .error = key.error().to_string()});
+    auto& [source, info] = decrypted_[id];
+    if (source.empty() || source != record) {
+      Result<AccessKey> key = decrypt_key(config_.cluster_secret, id, record);
+      info = key ? KeyInfo{.key = *std::move(key)}
+                 : KeyInfo{.key = {.id = id}, .error = key.error().to_string()};
+      source = record;
+    }
+    keys.push_back(info);
   }
   return keys;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -44,7 +45,10 @@ class AccessKeys {
   /// Replaces the configured keys.
   void configure(std::vector<AccessKey> keys);
   /// Changes the `generation`. Call after a change of the cluster secret.
-  void invalidate() { ++reloads_; }
+  void invalidate() {
+    ++reloads_;
+    decrypted_.clear();
+  }
 
   /// Returns false while `usable` lacks the run-time keys.
   [[nodiscard]] bool is_loaded() const;
@@ -89,6 +93,8 @@ class AccessKeys {
   const Config& config_;
   std::vector<AccessKey> configured_;
   std::uint64_t reloads_ = 0;
+  /// Each key's last record and its content, so that one change does not decrypt all keys again.
+  mutable std::map<std::string, std::pair<std::string, KeyInfo>> decrypted_;
   std::optional<RecordFolder> records_;  ///< absent without a cluster secret or an open group
 };
 
