@@ -165,7 +165,7 @@ bool may_read_stale(const Call& call, const Route& route, const objects::AccessK
   const Request& request = call.request;
   const bool is_listing = route.name == "ListObjects";
   const bool is_plain_read = route.handler == &get_object && !request.parameter("versionId");
-  if ((!is_listing && !is_plain_read) || call.authorized_version) return false;
+  if (!is_listing && !is_plain_read) return false;
   if (keys.is_recent() && call.buckets.is_recent(request.bucket)) return true;
   const std::string_view key = is_listing ? request.parameter("prefix").value_or("") : request.key;
   return keys.is_configured(call.signer.id) &&

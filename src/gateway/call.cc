@@ -58,18 +58,22 @@ http::ServerResponse Call::xml_response(const std::string& document) const {
   return with_document(response(), document);
 }
 
-S3Task<Bucket> Call::bucket() const {
-  GODWIT_CO_TRY(Bucket found, co_await buckets.find(request.bucket, id));
-  found.reads.may_be_stale = may_be_stale;
-  co_return found;
-}
-
 http::ServerResponse Call::upload_response(const std::string& etag,
                                            const Attributes& checksum) const {
   http::ServerResponse result = response();
   result.headers.add("ETag", quoted(etag));
   add_checksum(result.headers, checksum);
   return result;
+}
+
+S3Task<Bucket> Call::bucket(const std::string& name) const {
+  GODWIT_CO_TRY(Bucket found, co_await buckets.find(name, id));
+  found.reads.may_be_stale = may_be_stale;
+  if (permit) {
+    found.context = found.context.with_permit(permit);
+    found.reads.preference = ReadPreference::primary;
+  }
+  co_return found;
 }
 
 S3Task<Document> read_document(const Call& call) {
@@ -133,7 +137,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   call.record.source = fmt::format("{}/{}", name.bucket, name.key);
   const Action action = iam("GetObject").on_version(name.version_id.value_or(""));
   GODWIT_CO_CHECK(co_await call.authorize(action, name.bucket, name.key));
-  GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
+  GODWIT_CO_TRY(Bucket bucket, co_await call.bucket(name.bucket));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
   GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));

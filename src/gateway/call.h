@@ -38,6 +38,8 @@ struct Call {
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
   bool may_be_stale = false;  ///< see `may_read_stale`
+  /// Set if another node has forwarded the request.
+  std::shared_ptr<const WritePermit> permit = {};
 
   [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.
@@ -48,7 +50,8 @@ struct Call {
   [[nodiscard]] http::ServerResponse upload_response(const std::string& etag,
                                                      const Attributes& checksum) const;
   /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
-  [[nodiscard]] S3Task<Bucket> bucket() const;
+  [[nodiscard]] S3Task<Bucket> bucket() const { return bucket(request.bucket); }
+  [[nodiscard]] S3Task<Bucket> bucket(const std::string& name) const;
   [[nodiscard]] ObjectAcl acl_of(const Object& object) const {
     return {buckets, config, request.bucket, id, object};
   }
@@ -86,8 +89,9 @@ struct Route {
 /// Authorizes the route's action. DeleteObjects and CreateBucket need the right only on some part
 /// of the bucket, and their handlers check the rest. Errors: see `Call::authorize`.
 [[nodiscard]] S3Task<void> authorize_route(Call& call, const Route& route);
-/// Returns true if `max_staleness` applies to an authorized request. The request must be a plain
-/// read or listing, and must not rely on a key or a policy that may have been revoked long ago.
+/// Returns true if `max_staleness` applies to a request, unless its object authorizes it. The
+/// request must be a plain read or listing, and must not rely on a key or a policy that may have
+/// been revoked long ago.
 [[nodiscard]] bool may_read_stale(const Call& call, const Route& route,
                                   const objects::AccessKeys& keys);
 /// Checks that the ACL or the tags of the version in `read` allow `action`.

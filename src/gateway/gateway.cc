@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/form_upload.h"
+#include "gateway/forwarded_exchange.h"
 #include "gateway/web_calls.h"
 #include "http/stream.h"
 
@@ -59,6 +60,13 @@ struct Gateway::Visitor {
   SizeRange upload_sizes;
 };
 
+/// A request that another node has forwarded.
+struct Gateway::Forwarded {
+  const std::string& view;  ///< of the sender
+  std::shared_ptr<const WritePermit> permit;
+  bool is_accepted = false;
+};
+
 Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
     : world_(world),
       log_(log),
@@ -76,13 +84,26 @@ Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& m
                                   [this](http::Exchange& exchange) { return handle(exchange); }));
   registry_.start();
   expiry_.start();
+  set_forwarded_handler(std::bind_front(&Gateway::handle_forwarded, this));
   return {};
+}
+
+void Gateway::set_forwarded_handler(const group::RequestChannel::Handler& handler) {
+  for (const auto& [name, served] : registry_.groups()) {
+    if (auto* const channel = served.replicas->requests()) channel->set_handler(handler);
+  }
 }
 
 asio::awaitable<void> Gateway::stop(Duration grace) {
   if (!server_) co_return;
-  http::Alarm grace_timer(world_, world_.mono_now() + grace, [this] { registry_.cancel(); });
+  http::Alarm grace_timer(world_, world_.mono_now() + grace, [this] {
+    registry_.cancel();
+    grace_ended_.cancel();
+  });
+  set_forwarded_handler(nullptr);
   co_await server_->stop(grace);
+  const Context unlimited(world_);
+  std::ignore = co_await forwarded_ended_.wait_until(unlimited, [this] { return forwarded_ == 0; });
   (void)co_await grace_timer.stop();
   registry_.cancel();
   co_await expiry_.join();
@@ -97,6 +118,36 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
       .time = world_.wall_now(), .request_id = new_request_id(), .address = head.peer};
   http::Headers headers;
   S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers);
+  co_await respond(exchange, std::move(reply), record, headers);
+  record.duration = world_.mono_now() - begun;
+  count(record);
+  if (observer_) observer_(record);
+}
+
+/// Executes a request for another node, which counts it and writes the access log.
+asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::string head,
+                                                std::shared_ptr<const WritePermit> permit) {
+  std::optional<ForwardedHead> decoded = ForwardedHead::decode(head);
+  if (!decoded) co_return;
+  ++forwarded_;
+  ForwardedExchange exchange(link, *std::move(decoded), grace_ended_.token());
+  Forwarded forwarded{exchange.request().view, std::move(permit)};
+  AccessRecord record{.request_id = exchange.request().request_id};
+  http::Headers headers;
+  S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers, &forwarded);
+  if (forwarded.is_accepted) {
+    co_await respond(exchange, std::move(reply), record, headers);
+    co_await exchange.finish(record);
+  }
+  --forwarded_;
+  forwarded_ended_.notify_all();
+}
+
+/// Logs the result of a request, and sends it unless the operation has responded.
+asio::awaitable<void> Gateway::respond(http::Exchange& exchange,
+                                       S3Result<http::ServerResponse> reply, AccessRecord& record,
+                                       const http::Headers& headers) {
+  const http::RequestHead& head = exchange.head();
   std::string cause;
   if (!reply) {
     record.error = reply.error().code.name;
@@ -112,9 +163,6 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
     // Ignore a send failure: the client has disconnected, so nobody is left to notify.
     std::ignore = co_await exchange.respond(*std::move(reply));
   }
-  record.duration = world_.mono_now() - begun;
-  count(record);
-  if (observer_) observer_(record);
 }
 
 /// Checks the signature of a request or of its form. A preflight repeats the URL, and so the
@@ -196,7 +244,8 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
   co_return S3Result<void>();
 }
 
-Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers) {
+Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers,
+                     Forwarded* forwarded) {
   if (const std::string_view check = health_check_of(exchange.head()); !check.empty()) {
     record.operation = "HealthCheck";
     const bool is_healthy = check == "live" || !is_ready_ || is_ready_();
@@ -217,7 +266,7 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
   }
   GODWIT_CO_TRY(const Route* route, find_route(request));
   record.operation = visitor.upload ? "PostObject" : route->name;
-  GODWIT_CO_CHECK(admission_.for_request(key));
+  if (forwarded == nullptr) GODWIT_CO_CHECK(admission_.for_request(key));
   GODWIT_CO_TRY(const auto payload,
                 Payload::open(world_, exchange, request, visitor.authenticated));
   Call call{world_,
@@ -233,14 +282,37 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
             record,
             headers,
             visitor.settings.get()};
-  GODWIT_CO_CHECK(co_await authorize_route(call, *route));
-  call.may_be_stale = may_read_stale(call, *route, registry_.keys());
+  if (forwarded == nullptr) co_return co_await execute(call, *route, visitor);
+
+  GODWIT_CO_TRY(const std::string view, co_await view_of(call));
+  if (view != forwarded->view) co_return http::ServerResponse();
+  call.permit = forwarded->permit;
+  S3Result<http::ServerResponse> reply = co_await execute(call, *route, visitor);
+  // The sender can repeat a read without this gateway.
+  const bool is_busy =
+      !reply && (reply.error().code == kSlowDown || grace_ended_.token().cancelled());
+  forwarded->is_accepted = !is_busy || !request.is_read() || exchange.has_responded();
+  co_return reply;
+}
+
+/// Authorizes a request, and executes it here or at the primary's node.
+Reply Gateway::execute(Call& call, const Route& route, const Visitor& visitor) {
+  // A write is authorized before its body takes memory. The authorization of a read can have steps.
+  const bool is_read = call.request.is_read();
+  if (!is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));
+  call.may_be_stale = may_read_stale(call, route, registry_.keys());
+  if (!call.permit && !visitor.upload) {
+    GODWIT_CO_TRY(const bool is_done, co_await forwarder_.forward(call, route));
+    if (is_done) co_return http::ServerResponse{.status = call.record.status};
+  }
+  if (is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));
+  if (call.authorized_version) call.may_be_stale = false;
   Reply operation = visitor.upload ? post_object(call, *visitor.upload, visitor.upload_sizes)
-                                   : route->handler(call);
+                                   : route.handler(call);
   S3Result<http::ServerResponse> reply = co_await std::move(operation);
-  record.bytes_received = payload->bytes_read();
+  call.record.bytes_received = call.payload.bytes_read();
   // If the request body was rejected, report why: the store's error only says that a read failed.
-  if (const auto& why = payload->refusal()) co_return std::unexpected(*why);
+  if (const auto& why = call.payload.refusal()) co_return std::unexpected(*why);
   co_return reply;
 }
 

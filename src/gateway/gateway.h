@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gateway/call.h"
+#include "gateway/forwarder.h"
 #include "godwit/log.h"
 #include "objects/expiry.h"
 #include "objects/registry.h"
@@ -45,13 +46,22 @@ class Gateway {
 
  private:
   struct Visitor;
+  struct Forwarded;
 
   [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
+  [[nodiscard]] asio::awaitable<void> handle_forwarded(http::Exchange& link, std::string head,
+                                                       std::shared_ptr<const WritePermit> permit);
+  void set_forwarded_handler(const group::RequestChannel::Handler& handler);
+  [[nodiscard]] asio::awaitable<void> respond(http::Exchange& exchange,
+                                              S3Result<http::ServerResponse> reply,
+                                              AccessRecord& record, const http::Headers& headers);
   [[nodiscard]] S3Result<void> authenticate(const http::RequestHead& head, Visitor& visitor);
   [[nodiscard]] S3Task<void> identify(http::Exchange& exchange, Visitor& visitor);
   [[nodiscard]] S3Task<void> admit(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
                                    http::Headers& headers);
-  [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers);
+  [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers,
+                            Forwarded* forwarded = nullptr);
+  [[nodiscard]] Reply execute(Call& call, const Route& route, const Visitor& visitor);
   [[nodiscard]] http::ServerResponse error_response(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
   void log_request(const http::RequestHead& head, const AccessRecord& record,
@@ -65,6 +75,10 @@ class Gateway {
   std::uint64_t keys_generation_ = 0;  ///< of the keys in `authenticator_`
   Uploads uploads_{world_, log_};
   AdmissionControl admission_;
+  Forwarder forwarder_{registry_};
+  std::size_t forwarded_ = 0;  ///< requests of other nodes in progress
+  ConditionVariable forwarded_ended_;
+  CancelSource grace_ended_;
   RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
   RequestMetrics metrics_;
   Expiry expiry_{world_, registry_, uploads_, log_, metrics_.expired};

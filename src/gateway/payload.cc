@@ -121,8 +121,13 @@ S3Result<transfer::Incoming> Payload::incoming() {
 Task<std::size_t> Payload::read(MutableByteSpan into) {
   if (refusal_) co_return reject(*refusal_);
   while (!has_ended_) {
-    Task<std::size_t> next = file_ != nullptr ? file_->read(into) : exchange_.read(into);
+    Body* const source = unread_ ? &*unread_ : file_;
+    Task<std::size_t> next = source != nullptr ? source->read(into) : exchange_.read(into);
     const Result<std::size_t> count = co_await std::move(next);
+    if (unread_ && count == 0U) {
+      unread_.reset();
+      continue;
+    }
     if (!count && count.error().code() == Code::cancelled) {
       co_return reject({kUnavailable,
                         "a switchover or another write has interrupted the upload: send it again"});

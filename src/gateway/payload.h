@@ -37,6 +37,8 @@ class Payload final : public Body {
     file_ = &file;
     size_ = size;
   }
+  /// Puts back the first bytes of the request's body. Call before the first `read`.
+  void unread(std::string bytes) { unread_.emplace(std::move(bytes)); }
   /// Returns the number of decoded bytes that have been read.
   [[nodiscard]] Bytes bytes_read() const { return bytes_read_; }
 
@@ -68,6 +70,7 @@ class Payload final : public Body {
   http::Exchange& exchange_;
   Bytes max_size_;
   Body* file_ = nullptr;
+  std::optional<MemoryBody> unread_;
   std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;
   Bytes bytes_read_ = 0;

@@ -27,6 +27,7 @@ struct Request {
   http::Headers headers;
 
   [[nodiscard]] std::optional<std::string_view> parameter(std::string_view name) const;
+  [[nodiscard]] bool is_read() const { return method == "GET" || method == "HEAD"; }
 };
 
 /// Parses a request. The bucket comes from `host` if that is BUCKET.`domain`, otherwise from the

@@ -10,6 +10,7 @@
 #include "group/events.h"
 #include "group/local_view.h"
 #include "group/record_journal.h"
+#include "group/request_channel.h"
 #include "replica/types.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
@@ -70,6 +71,8 @@ class GroupInterface {
 
   /// Returns the view of this node's catalogs, which is valid for the lifetime of the group.
   [[nodiscard]] virtual LocalView& local_view() = 0;
+  /// Returns the channel to the primary's node, or null if the group has no primary.
+  [[nodiscard]] virtual RequestChannel* requests() { return nullptr; }
   /// Returns the group's status. ReplicatedStore later adds its event handler counters.
   [[nodiscard]] virtual GroupStatus status() const = 0;
   [[nodiscard]] virtual ReplicationMetrics metrics() const = 0;

@@ -81,6 +81,8 @@ Task<void> RpcClient::check_status(const Response& response, const std::string& 
   if (response.status == 200) co_return Result<void>();
   GODWIT_CO_TRY(const std::string payload, co_await read_all(*response.body, kMiB));
   if (response.status == 500) co_return fail(decode_error(payload));
+  if (response.status == kDeclinedStatus)
+    co_return fail(Code::precondition_failed, "the node has declined the call");
   const bool is_refused = response.status == 401 || response.status == 404;
   co_return fail(Error(is_refused ? Code::permission_denied : Code::unavailable,
                        fmt::format("the node responded with status {}", response.status))
@@ -103,15 +105,24 @@ Task<std::string> RpcClient::ask(const Context& context, const std::string& call
   co_return co_await read_result(response);
 }
 
-Task<std::string> RpcClient::send(const Context& context, const std::string& call,
-                                  const std::string& arguments, Body& body, Bytes size) const {
+Task<Response> RpcClient::stream(const Context& context, const std::string& call,
+                                 const std::string& arguments, Body& body, Bytes size,
+                                 Expect expect) const {
   Request request = request_of(call, body, size);
+  request.expect = expect;
   request.headers.set(kArgumentsHeader, to_base64(as_bytes(arguments)));
-  GODWIT_CO_TRY(const Response response, co_await transport_.send(context, request));
+  GODWIT_CO_TRY(Response response, co_await transport_.send(context, request));
   auto taken = co_await check_status(response, call);
   // A proxy may return 502 or 504 even though the node received the call.
   const Outcome outcome = response.status < 500 ? Outcome::not_applied : Outcome::unknown;
   if (!taken) co_return fail(std::move(taken).error().with(outcome));
+  co_return response;
+}
+
+Task<std::string> RpcClient::send(const Context& context, const std::string& call,
+                                  const std::string& arguments, Body& body, Bytes size) const {
+  GODWIT_CO_TRY(const Response response,
+                co_await stream(context, call, arguments, body, size, Expect::nothing));
   auto payload = co_await read_result(response);
   if (!payload) co_return fail(std::move(payload).error().with(Outcome::unknown));
   co_return payload;

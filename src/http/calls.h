@@ -21,6 +21,9 @@ inline constexpr const char* kArgumentsHeader = "X-Godwit-Arguments";
 /// Header that carries the caller's ProtocolRange, as in "11-12".
 inline constexpr const char* kProtocolHeader = "X-Godwit-Protocol";
 
+/// The status with which a node declines a call that it could have executed at another time.
+inline constexpr unsigned kDeclinedStatus = 409;
+
 /// The protocol versions that a node supports. Both bounds are inclusive.
 struct ProtocolRange {
   std::uint32_t oldest = 0;
@@ -63,6 +66,11 @@ class RpcClient {
   /// Invokes an RPC method whose result is a byte stream. Returns before the stream has ended.
   [[nodiscard]] Task<Response> begin(const Context& context, const std::string& call,
                                      const std::string& arguments) const;
+  /// Combines `send` and `begin`. Additional errors: precondition_failed if the node responds with
+  /// `kDeclinedStatus`.
+  [[nodiscard]] Task<Response> stream(const Context& context, const std::string& call,
+                                      const std::string& arguments, Body& body, Bytes size,
+                                      Expect expect) const;
   /// Sets the bearer tokens (one per line) for subsequent RPCs.
   void set_token(std::string token) { node_.token = std::move(token); }
   [[nodiscard]] std::string url() const { return node_.endpoint.to_string() + path_; }

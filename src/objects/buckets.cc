@@ -93,6 +93,11 @@ bool Buckets::is_known(const std::string& name) const {
   return config_.buckets.contains(name) || states_.contains(name);
 }
 
+bool Buckets::is_current(const std::string& name) const {
+  const auto state = states_.find(name);
+  return state == states_.end() ? config_.buckets.contains(name) : !state->second->is_outdated;
+}
+
 std::shared_ptr<BucketState> Buckets::state_of(const std::string& name) {
   std::shared_ptr<BucketState>& state = states_[name];
   if (!state) state = std::make_shared<BucketState>();

@@ -46,6 +46,8 @@ class Buckets {
   [[nodiscard]] S3Task<std::shared_ptr<const BucketSettings>> settings(const std::string& name);
   /// Returns true if the bucket is configured, or if `find` has found it. Does no I/O.
   [[nodiscard]] bool is_known(const std::string& name) const;
+  /// Returns true if the bucket is known, and the primary has not reported its deletion since.
+  [[nodiscard]] bool is_current(const std::string& name) const;
   /// Lists all buckets by name, without their usage.
   [[nodiscard]] S3Task<std::vector<BucketInfo>> all(const std::string& request_id);
   /// Describes a bucket, with its usage. Errors: NoSuchBucket.

@@ -100,6 +100,7 @@ GODWIT_MAP(Forwarded, Forwarded,
 GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
                 /*not sent:*/ (attributes));
 GODWIT_MAP(transfer::Uploaded, Uploaded, (id, token, etag, parts));
+GODWIT_MAP(primary::RequestEnvelope, RequestEnvelope, (state, deadline, id, head));
 GODWIT_MAP(TargetAck, TargetAck, (target, ack));
 GODWIT_MAP(Receipt, Receipt, (version, etag, superseded, targets, label));
 GODWIT_MAP(WriteResult, WriteResult, (error, receipt, should_retry, replaced));
@@ -201,6 +202,7 @@ GODWIT_INSTANTIATE(catalog::FeedPage);
 GODWIT_INSTANTIATE(group::RecordChanges);
 GODWIT_INSTANTIATE(primary::FeedProgress);
 GODWIT_INSTANTIATE(primary::Heartbeat);
+GODWIT_INSTANTIATE(primary::RequestEnvelope);
 GODWIT_INSTANTIATE(replica::Vote);
 GODWIT_INSTANTIATE(transfer::Uploaded);
 GODWIT_INSTANTIATE(std::vector<KeyRequest>);

@@ -116,6 +116,20 @@ Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchan
   co_return encode(response);
 }
 
+asio::awaitable<void> serve_request(http::Exchange& exchange, PrimaryReplica& group) {
+  const auto arguments = exchange.head().headers.find(http::kArgumentsHeader).value_or("");
+  auto envelope = decode<primary::RequestEnvelope>(from_base64(arguments).value_or(""));
+  if (envelope) co_await group.requests()->execute(exchange, *std::move(envelope));
+  if (!exchange.has_responded()) co_await http::refuse_call(exchange, http::kDeclinedStatus);
+}
+
+Task<std::string> serve_renewal(http::Exchange& exchange, PrimaryReplica& group) {
+  GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kMaxArgumentsSize));
+  GODWIT_CO_TRY(const auto envelope, decode<primary::RequestEnvelope>(arguments));
+  group.requests()->renew(envelope);
+  co_return "";
+}
+
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
                            const std::string& name) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
@@ -159,9 +173,11 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
 
 asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
                                          PrimaryReplica& group, const std::string& call) {
-  if (call == "heartbeat") {
+  if (call == "request") co_return co_await serve_request(exchange, group);
+  if (call == "heartbeat" || call == "renew") {
     constexpr bool kIsReading = true;  // the caller's timeout is too short for keep-alive bytes
-    auto response = serve_heartbeat(context, exchange, group);
+    auto response = call == "renew" ? serve_renewal(exchange, group)
+                                    : serve_heartbeat(context, exchange, group);
     co_return co_await http::serve_call(context.world(), exchange, std::move(response),
                                         &kIsReading);
   }

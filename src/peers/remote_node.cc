@@ -46,11 +46,14 @@ RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& option
     : peer_(peer),
       // Use separate connections, so that heartbeats never queue behind copies.
       heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
-      calls_(transports.forwarded, options.node, options.calls() + "primary/") {}
+      calls_(transports.forwarded, options.node, options.calls() + "primary/"),
+      renewals_(transports.forwarded, options.node, options.calls() + "primary/",
+                http::Lane::second) {}
 
 void RemoteNode::set_token(const std::string& token) {
   heartbeats_.set_token(token);
   calls_.set_token(token);
+  renewals_.set_token(token);
 }
 
 Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
@@ -140,6 +143,22 @@ Task<MoveReport> RemoteNode::move_primary(const Context& context, const GroupSta
                                           const MoveOptions& options) {
   return ask<MoveReport>(context, calls_, "move",
                          encode_call(context, {.state = state, .move = options}));
+}
+
+Task<std::unique_ptr<Body>> RemoteNode::request(const Context& context,
+                                                primary::RequestEnvelope envelope,
+                                                const group::WholeRequest& request) {
+  envelope.head = request.head;
+  const std::string arguments = encode(envelope);
+  const Bytes size = request.size.value_or(http::kUnknownSize);
+  const auto expect = request.is_streamed ? http::Expect::continue_100 : http::Expect::nothing;
+  GODWIT_CO_TRY(http::Response response,
+                co_await calls_.stream(context, "request", arguments, request.body, size, expect));
+  co_return std::move(response.body);
+}
+
+Task<void> RemoteNode::renew(const Context& context, primary::RequestEnvelope envelope) {
+  return ask<void>(context, renewals_, "renew", encode(envelope));
 }
 
 }  // namespace godwit::peers

@@ -50,11 +50,17 @@ class RemoteNode final : public primary::OtherNode {
                                                   const ListOptions& range) override;
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,
                                               const MoveOptions& options) override;
+  [[nodiscard]] Task<std::unique_ptr<Body>> request(const Context& context,
+                                                    primary::RequestEnvelope envelope,
+                                                    const group::WholeRequest& request) override;
+  [[nodiscard]] Task<void> renew(const Context& context,
+                                 primary::RequestEnvelope envelope) override;
 
  private:
   RemotePeer& peer_;
   http::RpcClient heartbeats_;
   http::RpcClient calls_;
+  http::RpcClient renewals_;  ///< never queue behind the requests that they renew
   bool refuses_ = false;
 };
 

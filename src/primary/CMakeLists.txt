@@ -2,7 +2,7 @@ godwit_add_library(primary
   SOURCES bucket_guard.cc commit_gate.cc committer.cc executor.cc inherited_versions.cc members.cc
           multi_node_lease.cc primary_lease.cc primary_locator.cc primary_monitor.cc
           primary_mover.cc primary_replica.cc primary_role.cc read_router.cc
-          rejected_guard.cc rollback.cc saved_epoch.cc single_node_lease.cc takeover.cc
+          rejected_guard.cc request_forwarder.cc rollback.cc saved_epoch.cc single_node_lease.cc takeover.cc
           write_fence.cc write_forwarder.cc write_router.cc
           local_reads.cc
   DEPS coordination group

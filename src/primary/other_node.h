@@ -42,6 +42,14 @@ struct WriteAttempt {
   bool should_retry = false;
 };
 
+/// Accompanies a forwarded request, or renews its permit (request_forwarder.h).
+struct RequestEnvelope {
+  GroupState state;            ///< the request's writes must start in this epoch
+  ClockReading deadline = {};  ///< for the start of those writes, on the receiver's clock
+  std::uint64_t id = 0;        ///< random
+  std::string head = {};       ///< empty in a renewal
+};
+
 /// The primary's versions of a key, which a target must have in order to serve a read. Absent while
 /// the key is being written, in which case only the primary can serve the read.
 using NewestRecord = std::optional<catalog::Record>;
@@ -98,6 +106,12 @@ class OtherNode {
   [[nodiscard]] virtual Task<MoveReport> move_primary(const Context& context,
                                                       const GroupState& state,
                                                       const MoveOptions& options) = 0;
+  /// Calls RequestForwarder::execute with the head and the body of `request`, and returns the
+  /// response. Additional errors: precondition_failed if the node declines the request.
+  [[nodiscard]] virtual Task<std::unique_ptr<Body>> request(const Context& context,
+                                                            RequestEnvelope envelope,
+                                                            const group::WholeRequest& request) = 0;
+  [[nodiscard]] virtual Task<void> renew(const Context& context, RequestEnvelope envelope) = 0;
 };
 
 }  // namespace godwit::primary

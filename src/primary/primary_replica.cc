@@ -41,6 +41,13 @@ void apply_pauses(const GroupState& state, ReplicaSet& replicas,
   if (has_changed) replicas.wake_followers();
 }
 
+Result<void> check_targets_may_change(const PrimaryLease& lease, const PrimaryRole& role) {
+  GODWIT_CHECK(lease.check_targets_may_change());
+  if (!role.is_reconfiguring()) return {};
+  return fail(Code::precondition_failed,
+              "a switchover, a failover or a change of targets is in progress");
+}
+
 }  // namespace
 
 PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
@@ -293,16 +300,9 @@ Result<void> PrimaryReplica::remove_node(OtherNode& node) {
   return {};
 }
 
-Result<void> PrimaryReplica::check_targets_may_change() const {
-  GODWIT_CHECK(lease_->check_targets_may_change());
-  if (!role_.is_reconfiguring()) return {};
-  return fail(Code::precondition_failed,
-              "a switchover, a failover or a change of targets is in progress");
-}
-
 Task<void> PrimaryReplica::add_target(const Context& context, group::ReplicaStore store,
                                       const group::TargetRole& role) {
-  GODWIT_CO_CHECK(check_targets_may_change());
+  GODWIT_CO_CHECK(check_targets_may_change(*lease_, role_));
   const std::string name = store.name;
   role_.add_store(name);
   role_.begin_reconfiguration();
@@ -313,7 +313,7 @@ Task<void> PrimaryReplica::add_target(const Context& context, group::ReplicaStor
 }
 
 Result<void> PrimaryReplica::check_removable(const std::string& target) const {
-  GODWIT_CHECK(check_targets_may_change());
+  GODWIT_CHECK(check_targets_may_change(*lease_, role_));
   const ReplicaSet& replicas = group_->replicas();
   GODWIT_CHECK(replicas.pair_of(target));
   const auto can_acknowledge = [&](const Member* member) {

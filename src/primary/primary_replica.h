@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "primary/read_router.h"
+#include "primary/request_forwarder.h"
 #include "primary/rollback.h"
 #include "primary/saved_epoch.h"
 #include "primary/write_router.h"
@@ -66,6 +67,7 @@ class PrimaryReplica final : public group::GroupInterface {
     return reads_.record_changes(context, *this, query);
   }
   [[nodiscard]] group::LocalView& local_view() override { return group_->local_view(); }
+  [[nodiscard]] RequestForwarder* requests() override { return &requests_; }
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
   [[nodiscard]] Events& events() override { return group_->events(); }
@@ -138,7 +140,6 @@ class PrimaryReplica final : public group::GroupInterface {
   PrimaryReplica(World& world, Coordinator& coordinator, PrimaryReplicaOptions options,
                  std::unique_ptr<group::Group> stores);
   [[nodiscard]] asio::awaitable<void> switch_over_to_stop(const Context& context);
-  [[nodiscard]] Result<void> check_targets_may_change() const;
   [[nodiscard]] PrimaryRole::Options role_options();
   void apply_state(const GroupState& state);
 
@@ -162,6 +163,7 @@ class PrimaryReplica final : public group::GroupInterface {
   WriteRouter writes_;
   LocalReads local_reads_{node_, *lease_, options_.max_staleness};
   ReadRouter reads_;
+  RequestForwarder requests_{node_, *lease_, reads_};
   CancelSource stopped_;
   TaskGroup tasks_;
 };

@@ -307,6 +307,10 @@ std::vector<Member*> ReadRouter::preferred_stores(const ReadOptions& options) {
   return order;
 }
 
+bool ReadRouter::may_serve_locally(group::RequestKind kind) const {
+  return kind == group::RequestKind::download && default_preference_ != ReadPreference::primary;
+}
+
 /// Returns true if `target` works, is not paused, and lags by at most `max_replication_lag`.
 bool ReadRouter::is_readable(const Member& target, const replica::Peer& primary) const {
   const Health health = target.health.health();

@@ -44,6 +44,9 @@ class ReadRouter {
                                                           group::GroupInterface& group,
                                                           const group::RecordQuery& query);
   [[nodiscard]] Task<FeedProgress> progress(const Context& context);
+  /// Returns true if this node's target may serve a request of `kind`, which then stays here.
+  [[nodiscard]] bool may_serve_locally(group::RequestKind kind) const;
+  [[nodiscard]] bool has_recent_store() const { return local_reads_.recent_store() != nullptr; }
   [[nodiscard]] const HedgeCounts& hedges() const { return hedges_; }
 
  private:

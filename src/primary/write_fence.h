@@ -39,6 +39,11 @@ class WriteFence {
   bool has_started_ = false;
 };
 
+/// Returns the deadline for the start of a write that the permit of `context` sets, if any.
+[[nodiscard]] inline MonoTime latest_start(const Context& context) {
+  return context.permit() == nullptr ? kNoDeadline : context.permit()->deadline;
+}
+
 /// Returns `guard` for a further step of an operation that has already met its deadline.
 [[nodiscard]] replica::WriteGuard later_step(replica::WriteGuard guard);
 

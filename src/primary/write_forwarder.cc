@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "primary/write_fence.h"
+
 namespace godwit::primary {
 namespace {
 
@@ -26,7 +28,8 @@ asio::awaitable<void> cancel_after(World& world, Duration delay, CancelSource& s
 asio::awaitable<WriteAttempt> WriteForwarder::forward(const Context& context, OtherNode& primary,
                                                       group::ClientWrite& write, int retries) {
   const std::uint32_t epoch = role_.epoch();
-  const Context until_expiry = context.with_timeout(time_to_start(write, retries));
+  const Context until_expiry =
+      context.with_timeout(time_to_start(write, retries)).with_deadline(latest_start(context));
   if (write.is_streamed()) ++role_.forwarded_streams();
   Result<WriteAttempt> response = co_await send(context, primary, write, until_expiry.deadline());
   if (write.is_streamed()) --role_.forwarded_streams();

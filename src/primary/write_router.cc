@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "primary/request_forwarder.h"
 #include "primary/stream_watch.h"
 #include "primary/write_fence.h"
 #include "replica/bucket_record.h"
@@ -48,7 +49,7 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
     auto primary = co_await until_writable(context, write);
     if (!primary) co_return fail(std::move(primary).error().with(outcome));
     auto attempting = primary->local != nullptr
-                          ? attempt(context, *primary->local, write, kNoDeadline)
+                          ? attempt(context, *primary->local, write, latest_start(context))
                           : forwarder_.forward(context, *primary->remote, write, retries);
     WriteAttempt last = co_await std::move(attempting);
     if (last.result || last.result.error().outcome() == Outcome::applied) {
@@ -84,14 +85,19 @@ asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& contex
 }
 
 /// Waits for a serving primary. A large write also waits while a switchover delays such writes,
-/// because the switchover would otherwise have to wait for the write.
+/// because the switchover would otherwise have to wait for the write. A write of a forwarded
+/// request also waits for a permit of the primary's epoch.
 Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
                                                   const group::ClientWrite& write) {
   while (write.is_large() &&
          (role_.delays_large_writes() || lease_.node_of(role_.primary()).is_reconfiguring)) {
     GODWIT_CO_CHECK(co_await role_.availability().wait(context));
   }
-  co_return co_await locator_.until_serving(context);
+  while (true) {
+    if (context.permit() != nullptr) GODWIT_CO_CHECK(co_await until_permitted(context, role_));
+    GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
+    if (context.permit() == nullptr || context.permit()->epoch == role_.epoch()) co_return primary;
+  }
 }
 
 /// Tries the write once at the local primary. A failover cancels the attempt.

@@ -35,6 +35,13 @@ class RetryBudget {
   double left_;
 };
 
+/// Limits when the writes of a forwarded request may start. The sender can replace the limits while
+/// the request runs; see primary/request_forwarder.h.
+struct WritePermit {
+  std::uint32_t epoch = 0;
+  MonoTime deadline{};
+};
+
 /// The state passed down with every operation: deadline, cancellation token, retry budget and the
 /// request ID for the logs. The `with_` methods return modified copies. A copy's deadline is never
 /// later than the original's.
@@ -46,6 +53,8 @@ class Context {
   [[nodiscard]] MonoTime deadline() const { return deadline_; }
   [[nodiscard]] const CancelToken& cancel() const { return cancel_; }
   [[nodiscard]] RetryBudget* retry_budget() const { return retry_budget_.get(); }
+  /// Returns null unless another node has forwarded the request.
+  [[nodiscard]] const WritePermit* permit() const { return permit_.get(); }
   /// Returns the log ID of the client request or background task, such as "job-7", or "" if unset.
   [[nodiscard]] std::string_view request_id() const {
     return request_id_ ? std::string_view(*request_id_) : std::string_view();
@@ -55,6 +64,7 @@ class Context {
   [[nodiscard]] Context with_timeout(Duration timeout) const;
   [[nodiscard]] Context with_cancel(CancelToken cancel) const;
   [[nodiscard]] Context with_retry_budget(std::shared_ptr<RetryBudget> budget) const;
+  [[nodiscard]] Context with_permit(std::shared_ptr<const WritePermit> permit) const;
   /// Returns a copy with the request ID `id`. An empty `id` keeps the current ID.
   [[nodiscard]] Context with_request_id(std::string id) const;
 
@@ -69,6 +79,7 @@ class Context {
   CancelToken cancel_;
   std::shared_ptr<RetryBudget> retry_budget_;
   std::shared_ptr<const std::string> request_id_;
+  std::shared_ptr<const WritePermit> permit_;
 };
 
 /// Returns the time until the clock reaches the next multiple of `interval`. Periodic tasks use

@@ -9,8 +9,8 @@ from botocore.exceptions import ClientError
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
-from support.gateway import (KEY_SECTION, MIB, Gateway, client_of, etag_of, multipart_etag_of,
-                             noise, raises_s3_error)
+from support.gateway import (KEY, KEY_SECTION, MIB, Gateway, client_of, etag_of,
+                             multipart_etag_of, noise, raises_s3_error)
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
@@ -217,3 +217,20 @@ def test_a_stalled_put_yields_its_key_and_its_retry_succeeds(nodes, node):
     assert gateway.get("k") == b"quick"
     assert stall_and_overtake() == 200
     assert gateway.head("k")["ETag"] == etag_of(gateway.get("k")) == etag_of(body)
+
+
+@pytest.mark.parametrize("is_declined", [False, True])
+def test_a_target_streams_a_large_part_whether_or_not_the_primary_accepts_it(nodes, is_declined):
+    regions, _, target, _ = nodes
+    upload = target.create_upload("k")
+    if is_declined:  # The primary's node does not know this access key.
+        regions["nyc3"].kill()
+        regions.extra["nyc3"] = regions.extra["nyc3"].replace(KEY, "other")
+        regions.launch("nyc3")
+        regions.wait_healthy()
+        target.s3 = client_of(target.endpoint, key="other")
+    parts = [noise(9 * MIB), b"rest"]
+    etags = {number: target.upload_part(upload, number, part)
+             for number, part in enumerate(parts, 1)}
+    assert target.complete_upload(upload, etags) == multipart_etag_of(parts)
+    assert etag_of(target.get("k")) == etag_of(b"".join(parts))

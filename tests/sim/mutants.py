@@ -147,6 +147,8 @@ MUTANTS = [
      "return !BUG && (epoch != role_.epoch() || !lease_.is_own(deadline));"),
     ("forwarded_write_unfenced", FENCE, "if (stage == replica::WriteStage::locked &&",
      "if (!BUG && stage == replica::WriteStage::locked &&"),
+    ("lost_forward_fails_early", "src/primary/request_forwarder.cc", "return sent.granted.epoch != role_.epoch();",
+     "return BUG || sent.granted.epoch != role_.epoch();"),
     ("lost_forward_fails_early", FORWARDER, "return role_.epoch() != epoch;", "return BUG || role_.epoch() != epoch;"),
     ("earlier_epoch_acknowledged", FACADE, "if (epoch >= role_.epoch())", "if (BUG || epoch >= role_.epoch())"),
     ("revoked_lease_trusted", LEASE, "return time <= confirmed_ ||", "return BUG || time <= confirmed_ ||"),

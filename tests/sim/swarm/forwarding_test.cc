@@ -1,0 +1,175 @@
+// Requests at a node that is far from the primary: their round trips, and the fence of their
+// writes.
+
+#include <gmock/gmock.h>
+
+#include <utility>
+
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+using test::S3Request;
+using test::S3Response;
+
+class FarNodeTest : public ScriptedTest {
+ protected:
+  void SetUp() override {
+    ScriptedTest::SetUp();
+    // The simulator gives each process a random read preference.
+    while (!far().group->requests()->should_forward(group::RequestKind::download)) {
+      run(cluster_.stop(far()));
+      run(cluster_.start(far()));
+      settle();
+    }
+    put("first");
+    settle();
+    EXPECT_EQ(at_far({"GET", "/docs/k"}).body, "first");
+  }
+
+  sim::Cluster::Node& far() { return cluster_.node_of("b"); }
+  void start_at_far(S3Request request) {
+    sending_.spawn(store_result(far().s3->send(std::move(request)), received_));
+  }
+  S3Response finish_at_far() {
+    run(sending_.join());
+    return received_;
+  }
+  S3Response at_far(S3Request request) {
+    start_at_far(std::move(request));
+    return finish_at_far();
+  }
+  std::string create_upload() {
+    return "/docs/k?uploadId=" + at_far({"POST", "/docs/k?uploads"}).element("UploadId");
+  }
+  /// Uploads `content` as one part, and returns the request that completes the upload.
+  S3Request prepare_upload(const std::string& content) {
+    const std::string upload = create_upload();
+    const S3Response part = at_far({"PUT", upload + "&partNumber=1", content});
+    return {"POST", upload, test::completion_xml({part.header("ETag")})};
+  }
+  std::string content() { return send_unjudged({"GET", "/docs/k"}).body; }
+
+ private:
+  S3Response received_;
+  TaskGroup sending_{world_.executor()};
+};
+
+class RoundTrips : public FarNodeTest {
+ protected:
+  /// Long enough that the latency of the stores does not matter.
+  static constexpr Duration kRoundTrip = 600ms;
+
+  /// Sends `request`, which must take one round trip to the primary and `more` others.
+  S3Response expect_trips(int more, const S3Request& request, unsigned status = 200) {
+    const MonoTime begun = world_.mono_now();
+    const S3Response response = at_far(request);
+    EXPECT_LE((world_.mono_now() - begun) / kRoundTrip, 1 + more)
+        << request.method << " " << request.target;
+    EXPECT_EQ(response.status, status) << request.target << ": " << response.summary();
+    return response;
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(, RoundTrips,
+                         testing::Values(Variant{.stores = 2},
+                                         Variant{.stores = 2, .versioning = "Enabled"},
+                                         Variant{.mode = Mode::async, .stores = 2}),
+                         testing::PrintToStringParamName());
+
+TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
+  cluster_.network().set_round_trip(kRoundTrip);
+  wait(5s);
+  const int commit = GetParam().mode == Mode::async ? 0 : 1;
+  const bool is_versioned = !GetParam().versioning.empty();
+  const S3Response older = expect_trips(commit, {"PUT", "/docs/x", "1"});
+  expect_trips(commit, {"PUT", "/docs/x", "2", {{"if-match", older.header("ETag")}}});
+  expect_trips(commit, {"PUT", "/docs/y", "", {{"x-amz-copy-source", "docs/x"}}});
+  const std::string version =
+      "/docs/x?versionId=" + (is_versioned ? older.header("x-amz-version-id") : "null");
+
+  const std::string id = expect_trips(commit, {"POST", "/docs/m?uploads"}).element("UploadId");
+  const std::string upload = "/docs/m?uploadId=" + id;
+  const S3Response part = expect_trips(2 * commit, {"PUT", upload + "&partNumber=1", "part"});
+  for (const std::string& target :
+       std::vector<std::string>{"/", "/docs", "/docs?list-type=2&delimiter=/", "/docs?prefix=none",
+                                "/docs?versions", "/docs?uploads", "/docs?versioning", "/docs/x",
+                                "/docs/x?tagging", "/docs/x?acl", version, upload}) {
+    expect_trips(0, {"GET", target});
+  }
+  expect_trips(0, {"HEAD", version});
+  expect_trips(0, {"GET", "/docs/x", "", {{"range", "bytes=-1"}}}, 206);
+  expect_trips(0, {"GET", "/docs/absent"}, 404);
+  // The target asks for the object's metadata. The upload is closed after the object's commit.
+  expect_trips(4 * commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
+  expect_trips(commit, {"DELETE", create_upload()}, 204);
+
+  expect_trips(commit, {"DELETE", "/docs/y"}, 204);
+  expect_trips(1, {"DELETE", version}, 204);  // a protection commits in every mode
+  expect_trips(commit, {"POST", "/docs?delete", "<Delete><Object><Key>m</Key></Object></Delete>"});
+}
+
+using FarFailover = FarNodeTest;
+INSTANTIATE_TEST_SUITE_P(, FarFailover, testing::Values(Variant{.versioning = "Enabled"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(FarFailover, a_completion_continues_through_a_switchover) {
+  for (const Duration delay : {0ms, 100ms, 250ms}) {
+    const std::string body = std::to_string(delay.count());
+    start_at_far(prepare_upload(body));
+    wait(delay);
+    const MoveOptions options{.to = cluster_.primary() == "a" ? "c" : "a"};
+    EXPECT_TRUE(result_of(primary_node().group->move_primary(context_, options)));
+    EXPECT_EQ(finish_at_far().summary(), "200");
+    EXPECT_EQ(content(), body);
+    settle();
+  }
+}
+
+TEST_P(FarFailover, a_listing_at_a_silent_primary_waits_for_the_next_primary) {
+  cluster_.freeze(cluster_.node_of("a"), 30s);
+  EXPECT_EQ(at_far({"GET", "/docs"}).element("Key"), "k");
+  wait(30s);
+}
+
+using FarFence = FarNodeTest;
+INSTANTIATE_TEST_SUITE_P(, FarFence,
+                         testing::Values(Variant{.stores = 2, .coordination = Coordination::none}),
+                         testing::PrintToStringParamName());
+
+TEST_P(FarFence, a_request_that_arrives_after_its_failure_has_no_effect) {
+  const S3Request complete = prepare_upload("late");
+  cluster_.network().stall("a", 20s);
+  EXPECT_EQ(at_far(complete).summary(), "503 ServiceUnavailable");
+  wait(30s);
+  EXPECT_EQ(content(), "first");
+}
+
+TEST_P(FarFence, a_slow_request_outlasts_its_first_permit) {
+  start_at_far(prepare_upload("slow"));
+  cluster_.set_stalled("b", true);
+  wait(7s);
+  cluster_.set_stalled("b", false);
+  EXPECT_EQ(finish_at_far().summary(), "200");
+  EXPECT_EQ(content(), "slow");
+}
+
+TEST_P(FarFence, a_node_executes_requests_itself_if_the_primary_has_no_gateway) {
+  cluster_.node_of("a").group->requests()->set_handler(nullptr);
+  EXPECT_EQ(at_far({"PUT", "/docs/new", "body", {{"if-none-match", "*"}}}).summary(), "200");
+  EXPECT_EQ(at_far({"GET", "/docs/new"}).body, "body");
+}
+
+TEST_P(FarFence, a_policy_applies_at_once_at_the_node_that_set_it) {
+  const std::string policy = R"({"Statement": [{"Effect": "Deny", "Principal": "*", )"
+                             R"("Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/*"}]})";
+  EXPECT_EQ(at_far({"PUT", "/docs?policy", policy}).status / 100, 2U);
+  EXPECT_EQ(at_far({"GET", "/docs/k"}).summary(), "403 AccessDenied");
+  EXPECT_EQ(at_far({"DELETE", "/docs?policy"}).status, 204U);
+  EXPECT_EQ(at_far({"GET", "/docs/k"}).body, "first");
+}
+
+}  // namespace
+}  // namespace godwit::swarm
