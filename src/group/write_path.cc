@@ -121,6 +121,8 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
       // include its history, though.
       const bool has_history = !written->stamp.label.empty() || write.is_protection();
       const bool counts = commits_.is_enabled() && (options.mode != Mode::async || !has_history);
+      if (is_put && commits_.is_enabled() && write.body()->rest.on_stored)
+        write.body()->rest.on_stored(written->stamp.label);
       auto acks = await_acks(context, *order[i], key, *std::move(written), options);
       auto tracked =
           counts ? commits_.track(context, *order[i], key, std::move(acks)) : std::move(acks);

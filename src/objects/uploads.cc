@@ -41,19 +41,33 @@ S3Task<UploadRecord> find_open(const UploadTable& table, const UploadId& upload)
 }
 
 /// Writes a part's data under a new key, so that concurrent attempts never wait for each other.
+/// Calls `next` with the part once the primary has the data, so that the commits of `next` overlap
+/// with the commit of the data. Does not call `next` if the write has no such wait.
 Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
-                                   std::uint32_t number, transfer::Incoming body) {
+                                   std::uint32_t number, transfer::Incoming body,
+                                   std::function<asio::awaitable<void>(UploadedPart)> next = {}) {
   World& world = bucket.context.world();
   UploadedPart part{.number = number, .size = body.size.value_or(0), .token = world.random()};
   HashedUpload hashed(world, {body.body, part.size}, body.etag.empty());
+  bool is_stored = false;
+  const auto describe = [&]() -> asio::awaitable<void> {
+    part.etag = co_await hashed.md5_or(body.etag);
+    part.modified = world.wall_now();
+    if (is_stored && next) co_await next(part);
+  };
+  TaskGroup overlapping(world.executor());
   body.body = hashed.upload().body;
   body.s3_etag = true;
+  body.on_stored = [&](const std::string& /*label*/) {
+    if (!std::exchange(is_stored, true)) overlapping.spawn(describe());
+  };
   const Context context = bucket.operation_context(part.size);
   const std::string key = replica::part_key(id, part);
   const WriteOptions options;
-  GODWIT_CO_CHECK(co_await bucket.group->put(context, key, body, options));
-  part.etag = co_await hashed.md5_or(body.etag);
-  part.modified = world.wall_now();
+  const Result<Receipt> written = co_await bucket.group->put(context, key, body, options);
+  if (is_stored) co_await overlapping.join();
+  GODWIT_CO_CHECK(written);
+  if (!is_stored) co_await describe();
   co_return part;
 }
 
@@ -123,19 +137,39 @@ S3Result<Attributes> combine_parts(const UploadRecord& record, std::span<const U
   return refuse(kBadDigest, "the parts do not match the checksum of the object");
 }
 
-/// Writes the part list for the targets, then the object, and then marks the upload as completed.
+/// Writes the part list for the targets, and then the object. The two commits overlap, because a
+/// target fetches a list that it lacks.
+S3Task<Receipt> write_uploaded(const Object& object, const transfer::Incoming& body,
+                               const WriteOptions& options) {
+  const Uploaded& upload = *body.uploaded;
+  const UploadTable table(object.bucket);
+  std::optional<Context> context;
+  S3Result<Receipt> written;
+  TaskGroup writing(object.bucket.context.world().executor());
+  const auto start = [&](const std::string& /*label*/) {
+    if (context) return;
+    context = object.bucket.operation_context(upload.size());
+    writing.spawn(store_result(object.put(*context, body, options), written));
+  };
+  const Result<void> listed = co_await table.write(replica::part_list_key(upload),
+                                                   replica::encode_part_list(upload), start);
+  if (!context) GODWIT_CO_CHECK(listed);
+  start({});
+  co_await writing.join();
+  co_return written;
+}
+
+/// Writes the object, and then marks the upload as completed.
 /// A store assembles only open uploads, so no other completion takes effect once this call returns.
 S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uploaded upload,
-                              const WriteOptions& options) {
+                              const WriteOptions& options, const OnStored& on_stored) {
   const UploadTable table(bucket);
   World& world = bucket.context.world();
   upload.token = world.random();
-  GODWIT_CO_CHECK(
-      co_await table.write(replica::part_list_key(upload), replica::encode_part_list(upload)));
-  const transfer::Incoming body{.size = upload.size(), .etag = upload.etag, .uploaded = &upload};
-  const Context context = bucket.operation_context(upload.size());
+  const transfer::Incoming body{
+      .size = upload.size(), .etag = upload.etag, .uploaded = &upload, .on_stored = on_stored};
   const Object object{bucket, key};
-  S3Result<Receipt> written = co_await object.put(context, body, options);
+  S3Result<Receipt> written = co_await write_uploaded(object, body, options);
   if (!written && written.error().code != kNoSuchBucket &&
       written.error().to_error().code() == Code::not_found) {
     co_return refuse(kInvalidPart, "no store holds one of the parts: upload the parts again");
@@ -170,8 +204,8 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
     if (!expected && expected.error().code == kPreconditionFailed) expected = Expected{Version()};
     GODWIT_CO_TRY(options.expected, std::move(expected));
   }
-  GODWIT_CO_TRY(Receipt receipt,
-                co_await commit_upload(bucket, record.key, std::move(upload), options));
+  GODWIT_CO_TRY(Receipt receipt, co_await commit_upload(bucket, record.key, std::move(upload),
+                                                        options, request.on_stored));
   co_return CompletedUpload{std::move(receipt), std::move(attributes)};
 }
 
@@ -193,7 +227,8 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
 
 S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upload,
                                        std::uint32_t number, transfer::Incoming body,
-                                       ChecksumKind verified) {
+                                       ChecksumKind verified,
+                                       std::function<void(const UploadedPart&)> on_stored) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
   // Fail early if even this part exceeds the quota. Only the completion holds a reservation.
@@ -204,16 +239,34 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   transfer::ChecksummedBody hashed(world_, *body.body,
                                    is_verified ? ChecksumKind::none : checksum.kind);
   body.body = &hashed;
-  GODWIT_CO_TRY(UploadedPart part, co_await write_part_data(bucket, upload.id, number, body));
-  checksum.digest = is_verified ? body.digest() : hashed.digest();
-  part.attributes = checksum.encode();
-  GODWIT_CO_CHECK(co_await table.write(replica::part_record_key(upload.id, number),
-                                       replica::encode_part(part)));
+  const std::string key = replica::part_record_key(upload.id, number);
+  std::optional<UploadedPart> described;
+  const auto describe = [&](UploadedPart part) {
+    checksum.digest = is_verified ? body.digest() : hashed.digest();
+    part.attributes = checksum.encode();
+    described = std::move(part);
+  };
+  std::optional<Result<void>> recorded;
+  const auto record_early = [&](UploadedPart part) -> asio::awaitable<void> {
+    describe(std::move(part));
+    const auto earlier = co_await table.read(key);
+    if (!earlier) co_return;
+    const auto replaced = replica::decode_part(earlier->value_or(""));
+    const bool is_repeated = replaced && replaced->etag == described->etag;
+    if (on_stored && (!*earlier || is_repeated)) on_stored(*described);
+    // Only committed data may replace a part, because a failover could otherwise lose both.
+    if (!*earlier) recorded = co_await table.write(key, replica::encode_part(*described));
+  };
+  GODWIT_CO_TRY(UploadedPart part,
+                co_await write_part_data(bucket, upload.id, number, body, record_early));
+  if (!described) describe(std::move(part));
+  if (!recorded) recorded = co_await table.write(key, replica::encode_part(*described));
+  GODWIT_CO_CHECK(*recorded);
   // The upload may have been completed or aborted while the part was in flight.
   const S3Result<UploadRecord> open = co_await find_open(table, upload);
   if (!open && open.error().code == kNoSuchUpload) release_parts(bucket, upload.id);
   GODWIT_CO_CHECK(open);
-  co_return part;
+  co_return *std::move(described);
 }
 
 S3Task<CompletedUpload> Uploads::complete(const Bucket& bucket, const UploadId& upload,
@@ -254,6 +307,14 @@ S3Task<UploadParts> Uploads::parts(const Bucket& bucket, const UploadId& upload)
   std::vector<UploadedPart> parts;
   for (const auto& [key, text] : records) {
     GODWIT_CO_TRY(parts.emplace_back(), replica::decode_part(text));
+  }
+  if (bucket.has_primary) {
+    // The record of an unacknowledged part can survive a failover without the part's data.
+    GODWIT_CO_TRY(const auto stored,
+                  co_await table.keys_below(fmt::format("{}{}.", kPartKeys, upload.id)));
+    std::erase_if(parts, [&](const UploadedPart& part) {
+      return !stored.contains(replica::part_key(upload.id, part));
+    });
   }
   co_return UploadParts{std::move(parts), Attributes::decode(record.attributes)};
 }
@@ -305,7 +366,7 @@ S3Task<Receipt> Uploads::put_staged(const Bucket& bucket, const std::string& key
     Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};
     WriteOptions finished = options;
     finished.attributes = transfer::with_digest(options.attributes, body);
-    receipt = co_await commit_upload(bucket, key, std::move(upload), finished);
+    receipt = co_await commit_upload(bucket, key, std::move(upload), finished, body.on_stored);
   } else {
     receipt = std::unexpected(part.error());
   }

@@ -15,6 +15,8 @@
 
 namespace godwit::objects {
 
+using OnStored = decltype(transfer::Incoming::on_stored);
+
 /// A request to complete a multipart upload.
 struct Completion {
   std::vector<PartInfo> parts;     ///< numbers and ETags, in ascending order
@@ -28,6 +30,7 @@ struct Completion {
   /// Returns the object's retention, given the one with which the upload was created. May be null.
   /// Not called for an upload without a retention, which gets the bucket's default.
   std::function<Task<Retention>(Retention)> final_retention = {};
+  OnStored on_stored = {};  ///< for the write of the object
 };
 
 /// The result of a completion.
@@ -58,10 +61,12 @@ class Uploads {
                                            const WriteOptions& options);
   /// Stores or replaces a part. `verified` is the kind of `body.digest`. If the upload has another
   /// kind of checksum, computes that checksum instead. REQUIRES: `body.size` is set, and
-  /// `body.etag` is empty or an MD5 that the body verifies at its end.
+  /// `body.etag` is empty or an MD5 that the body verifies at its end. Calls `on_stored`, if set,
+  /// when the primary on this node has the part and only the targets are awaited.
   [[nodiscard]] S3Task<transfer::UploadedPart> put_part(
       const Bucket& bucket, const UploadId& upload, std::uint32_t number, transfer::Incoming body,
-      transfer::ChecksumKind verified = transfer::ChecksumKind::none);
+      transfer::ChecksumKind verified = transfer::ChecksumKind::none,
+      std::function<void(const transfer::UploadedPart&)> on_stored = {});
   /// Creates the object. For at least an hour, a repetition with the same
   /// parts returns the same ETag and label, and changes nothing. Additional errors, all of which
   /// leave the upload open: InvalidPart, EntityTooSmall, InvalidRequest (wrong size),

@@ -87,10 +87,21 @@ Task<std::map<std::string, std::string>> UploadTable::read_below(std::string pre
   }
 }
 
-Task<void> UploadTable::write(std::string key, std::string value) const {
+Task<std::set<std::string>> UploadTable::keys_below(std::string prefix) const {
+  const std::unique_ptr<Listing> listing = bucket_.group->list({.prefix = prefix}, bucket_.reads);
+  for (std::set<std::string> keys;;) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await next_page(*listing));
+    if (page.empty()) co_return keys;
+    for (const ListEntry& entry : page) keys.insert(entry.key);
+  }
+}
+
+Task<void> UploadTable::write(std::string key, std::string value,
+                              std::function<void(const std::string&)> on_stored) const {
   const Context context = bucket_.operation_context(value.size());
   ViewBody bytes(as_bytes(value));
-  const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
+  const transfer::Incoming body{
+      .body = &bytes, .size = value.size(), .s3_etag = true, .on_stored = std::move(on_stored)};
   const WriteOptions options;
   GODWIT_CO_CHECK(co_await bucket_.group->put(context, key, body, options));
   co_return Result<void>();

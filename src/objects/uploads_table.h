@@ -1,7 +1,9 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,7 +29,11 @@ class UploadTable {
   /// Returns the system records below `prefix`, by key. Costs one listing, and a read for each
   /// record that has not reached this node yet.
   [[nodiscard]] Task<std::map<std::string, std::string>> read_below(std::string prefix) const;
-  [[nodiscard]] Task<void> write(std::string key, std::string value) const;
+  /// See transfer::Incoming for `on_stored`.
+  [[nodiscard]] Task<void> write(std::string key, std::string value,
+                                 std::function<void(const std::string&)> on_stored = {}) const;
+  /// Returns the keys below `prefix`.
+  [[nodiscard]] Task<std::set<std::string>> keys_below(std::string prefix) const;
   [[nodiscard]] Task<void> remove(std::string key, WriteOptions options = {}) const;
 
   /// Returns true if the parts of an upload that was completed at `time` can be deleted: no working

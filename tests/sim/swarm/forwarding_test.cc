@@ -92,7 +92,7 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
 
   const std::string id = expect_trips(commit, {"POST", "/docs/m?uploads"}).element("UploadId");
   const std::string upload = "/docs/m?uploadId=" + id;
-  const S3Response part = expect_trips(2 * commit, {"PUT", upload + "&partNumber=1", "part"});
+  const S3Response part = expect_trips(commit, {"PUT", upload + "&partNumber=1", "part"});
   for (const std::string& target :
        std::vector<std::string>{"/", "/docs", "/docs?list-type=2&delimiter=/", "/docs?prefix=none",
                                 "/docs?versions", "/docs?uploads", "/docs?versioning", "/docs/x",
@@ -103,7 +103,7 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
   expect_trips(0, {"GET", "/docs/x", "", {{"range", "bytes=-1"}}}, 206);
   expect_trips(0, {"GET", "/docs/absent"}, 404);
   // The target asks for the object's metadata. The upload is closed after the object's commit.
-  expect_trips(4 * commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
+  expect_trips(3 * commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
   expect_trips(commit, {"DELETE", create_upload()}, 204);
 
   expect_trips(commit, {"DELETE", "/docs/y"}, 204);
