@@ -12,8 +12,9 @@
 namespace godwit::gateway {
 namespace {
 
-/// Interval between the spaces sent during a slow response. Some SDKs tolerate only 3 s of silence.
-constexpr Duration kHeartbeatInterval = std::chrono::seconds(1);
+/// Interval between the spaces sent during a slow response. The AWS SDK for C++ gives up after 3 s
+/// with less than one byte per second.
+constexpr Duration kHeartbeatInterval = std::chrono::milliseconds(250);
 /// Maximum XML request size: fits DeleteObjects with 1,000 long keys, or a list of 10,000 parts.
 constexpr Bytes kMaxDocumentSize = 4 * kMiB;
 
@@ -21,13 +22,23 @@ constexpr Bytes kMaxDocumentSize = 4 * kMiB;
 Task<void> send_heartbeat(const Call& call) {
   if (call.exchange.has_responded()) co_return co_await call.exchange.send(as_bytes(" "));
   const http::ResponseLength unknown;
-  GODWIT_CO_CHECK(co_await call.exchange.begin(call.xml_response(""), unknown));
+  http::ServerResponse head = call.xml_response("");
+  if (call.early_headers) {
+    for (const auto& [name, value] : call.early_headers->fields()) head.headers.set(name, value);
+  }
+  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(head), unknown));
   co_return co_await call.exchange.send(as_bytes(kXmlDeclaration));
 }
 
 /// Sends heartbeats until `context` is cancelled or the client disconnects.
-asio::awaitable<void> send_heartbeats(const Call& call, Context context, Duration delay) {
-  while (co_await context.sleep(kHeartbeatInterval + std::exchange(delay, {}))) {
+asio::awaitable<void> send_heartbeats(const Call& call, Context context, Silence silence) {
+  Bytes received = call.payload.bytes_read();
+  MonoTime since = call.world.mono_now();
+  while (co_await context.sleep(kHeartbeatInterval)) {
+    const MonoTime now = call.world.mono_now();
+    if (std::exchange(received, call.payload.bytes_read()) != call.payload.bytes_read())
+      since = now;
+    if (now - since < (call.early_headers ? silence.with_headers : silence.longest)) continue;
     if (!co_await send_heartbeat(call)) break;
   }
 }
@@ -85,13 +96,18 @@ S3Task<Document> read_document(const Call& call) {
   co_return Document{std::move(text), std::move(memory)};
 }
 
-Reply reply_when_done(const Call& call, S3Task<std::string> work, Duration delay) {
+S3Task<std::string> with_heartbeats(const Call& call, S3Task<std::string> work, Silence silence) {
   CancelSource done;
   TaskGroup heartbeats(call.world.executor());
-  heartbeats.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token()), delay));
-  const S3Result<std::string> document = co_await std::move(work);
+  heartbeats.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token()), silence));
+  S3Result<std::string> document = co_await std::move(work);
   done.cancel();
   co_await heartbeats.join();
+  co_return document;
+}
+
+Reply reply_when_done(const Call& call, S3Task<std::string> work, Silence silence) {
+  const S3Result<std::string> document = co_await with_heartbeats(call, std::move(work), silence);
   if (call.exchange.has_responded()) {
     const std::string remainder = document ? *document : error_document(document.error(), call.id);
     const Result<void> sent = co_await call.exchange.send(as_bytes(remainder));

@@ -40,6 +40,8 @@ struct Call {
   bool may_be_stale = false;  ///< see `may_read_stale`
   /// Set if another node has forwarded the request.
   std::shared_ptr<const WritePermit> permit = {};
+  /// The headers that the result adds to the response, once they are known ahead of the commit.
+  mutable std::optional<http::Headers> early_headers = {};
 
   [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.
@@ -117,11 +119,19 @@ struct Document {
 };
 [[nodiscard]] S3Task<Document> read_document(const Call& call);
 
-/// Responds with the XML document that `work` produces. If `work` is slow, sends status 200 early
-/// and then periodic spaces to keep the client from timing out. An error is then reported in the
-/// body, as S3 does. `delay` postpones the early status.
+/// How long a request stays silent after the last byte of its body.
+struct Silence {
+  Duration with_headers = std::chrono::seconds(1);  ///< if `Call::early_headers` is set
+  Duration longest = std::chrono::seconds(1);
+};
+/// Awaits `work`. After the `silence`, sends status 200 and the beginning of an XML document, and
+/// then periodic spaces, to keep the client from timing out. The caller then ends the response.
+[[nodiscard]] S3Task<std::string> with_heartbeats(const Call& call, S3Task<std::string> work,
+                                                  Silence silence);
+/// Responds with the XML document that `work` produces, using `with_heartbeats`. An error after the
+/// early status is reported in the body, as S3 does.
 [[nodiscard]] Reply reply_when_done(const Call& call, S3Task<std::string> work,
-                                    Duration delay = {});
+                                    Silence silence = {});
 
 /// Returns the object or the version that a request addresses.
 [[nodiscard]] S3Task<Object> resolve_object(const Call& call);

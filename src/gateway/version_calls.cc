@@ -256,11 +256,20 @@ void add_version_header(const Call& call, const Receipt& receipt) {
   if (version.id != kNullVersion) call.headers.add("x-amz-version-id", version.id);
 }
 
+OnStored announce_version(const Call& call) {
+  return [&call](const std::string& label) {
+    const VersionId version = version_of(Receipt{.label = label});
+    call.early_headers.emplace();
+    if (version.id != kNullVersion) call.early_headers->add("x-amz-version-id", version.id);
+  };
+}
+
 Reply reply_with_version(const Call& call, const Object& object, S3Task<std::string> work) {
   constexpr Duration kMaxSilence = std::chrono::seconds(25);  // most SDKs wait for 30 s or more
   GODWIT_CO_TRY(const VersioningPolicy policy, co_await local_versioning(object));
-  const Duration delay = policy.state == Versioning::enabled ? kMaxSilence : Duration::zero();
-  co_return co_await reply_when_done(call, std::move(work), delay);
+  Silence silence;
+  if (policy.state == Versioning::enabled) silence.longest = kMaxSilence;
+  co_return co_await reply_when_done(call, std::move(work), silence);
 }
 
 S3Task<ObjectLock> requested_lock(const Call& call, const Object& object) {

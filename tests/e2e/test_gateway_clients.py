@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from support.daemon import SLOW_PRIMARY_TOLERANCE, make_certificate
+from support.fake_s3 import CREDENTIALS, FakeS3
 from support.gateway import KEY, MIB, SECRET, noise
 from support.relay import Relay
 from support.wait import eventually
@@ -46,6 +47,18 @@ for _ in range(2):
 stored = pyarrow.dataset.dataset("bucket/sales", filesystem=s3, partitioning=["year"])
 assert stored.to_table().sort_by("n").to_pydict() == table.to_pydict()
 s3.delete_file("bucket/sales/2025/part-0.parquet")
+"""
+
+PYARROW_RENAME_SCRIPT = """
+import os, sys, pyarrow.fs
+once = pyarrow.fs.AwsStandardS3RetryStrategy(max_attempts=1)
+s3 = pyarrow.fs.S3FileSystem(endpoint_override=sys.argv[1], region="us-east-1", retry_strategy=once)
+data = os.urandom(22_000_000)
+with s3.open_output_stream("bucket/new") as file:
+    for start in range(0, len(data), 1 << 20):
+        file.write(data[start:start + (1 << 20)])
+s3.move("bucket/new", "bucket/table")
+assert s3.open_input_stream("bucket/table").read() == data
 """
 
 
@@ -253,6 +266,21 @@ def test_a_backup_survives_the_loss_of_the_primary_and_each_store_restores_it(
         debian.run("restic", "-r", repository, "--no-lock", "--no-cache", "restore", "latest",
                    "--target", f"back-{number}", **credentials_of(ceph.b))
         assert digests_of(tmp_path / f"back-{number}/tree") == digests_of(tmp_path / "tree")
+
+
+@pytest.mark.parametrize("versioning", [False, True])
+def test_pyarrow_outlasts_slow_replication(gateway, recent, monkeypatch, versioning):
+    """The AWS SDK for C++ gives up on a request that moves less than a byte per second."""
+    for name, value in CREDENTIALS.items():
+        monkeypatch.setenv(name, value) if value else monkeypatch.delenv(name, raising=False)
+    with FakeS3() as s3, Relay(s3.endpoint, bytes_per_second=2_000_000) as link:
+        gateway.stores = {"dir": gateway.stores["dir"],
+                          "far": f"s3://bucket?endpoint={link.endpoint}"}
+        gateway.start(group='mode = "semi_sync"\n')
+        if versioning:
+            gateway.s3.put_bucket_versioning(Bucket="bucket",
+                                             VersioningConfiguration={"Status": "Enabled"})
+        recent.run("python3", "-c", PYARROW_RENAME_SCRIPT, gateway.endpoint)
 
 
 def test_pyarrow_writes_a_partitioned_dataset(gateway, recent):

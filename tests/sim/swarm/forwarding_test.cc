@@ -171,5 +171,43 @@ TEST_P(FarFence, a_policy_applies_at_once_at_the_node_that_set_it) {
   EXPECT_EQ(at_far({"GET", "/docs/k"}).body, "first");
 }
 
+/// The target's store takes writes only after a delay.
+class SlowTarget : public FarNodeTest {
+ protected:
+  /// Expects an early response that has at least two spaces per second, from the third second on.
+  S3Response send_slowly(S3Request request) {
+    cluster_.set_stalled("b", true);
+    start_at_far(std::move(request));
+    wait(6s);
+    cluster_.set_stalled("b", false);
+    const S3Response response = finish_at_far();
+    EXPECT_EQ(response.summary(), "200");
+    EXPECT_THAT(response.body, testing::HasSubstr(std::string(8, ' ') + "<"));
+    return response;
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(, SlowTarget,
+                         testing::Values(Variant{.stores = 2, .coordination = Coordination::none},
+                                         Variant{.stores = 2,
+                                                 .versioning = "Enabled",
+                                                 .coordination = Coordination::none}),
+                         testing::PrintToStringParamName());
+
+TEST_P(SlowTarget, a_part_and_a_copy_keep_their_clients_alive_and_lose_no_header) {
+  const S3Response part = send_slowly({"PUT", create_upload() + "&partNumber=1", "part"});
+  EXPECT_EQ(part.header("ETag"), test::single_part_etag("part"));
+  const S3Response copy = send_slowly({"PUT", "/docs/copy", "", {{"x-amz-copy-source", "docs/k"}}});
+  EXPECT_EQ(copy.header("x-amz-version-id"),
+            at_far({"HEAD", "/docs/copy"}).header("x-amz-version-id"));
+}
+
+TEST_P(SlowTarget, a_part_that_fails_after_its_early_response_is_not_acknowledged) {
+  const std::string upload = create_upload();
+  cluster_.set_stalled("b", true);
+  EXPECT_EQ(at_far({"PUT", upload + "&partNumber=1", "part"}).summary(), "200 truncated");
+  cluster_.set_stalled("b", false);
+}
+
 }  // namespace
 }  // namespace godwit::swarm
