@@ -29,6 +29,20 @@ TEST_F(GatewayMultipartTest, a_completed_upload_keeps_its_etag_and_metadata_afte
   EXPECT_EQ(object.header("x-amz-meta-a"), "1");
 }
 
+TEST_F(GatewayMultipartTest, a_listing_of_uploads_reads_no_record_of_another_bucket) {
+  const std::string own = create_upload("/data/k");
+  const std::string other = create_upload("/other/k");
+  // A listing that reads a damaged record fails.
+  const std::string key = replica::upload_record_key(other.substr(other.find('=') + 1));
+  ViewBody damaged(as_bytes("x"));
+  const transfer::Incoming body{.body = &damaged, .size = 1, .s3_etag = true};
+  const WriteOptions options;
+  ASSERT_TRUE(run(groups_["main"]->put(context_, key, body, options)));
+  EXPECT_NE(status({"GET", "/other?uploads"}), "200");
+  EXPECT_THAT(send({"GET", "/data?uploads"}).elements("UploadId"),
+              ElementsAre(own.substr(own.find('=') + 1)));
+}
+
 class PartRulesTest : public GatewayTest, public testing::WithParamInterface<test::PartRules> {};
 
 TEST_P(PartRulesTest, an_upload_fits_both_stores_and_keeps_its_etag) {

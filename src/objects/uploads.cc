@@ -214,7 +214,7 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
 S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key,
                                     const WriteOptions& options) {
   const UploadTable table(bucket);
-  std::string id = UploadTable::new_id(world_);
+  std::string id = table.new_id();
   const UploadRecord record{.key = key,
                             .metadata = options.metadata,
                             .changed = world_.wall_now(),
@@ -322,7 +322,7 @@ S3Task<UploadParts> Uploads::parts(const Bucket& bucket, const UploadId& upload)
 S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string prefix) {
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const auto records,
-                co_await table.read_below(std::string(replica::kUploadRecords)));
+                co_await table.read_below(replica::upload_record_key(table.id_prefix())));
   std::vector<UploadId> uploads;
   for (const auto& [key, text] : records) {
     GODWIT_CO_TRY(UploadRecord record, replica::decode_upload(text));

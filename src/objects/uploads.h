@@ -76,7 +76,7 @@ class Uploads {
   /// Ends the upload. Its parts are deleted in the background.
   [[nodiscard]] S3Task<void> abort(const Bucket& bucket, const UploadId& upload);
   [[nodiscard]] static S3Task<UploadParts> parts(const Bucket& bucket, const UploadId& upload);
-  /// Returns the open uploads whose keys start with `prefix`. Reads all uploads of the group.
+  /// Returns the open uploads whose keys start with `prefix`. Reads all uploads of the bucket.
   [[nodiscard]] static S3Task<std::vector<UploadId>> list(const Bucket& bucket, std::string prefix);
 
   /// Writes an object like Object::put. A streamed put is interrupted if its client delays

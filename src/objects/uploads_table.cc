@@ -13,7 +13,8 @@ namespace godwit::objects {
 namespace {
 
 constexpr std::size_t kIdRandomBytes = 16;
-constexpr std::size_t kIdLength = 8 + 2 * kIdRandomBytes;
+constexpr std::size_t kIdPrefixLength = 8;
+constexpr std::size_t kIdLength = kIdPrefixLength + 8 + 2 * kIdRandomBytes;
 /// Maximum number of concurrent reads or deletes of one call.
 constexpr std::size_t kMaxStateRequests = 16;
 /// How long a completed upload is remembered, for repeated completions and for lagging targets.
@@ -35,10 +36,14 @@ UploadTable::UploadTable(Bucket bucket) : bucket_(std::move(bucket)) {
   if (bucket_.has_primary) bucket_.reads.preference = ReadPreference::primary;
 }
 
-std::string UploadTable::new_id(World& world) {
-  const auto now = std::chrono::floor<std::chrono::seconds>(world.wall_now());
+std::string UploadTable::id_prefix() const {
+  return to_hex(md5(as_bytes(bucket_.prefix))).substr(0, kIdPrefixLength);
+}
+
+std::string UploadTable::new_id() const {
+  const auto now = std::chrono::floor<std::chrono::seconds>(world_.wall_now());
   const auto seconds = static_cast<std::uint32_t>(now.time_since_epoch().count());
-  return fmt::format("{:08x}{}", seconds, new_secret(world, kIdRandomBytes));
+  return fmt::format("{}{:08x}{}", id_prefix(), seconds, new_secret(world_, kIdRandomBytes));
 }
 
 Task<std::optional<replica::UploadRecord>> UploadTable::find(const std::string& id) const {

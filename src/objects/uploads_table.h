@@ -19,8 +19,11 @@ class UploadTable {
   /// Uses the group, the context and the timeout of `bucket`.
   explicit UploadTable(Bucket bucket);
 
-  /// Returns a new upload ID: the time in seconds, so that IDs sort by age, and 128 random bits.
-  [[nodiscard]] static std::string new_id(World& world);
+  /// Returns the beginning of all upload IDs of the bucket, so that its records are adjacent.
+  [[nodiscard]] std::string id_prefix() const;
+  /// Returns a new upload ID: `id_prefix`, the time in seconds, so that a bucket's IDs sort by age,
+  /// and 128 random bits.
+  [[nodiscard]] std::string new_id() const;
 
   /// Returns the upload's record, or nullopt if there is none. `id` may be any client input.
   [[nodiscard]] Task<std::optional<replica::UploadRecord>> find(const std::string& id) const;
