@@ -40,10 +40,12 @@ std::optional<OwnWrite> own_after_write(const Entry& old, const Intent& intent) 
 }
 
 /// Returns the mark of the row `old` if its write is still in effect in the merged state `next`.
+/// A later epoch replaces a delete as it replaces a put, so a marked row has its write's epoch.
 std::optional<OwnWrite> own_after_merge(const Entry& old, const Record& next) {
   if (!old.own) return std::nullopt;
   const bool is_delete = !holds(old.record.versions, old.own->id);
-  const bool remains = is_delete ? next.versions.empty() : holds(next.versions, old.own->id);
+  const bool remains = is_delete ? next.versions.empty() && !predates(old.record, epoch_of(next))
+                                 : holds(next.versions, old.own->id);
   return remains ? old.own : std::nullopt;
 }
 
