@@ -21,6 +21,14 @@ Task<std::optional<group::ReadResult>> head_for_condition(Object object) {
   co_return std::unexpected(head.error());
 }
 
+/// The primary compares versions, but a concurrent write or a rollback can create another version
+/// with the same ETag. Returns a conflict in that case, and otherwise the failed precondition.
+S3Error explain_race(const Call& call, const ObjectInfo& current, S3Error error) {
+  const auto match = call.request.headers.find("if-match");
+  if (!error.cause || !match || !matches_etag(*match, current.etag)) return error;
+  return refuse(kConditionalConflict, "a concurrent write replaced the object: retry").error();
+}
+
 }  // namespace
 
 S3Task<std::optional<Expected>> write_precondition(const Call& call, const Object& object) {
@@ -55,6 +63,14 @@ std::string request_token(const Call& call) {
   return std::string(as_text(sha256(as_bytes(text))).substr(0, kRequestTokenSize));
 }
 
+S3Task<void> explain_refusal(const Call& call, const Object& object, S3Error error) {
+  if (error.code == kPreconditionFailed) {
+    GODWIT_CO_TRY(const auto current, co_await head_for_condition(object));
+    if (current) error = explain_race(call, current->object.info, std::move(error));
+  }
+  co_return std::unexpected(std::move(error));
+}
+
 S3Task<WrittenObject> find_earlier_attempt(const Call& call, const Object& object, S3Error error) {
   const std::string token = request_token(call);
   const auto match = call.request.headers.find("if-match");
@@ -64,14 +80,8 @@ S3Task<WrittenObject> find_earlier_attempt(const Call& call, const Object& objec
   if (!current) co_return std::unexpected(std::move(error));
   const ObjectInfo& info = current->object.info;
   Attributes attributes = Attributes::decode(info.attributes);
-  if (token.empty() || attributes.request != token) {
-    // The primary compares versions, and a concurrent write can create a version with the same
-    // ETag.
-    const bool has_raced = error.cause && match && matches_etag(*match, info.etag);
-    if (has_raced)
-      co_return refuse(kConditionalConflict, "a concurrent write replaced the object: retry");
-    co_return std::unexpected(std::move(error));
-  }
+  if (token.empty() || attributes.request != token)
+    co_return std::unexpected(explain_race(call, info, std::move(error)));
   // Many clients read the response only after they have sent the whole body.
   std::vector<std::byte> discarded(64 * kKiB);
   for (std::size_t count = 1; count > 0;) {

@@ -12,6 +12,10 @@ namespace godwit::gateway {
 [[nodiscard]] S3Task<std::optional<Expected>> write_precondition(const Call& call,
                                                                  const Object& object);
 
+/// Fails with `error`, the result of a write. Replaces PreconditionFailed with
+/// ConditionalRequestConflict if the object matches `If-Match` now, which costs a HEAD.
+[[nodiscard]] S3Task<void> explain_refusal(const Call& call, const Object& object, S3Error error);
+
 /// The facts that the response to a write reports.
 struct WrittenObject {
   Receipt receipt;

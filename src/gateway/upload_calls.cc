@@ -93,8 +93,9 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload, Complet
     request.size = s3::to_size(*declared);
     if (!request.size) co_return refuse(kInvalidRequest, "x-amz-mp-object-size is not a number");
   }
-  GODWIT_CO_TRY(const CompletedUpload completed,
-                co_await call.uploads.complete(upload.object.bucket, upload.id, request));
+  const auto result = co_await call.uploads.complete(upload.object.bucket, upload.id, request);
+  if (!result) GODWIT_CO_CHECK(co_await explain_refusal(call, upload.object, result.error()));
+  const CompletedUpload& completed = *result;
   const Receipt& receipt = completed.receipt;
   add_version_header(call, receipt);
   XmlWriter xml("CompleteMultipartUploadResult");

@@ -258,6 +258,22 @@ TEST_P(HotKey, reaches_a_target_although_it_is_rewritten_within_each_round_trip)
   }
 }
 
+class RacedCondition : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, RacedCondition, Values(Variant{Mode::async, 2, kOneNode}),
+                         PrintToStringParamName());
+
+TEST_P(RacedCondition, is_not_reported_as_false_if_the_etag_still_matches) {
+  put("same");
+  settle();
+  // A distant store leaves time between the reading of the ETag and the write.
+  ASSERT_TRUE(result_of(primary_node().group->move_primary(context_, {.to = "b"})));
+  for (const std::string content : {"whole", "in parts*"}) {
+    start({Verb::put, "docs", "k", "", content, "same"});
+    for (int i = 0; i < 30; ++i) put("same");
+    EXPECT_EQ(finish().error, "ConditionalRequestConflict") << content;
+  }
+}
+
 // Puts that only the former primary holds.
 
 class FailedPut : public ScriptedTest {};
