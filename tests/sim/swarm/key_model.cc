@@ -79,14 +79,20 @@ class KeyStep {
     return state_.empty() || state_.front().content.empty() || is_old(state_.front());
   }
 
-  /// Returns true if the final listing shows the version `id` below a version that exists already.
-  [[nodiscard]] bool is_listed_as_older(const std::string& id) const {
+  /// Returns true if adding the version `id` now contradicts the order of the final listing.
+  [[nodiscard]] bool is_out_of_order(const std::string& id) const {
     if (!hindsight_.final_ids) return false;
     const std::vector<std::string>& listed = *hindsight_.final_ids;
     const auto position = std::ranges::find(listed, id);
-    return position != listed.end() && std::ranges::any_of(state_, [&](const Version& version) {
-             return std::find(listed.begin(), position, version.id) != position;
-           });
+    if (position == listed.end()) return false;
+    const auto exists = [this](const std::string& other) {
+      return std::ranges::count(state_, other, &Version::id) > 0;
+    };
+    const auto is_overdue = [&](const std::string& older) {
+      return !exists(older) && !hindsight_.final_markers.contains(older);
+    };
+    return std::any_of(listed.begin(), position, exists) ||
+           std::any_of(position + 1, listed.end(), is_overdue);
   }
 
   /// Returns the IDs that the write's version can have. An empty ID is one that nobody has seen.
@@ -115,7 +121,7 @@ class KeyStep {
       const auto has_id = [&id](const Version& old) { return !id.empty() && old.id == id; };
       if (std::erase_if(state, has_id) > 0 && id != kNullId) {
         objection = "a version ID is used twice";
-      } else if (!is_listed_as_older(id)) {
+      } else if (!is_out_of_order(id)) {
         state.insert(state.begin(),
                      {id, is_seen ? content : "unseen", written, request_.lock, inherited_tag()});
         states.push_back(std::move(state));
@@ -311,6 +317,7 @@ KeyModel::Hindsight KeyModel::Hindsight::of(const std::vector<const Operation*>&
       hindsight.unclaimed[shown.id] = shown.content;
       if (operation->is_write()) claimed.push_back(shown.id);
       if (shown.id != kNullId) ids.push_back(shown.id);
+      if (operation->is_final && shown.content.empty()) hindsight.final_markers.insert(shown.id);
     }
     const auto races = [operation](const Operation* other) { return may_race(*operation, *other); };
     if (operation->request.expected && std::ranges::any_of(operations, races))

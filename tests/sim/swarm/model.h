@@ -57,6 +57,8 @@ struct KeyModel {
     /// The IDs in the final listing, newest first. A version that has ever existed is either in
     /// that listing, or was deleted by a client that had seen its ID, or has expired.
     std::optional<std::vector<std::string>> final_ids = {};
+    /// Those of `final_ids` that name delete markers, which lifecycle rules add too.
+    std::set<std::string> final_markers = {};
     /// The conditional puts during which another write of the key may have taken effect.
     std::set<const Operation*> raced = {};
 
