@@ -227,7 +227,8 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
                 .on_remove = [this, store] { on_change_(store); },
                 .lateness = lateness,
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
-                .region = stores_.at(store).get()};
+                .region = stores_.at(store).get(),
+                .world = &world_};
   auto reached = with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
                              std::move(border));
   if (options_.wrap) reached = options_.wrap(store, std::move(reached));

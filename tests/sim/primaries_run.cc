@@ -141,7 +141,8 @@ class PrimariesRun {
         .lateness = [this] { return lateness(); },
         .land = [this](asio::awaitable<void> landing) { landings_.spawn(std::move(landing)); },
         .way_of_part = kWay,
-        .region = region.store.get()};
+        .region = region.store.get(),
+        .world = &world_};
     // Border, the wrapper that records puts, sits below the fault injection (`with_chaos`), so a
     // put is recorded even if an injected fault drops the response.
     return with_chaos(with_border(open_disk(region), std::move(border)), &faults_);

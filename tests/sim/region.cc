@@ -77,7 +77,7 @@ class Guarded final : public ForwardingStore {
     if (fits) border_.on_put(key, options.metadata);
     GODWIT_CO_TRY(std::string bytes, co_await read_all(*upload.body, kMiB));
     border_.land(
-        land_put(Context(context.world()), border_.region, *late, key, std::move(bytes), options));
+        land_put(Context(*border_.world), border_.region, *late, key, std::move(bytes), options));
     co_return no_answer();
   }
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -91,7 +91,7 @@ class Guarded final : public ForwardingStore {
       co_return stored;
     }
     if (co_await condition_holds(context, key, options)) border_.on_put(key, options.metadata);
-    border_.land(land_copy(Context(context.world()), border_.region, *late, key, source, options));
+    border_.land(land_copy(Context(*border_.world), border_.region, *late, key, source, options));
     co_return no_answer();
   }
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -104,7 +104,7 @@ class Guarded final : public ForwardingStore {
       if (removed) border_.on_remove();
       co_return removed;
     }
-    border_.land(land_remove(Context(context.world()), border_.region, *late,
+    border_.land(land_remove(Context(*border_.world), border_.region, *late,
                              {keys.begin(), keys.end()}, options));
     co_return no_answer();
   }
@@ -134,7 +134,7 @@ class Guarded final : public ForwardingStore {
       co_return stored;
     }
     if (fits) border_.on_put(upload.key, options.metadata);
-    border_.land(land_upload(Context(context.world()), border_.region, *late, upload,
+    border_.land(land_upload(Context(*border_.world), border_.region, *late, upload,
                              {parts.begin(), parts.end()}, options));
     co_return no_answer();
   }

@@ -30,6 +30,8 @@ struct Border {
   Duration way_of_part{};  ///< time to download one part of an object
   /// The underlying store, which outlives the process.
   Store* region = nullptr;
+  /// The clock of late writes, which arrive even while the process is frozen.
+  World* world = nullptr;
 };
 
 /// Wraps a store to simulate outages and late writes, and to observe requests.
