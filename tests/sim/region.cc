@@ -64,7 +64,7 @@ class Guarded final : public ForwardingStore {
     GODWIT_CO_CHECK(reach());
     if (border_.rejected_key != nullptr && key == *border_.rejected_key) {
       co_return fail(Error(Code::invalid_argument, "rejected")
-                         .with(Outcome::not_applied)
+                         .with(godwit::Outcome::not_applied)
                          .at(location_of(*this, "put", key)));
     }
     const bool fits = co_await condition_holds(context, key, options);
