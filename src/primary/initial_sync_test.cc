@@ -245,13 +245,13 @@ TEST_F(InitialSyncTest, a_primary_that_is_demoted_before_its_scan_still_contribu
 TEST_F(InitialSyncTest, a_primary_is_healthy_while_it_repeats_an_interrupted_scan) {
   constexpr std::size_t kObjects = 2400;  // a slow store takes 30 seconds to scan them
   for (std::size_t i = 0; i < kObjects; ++i) scribble("sgp1", std::to_string(i), "old");
-  outages_["sgp1"] = Outage::is_slow;
+  outages_["sgp1"] = Outage::is_saturated;
   open();
   for (int interruption = 0; interruption < 2; ++interruption) {
     outages_["sgp1"] = Outage::refuses;
     wait(10s);
     EXPECT_EQ(group_->status().primary_health, Health::unhealthy);
-    outages_["sgp1"] = Outage::is_slow;
+    outages_["sgp1"] = Outage::is_saturated;
     wait(8s);
     ASSERT_FALSE(status("nyc3").sync.value().is_total_known) << "the scan is still running";
     EXPECT_EQ(group_->status().primary_health, Health::healthy);
@@ -268,7 +268,7 @@ TEST_F(InitialSyncTest, a_marker_that_a_mirror_tool_deletes_does_not_end_the_fir
   constexpr std::size_t kObjects = 1200;  // a slow store takes 15 seconds to scan them
   for (std::size_t i = 0; i < kObjects; ++i) scribble("sgp1", std::to_string(i), "old");
   detection_.others_write = true;
-  outages_["sgp1"] = Outage::is_slow;
+  outages_["sgp1"] = Outage::is_saturated;
   open();
   erase("sgp1", ".godwit/group");
   reopen();

@@ -30,13 +30,14 @@ enum class Outage : std::uint8_t {
   is_slow,
   refuses,
   hangs,
-  denies_bad,   ///< puts of keys that start with "bad" are denied
-  fails_bad,    ///< the same puts fail with a transient error
-  is_busy,      ///< every request takes kBusyLatency
-  stalls_slow,  ///< HEADs of the key "slow" take half a minute
-  hangs_puts,   ///< reads and deletes work
-  fails_puts,   ///< puts fail with an I/O error
-  is_full       ///< puts fail with no_space
+  denies_bad,    ///< puts of keys that start with "bad" are denied
+  fails_bad,     ///< the same puts fail with a transient error
+  is_busy,       ///< every request takes kBusyLatency
+  is_saturated,  ///< like is_slow, and serves 80 HEADs a second
+  stalls_slow,   ///< HEADs of the key "slow" take half a minute
+  hangs_puts,    ///< reads and deletes work
+  fails_puts,    ///< puts fail with an I/O error
+  is_full        ///< puts fail with no_space
 };
 
 /// The time after which a transport abandons a stalled request.
@@ -58,6 +59,10 @@ class FailingStore final : public ForwardingStore {
   FailingStore(std::unique_ptr<Store> inner, const Outage& outage, Requests& requests)
       : ForwardingStore(std::move(inner)), outage_(outage), requests_(requests) {}
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    if (outage_ == Outage::is_saturated && !key.starts_with(kOwnKeys)) {
+      next_head_ = std::max(next_head_, context.world().mono_now()) + 12'500us;
+      GODWIT_CO_CHECK(co_await context.world().sleep_until(next_head_, context.cancel()));
+    }
     GODWIT_CO_CHECK(co_await answer(context));
     if (outage_ == Outage::stalls_slow && key == "slow")
       GODWIT_CO_CHECK(co_await context.sleep(30s));
@@ -105,12 +110,14 @@ class FailingStore final : public ForwardingStore {
     ++requests_.all;
     if (outage_ == Outage::hangs) co_return co_await hang(context);
     if (outage_ == Outage::is_busy) co_return co_await context.sleep(kBusyLatency);
-    if (outage_ == Outage::is_slow) co_return co_await context.sleep(200ms);
+    if (outage_ == Outage::is_slow || outage_ == Outage::is_saturated)
+      co_return co_await context.sleep(200ms);
     if (outage_ != Outage::refuses) co_return Result<void>();
     co_return fail(Error(Code::unavailable, "refused").with(Outcome::not_applied));
   }
   const Outage& outage_;
   Requests& requests_;
+  MonoTime next_head_{};
 };
 
 class PrimaryReplicaTest : public testing::Test {
