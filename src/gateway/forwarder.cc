@@ -7,6 +7,7 @@
 
 #include "base/described.h"
 #include "gateway/forwarded_exchange.h"
+#include "gateway/version_calls.h"
 
 namespace godwit::gateway {
 namespace {
@@ -35,10 +36,12 @@ std::optional<RequestKind> kind_to_forward(const Call& call, const Route& route)
                             headers.find("x-amz-copy-source") || route.selector == "uploads";
   if (ignores_body && has_request_body(call.exchange)) return std::nullopt;
   if (route.handler == &get_object) return RequestKind::download;
+  const bool is_versioning_read =
+      route.handler == &get_versioning || route.handler == &get_lock_configuration;
   // This node has its own copy of the buckets' settings, which must show its clients' changes. The
   // tags and the ACL of an object can also change those settings.
   const bool is_setting = route.level == Route::Level::bucket && !route.name.starts_with("List") &&
-                          route.handler != &delete_objects;
+                          route.handler != &delete_objects && !is_versioning_read;
   if (is_setting) return std::nullopt;
   if (request.is_read()) return RequestKind::read;
   if (route.selector == "tagging" || route.selector == "acl" ||

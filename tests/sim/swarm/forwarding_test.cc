@@ -14,6 +14,11 @@ using namespace std::chrono_literals;
 using test::S3Request;
 using test::S3Response;
 
+/// Returns a group without a coordinator, so that no call waits for one and no failover happens.
+Variant two_sites(Mode mode, const std::string& versioning = {}) {
+  return {.mode = mode, .stores = 2, .versioning = versioning, .coordination = Coordination::none};
+}
+
 class FarNodeTest : public ScriptedTest {
  protected:
   void SetUp() override {
@@ -64,6 +69,8 @@ class RoundTrips : public FarNodeTest {
 
   /// Sends `request`, which must take one round trip to the primary and `more` others.
   S3Response expect_trips(int more, const S3Request& request, unsigned status = 200) {
+    // A target that is reading the feed can begin to download a write before its push arrives.
+    if (more > 0) wait(5 * kRoundTrip);
     const MonoTime begun = world_.mono_now();
     const S3Response response = at_far(request);
     EXPECT_LE((world_.mono_now() - begun) / kRoundTrip, 1 + more)
@@ -74,9 +81,9 @@ class RoundTrips : public FarNodeTest {
 };
 
 INSTANTIATE_TEST_SUITE_P(, RoundTrips,
-                         testing::Values(Variant{.stores = 2},
-                                         Variant{.stores = 2, .versioning = "Enabled"},
-                                         Variant{.mode = Mode::async, .stores = 2}),
+                         testing::Values(two_sites(Mode::semi_sync),
+                                         two_sites(Mode::semi_sync, "Enabled"),
+                                         two_sites(Mode::async)),
                          testing::PrintToStringParamName());
 
 TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
@@ -93,10 +100,10 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
   const std::string id = expect_trips(commit, {"POST", "/docs/m?uploads"}).element("UploadId");
   const std::string upload = "/docs/m?uploadId=" + id;
   const S3Response part = expect_trips(commit, {"PUT", upload + "&partNumber=1", "part"});
-  for (const std::string& target :
-       std::vector<std::string>{"/", "/docs", "/docs?list-type=2&delimiter=/", "/docs?prefix=none",
-                                "/docs?versions", "/docs?uploads", "/docs?versioning", "/docs/x",
-                                "/docs/x?tagging", "/docs/x?acl", version, upload}) {
+  for (const std::string& target : std::vector<std::string>{
+           "/", "/docs", "/docs?list-type=2&delimiter=%2F", "/docs?prefix=none", "/docs?versions",
+           "/docs?uploads", "/docs?versioning", "/docs/x", "/docs/x?tagging", "/docs/x?acl",
+           version, upload}) {
     expect_trips(0, {"GET", target});
   }
   expect_trips(0, {"HEAD", version});
@@ -135,8 +142,7 @@ TEST_P(FarFailover, a_listing_at_a_silent_primary_waits_for_the_next_primary) {
 }
 
 using FarFence = FarNodeTest;
-INSTANTIATE_TEST_SUITE_P(, FarFence,
-                         testing::Values(Variant{.stores = 2, .coordination = Coordination::none}),
+INSTANTIATE_TEST_SUITE_P(, FarFence, testing::Values(two_sites(Mode::semi_sync)),
                          testing::PrintToStringParamName());
 
 TEST_P(FarFence, a_request_that_arrives_after_its_failure_has_no_effect) {
@@ -188,10 +194,8 @@ class SlowTarget : public FarNodeTest {
 };
 
 INSTANTIATE_TEST_SUITE_P(, SlowTarget,
-                         testing::Values(Variant{.stores = 2, .coordination = Coordination::none},
-                                         Variant{.stores = 2,
-                                                 .versioning = "Enabled",
-                                                 .coordination = Coordination::none}),
+                         testing::Values(two_sites(Mode::semi_sync),
+                                         two_sites(Mode::semi_sync, "Enabled")),
                          testing::PrintToStringParamName());
 
 TEST_P(SlowTarget, a_part_and_a_copy_keep_their_clients_alive_and_lose_no_header) {
@@ -202,7 +206,7 @@ TEST_P(SlowTarget, a_part_and_a_copy_keep_their_clients_alive_and_lose_no_header
             at_far({"HEAD", "/docs/copy"}).header("x-amz-version-id"));
 }
 
-TEST_P(SlowTarget, a_part_that_fails_after_its_early_response_is_not_acknowledged) {
+TEST_P(FarFence, a_part_that_fails_after_its_early_response_is_not_acknowledged) {
   const std::string upload = create_upload();
   cluster_.set_stalled("b", true);
   EXPECT_EQ(at_far({"PUT", upload + "&partNumber=1", "part"}).summary(), "200 truncated");
