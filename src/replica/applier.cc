@@ -67,6 +67,8 @@ struct Applier::Effect {
   bool is_peer_loser = false;  ///< a peer wrote `loser`, so that peer reports the conflict
   bool hides_before = false;   ///< `before` loses to a concurrent write of a later epoch
   std::optional<catalog::OwnWrite> own = {};  ///< of the local row
+  /// The result of the key's previous write has just failed to commit, so nothing else is set.
+  bool is_unknown = false;
 };
 
 Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& old,
@@ -247,7 +249,6 @@ Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
 
 Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer& peer,
                                   const FeedEntry& offer, GetResult& opened) {
-  GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   for (const catalog::Version& version : offer.record.versions) {
     // If the peer's time is too far ahead, still store its version but leave the clock unchanged.
     (void)core_.clock.observe(version.time, core_.world.wall_now());
@@ -255,7 +256,9 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
   Applied applied;
   std::optional<catalog::Version> archived;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
     GODWIT_CO_TRY(const Effect effect, co_await begin_apply(held, offer, archived));
+    if (effect.is_unknown) continue;
     if (effect.loser && effect.loser != archived) {
       GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
       if (is_adopted) co_return applied;
@@ -295,6 +298,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
   const Record& offer = change.record;
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
+    if (tables.intents().contains(key)) return Effect{.is_unknown = true};
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();

@@ -179,11 +179,14 @@ Task<std::optional<Intent>> IntentLog::log_intent(const Context& context, const 
 
 Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,
                                  const std::optional<catalog::Version>& version) {
-  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<void> {
+  auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
+    if (tables.intents().contains(held.key())) return false;
     tables.begin_copy(changes, held.key(), offer, version ? version->dot : kNoObject);
-    return {};
+    return true;
   };
-  co_return co_await core_.catalog.write(step, kv::Durability::now);
+  GODWIT_CO_TRY(const bool is_logged, co_await core_.catalog.write(step, kv::Durability::now));
+  if (!is_logged) co_return core_.in_doubt_error(held.key());
+  co_return Result<void>();
 }
 
 Task<StoredObject> IntentLog::end(const Context& context, const Held& held,

@@ -310,6 +310,26 @@ TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {
   EXPECT_EQ(bodies("k"), "2|2");
 }
 
+TEST_F(ReplicaTest, a_copy_whose_result_failed_to_commit_is_resolved_before_the_next_copy) {
+  for (int round = 0; round < 40; ++round) {
+    const std::string key = "k" + std::to_string(round);
+    put(a_, key, "1");
+    const catalog::FeedEntry offer = run(a_.replica->read_key(context_, key)).value();
+    const auto apply_twice = [&]() -> Task<Applied> {
+      GODWIT_CO_CHECK(co_await b_.replica->applier().apply(context_, *a_.peer, offer));
+      co_await asio::post(world_.executor(), asio::use_awaitable);  // the result's commit begins
+      co_return co_await b_.replica->applier().apply(context_, *a_.peer, offer);
+    };
+    engine_.faults().no_space = 0.3;
+    std::ignore = run(apply_twice());
+    engine_.faults().no_space = 0;
+  }
+  EXPECT_TRUE(run(b_.replica->run_maintenance(context_)));
+  stop(b_);
+  start(b_);
+  EXPECT_EQ(b_.replica->uncommitted_writes(), 0U);
+}
+
 TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
   put_everywhere("k", "1");
   put(a_, "k", "2");
