@@ -131,8 +131,8 @@ asio::awaitable<void> Follower::run(Context context) {
       co_await wakeup_.wait();
     }
     if (done || !context.check()) continue;  // a stop interrupts the work, which is no failure
-    if (!is_provisional_ && member_.replica->readiness()
-                                .is_in_first_scan) {  // `read_page` has waited for the scan in vain
+    // `read_page` has waited in vain for the end of a first scan.
+    if (!is_provisional_ && member_.replica->readiness().is_in_first_scan) {
       begin_feed();
       is_provisional_ = true;
       continue;

@@ -142,6 +142,10 @@ Task<void> Takeover::until_copied(const Context& context, const Member& primary,
     // Without G1, the writes in a failed store stay hidden like those of a former primary.
     if (acknowledges_alone() && !source.is_back && replicas_.is_unavailable(*source.peer))
       return false;
+    // A new store has only what the group's first primary has sent, and its scan can take hours.
+    const bool is_new =
+        source.member != nullptr && source.member->replica->readiness().is_in_first_scan;
+    if (is_new && role_.epoch() == catalog::kFirstEpoch) return false;
     if (source.goal.feed == 0) return true;
     const group::Follower& follower = replicas_.follower(primary, *source.peer);
     if (follower.has_tried_up_to(source.goal.end)) return false;
