@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/text.h"
 #include "store/escaping/escaped_name.h"
 #include "store/objects.h"
 
@@ -17,6 +18,28 @@ constexpr std::size_t kMaxUnsortedKeys = 1'000'000;
 /// Returns true for an internal object that the listing did not ask for.
 bool is_hidden(std::string_view key, const ListOptions& options) {
   return key.starts_with(kOwnKeys) && !options.prefix.starts_with(kOwnKeys);
+}
+
+/// Returns the position of the first segment "." or ".." in `path`, or npos.
+std::size_t find_dot_segment(std::string_view path) {
+  for (std::string_view rest = path; !rest.empty();) {
+    const std::size_t position = path.size() - rest.size();
+    const std::string_view segment = take_until(rest, '/');
+    if (segment == "." || segment == "..") return position;
+  }
+  return std::string_view::npos;
+}
+
+/// Widens a listing so that its prefix and its start have no dot segment, which MinIO rejects.
+ListOptions without_dot_segments(ListOptions options) {
+  if (const std::size_t at = find_dot_segment(options.prefix); at != std::string::npos) {
+    std::string end = options.prefix;
+    ++end.back();  // a key is UTF-8, so this byte is not 0xff
+    if (options.end_before.empty() || end < options.end_before) options.end_before = std::move(end);
+    options.prefix.resize(at);
+  }
+  options.start_after = options.start_after.substr(0, find_dot_segment(options.start_after));
+  return options;
 }
 
 /// Reads the objects that are stored under their own keys.
@@ -32,7 +55,7 @@ class OrdinaryEntries {
     if (!listing_) {
       GODWIT_CO_TRY(has_ended_, co_await mapper_.is_folder_escaped(context, options_.prefix));
       if (has_ended_) co_return Result<void>();
-      listing_ = backend_.list(options_);
+      listing_ = backend_.list(without_dot_segments(options_));
     }
     if (names_.empty()) {
       GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));
@@ -42,6 +65,7 @@ class OrdinaryEntries {
     for (; !names_.empty(); names_.pop_front()) {
       ListEntry& entry = names_.front();
       if (is_escaped_name(entry.key) || is_hidden(entry.key, options_)) continue;
+      if (entry.key <= options_.start_after || !entry.key.starts_with(options_.prefix)) continue;
       bool fits = entry.is_prefix || mapper_.fit(entry.key) == KeyFit::always;
       if (!fits) {
         GODWIT_CO_TRY(const std::string name, co_await mapper_.name_of(context, entry.key));

@@ -19,6 +19,9 @@ namespace {
 /// The user metadata that holds the tags, in the format of the header x-amz-tagging.
 constexpr const char* kTagsMetadata = "godwit-tags";
 
+/// Garage and SeaweedFS accept more, but the HTTP client could not read such an object's headers.
+constexpr std::size_t kMaxHeaderBytes = 48 * kKiB;
+
 /// The folders below kOwnKeys that hold users' data for the long term.
 constexpr std::array<std::string_view, 3> kUserDataFolders = {"versions/", "escaped/",
                                                               "conflicts/"};
@@ -80,6 +83,12 @@ Task<void> fit_to_service(const Context& context, Client& client, Call& call) {
   }
   if (!headers.find("content-type") && headers.find("x-amz-metadata-directive") != "COPY") {
     headers.add("content-type", "binary/octet-stream");
+  }
+  std::size_t size = 0;
+  for (const auto& [name, value] : headers.fields()) size += name.size() + value.size();
+  if (size > kMaxHeaderBytes) {
+    co_return fail(Error(Code::invalid_argument, "the metadata exceeds 48 KiB")
+                       .at(client.error_location(call)));
   }
   std::string tags(headers.find("x-amz-tagging").value_or(""));
   if (tags.empty()) co_return Result<void>();

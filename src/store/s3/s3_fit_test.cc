@@ -98,6 +98,12 @@ TEST_F(FitTest, an_outage_during_the_test_of_tags_decides_nothing) {
   EXPECT_NE(last_put.header("x-amz-tagging"), "");
 }
 
+TEST_F(FitTest, metadata_that_could_not_be_read_back_is_refused) {
+  start();
+  const PutOptions huge{.metadata = {.user = {{"large", std::string(64 * kKiB, 'v')}}}};
+  EXPECT_EQ(put("x", huge).error().code(), Code::invalid_argument);
+}
+
 TEST_F(FitTest, an_object_without_a_content_type_gets_the_default_of_s3) {
   start();
   write("k");

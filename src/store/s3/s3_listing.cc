@@ -62,9 +62,18 @@ Task<ListPage> request_page(const Context& context, Client& client, const PageRe
 /// Fetches a page and strips the store's prefix from its keys. An object named exactly like the
 /// prefix gets an empty key.
 Task<ListPage> fetch_page(const Context& context, Client& client, const PageRequest& request) {
-  GODWIT_CO_TRY(ListPage page, co_await request_page(context, client, request));
+  // With a start that is not past the prefix, Garage returns nothing, and SeaweedFS other folders.
+  const std::string start = request.start_after.value_or("");
+  const bool omits_start = request.token.empty() && !start.empty() && start <= request.prefix;
+  const std::optional<std::string> no_start;
+  const PageRequest whole{request.prefix, no_start, request.token, request.depth,
+                          std::max<std::size_t>(request.size, 2)};
+  const PageRequest& sent = omits_start ? whole : request;
+  GODWIT_CO_TRY(ListPage page, co_await request_page(context, client, sent));
   const std::string& own = client.config().prefix;
   const std::string within = own + request.prefix;
+  if (omits_start && start == request.prefix)
+    std::erase_if(page.entries, [&](const ListEntry& entry) { return entry.key == within; });
   for (ListEntry& entry : page.entries) {
     if (!entry.key.starts_with(within)) {
       co_return broken(client,

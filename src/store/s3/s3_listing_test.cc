@@ -56,6 +56,14 @@ class ListingTest : public test::S3Fixture {
   }
 };
 
+TEST_F(ListingTest, a_start_that_is_not_past_the_prefix_is_not_sent) {
+  for (const std::string start : {"!", "a"}) {
+    EXPECT_EQ(list({page(row("p/a") + row("p/ab"))}, {.prefix = "a", .start_after = start}),
+              start == "a" ? "ab " : "a ab ");
+    EXPECT_FALSE(transport.asked.front().target.contains("start-after"));
+  }
+}
+
 TEST_F(ListingTest, continues_with_the_token_or_after_the_last_key) {
   EXPECT_EQ(list({page(row("p/a"), token("t%")), page(row("p/b"))}), "a b ");
   EXPECT_NE(transport.asked[1].target.find("continuation-token=t%25"), std::string::npos);
