@@ -17,7 +17,7 @@ namespace godwit::peers {
 
 /// The protocol versions that this release supports. Two nodes cooperate if their ranges overlap.
 /// See docs/internals/protocol.md.
-inline constexpr http::ProtocolRange kProtocols{.oldest = 15, .newest = 15};
+inline constexpr http::ProtocolRange kProtocols{.oldest = 16, .newest = 16};
 
 /// Checks a caller's http::kProtocolHeader. Errors: unsupported unless the range overlaps `own`.
 [[nodiscard]] Result<void> check_protocols(std::string_view header, http::ProtocolRange own);
