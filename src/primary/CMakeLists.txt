@@ -8,5 +8,6 @@ godwit_add_library(primary
   DEPS coordination group
   TESTS catalog_failure_test.cc catalog_reads_test.cc cost_test.cc
         commit_gate_test.cc failover_wait_test.cc initial_sync_test.cc partial_failure_test.cc
-        primary_replica_test.cc prefilled_targets_test.cc dead_letters_test.cc struggling_target_test.cc
+        primary_replica_test.cc primary_role_test.cc
+        prefilled_targets_test.cc dead_letters_test.cc struggling_target_test.cc
   TEST_DEPS repair store_file store_memory store_layers)

@@ -72,7 +72,10 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     GroupSnapshot next{.state = state_, .revision = stored->revision};
     if (edited) edited = edit(next.state);
     if (!edited) co_return fail(std::move(edited).error().with(outcome));
-    if (next.state == stored->state) co_return Result<void>();
+    if (next.state == stored->state) {
+      if (outcome == Outcome::unknown) has_swapped_ = true;  // only the response was lost
+      co_return Result<void>();
+    }
     if (next.state != state_) ++next.state.changes;
     auto swapped = co_await coordinator_.compare_and_swap(context, options_.group, next);
     if (swapped) {
