@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include <algorithm>
 #include "primary/write_fence.h"
 #include "replica/bucket_record.h"
 
@@ -192,7 +193,9 @@ Task<Receipt> BucketGuard::create(const Context& context, Member& primary,
     policy = replica::VersioningPolicy{.state = replica::Versioning::enabled, .has_lock = true}
                  .to_text();
   }
-  if (policy || old_policy.exists) {
+  // The tombstone defeats the policy of an earlier creation that only a former primary holds.
+  const bool may_return = std::ranges::any_of(node_.role.state().members, &MemberState::is_former);
+  if (policy || old_policy.exists || may_return) {
     auto written = co_await step(context, primary, write, policy_key, policy);
     if (!written) co_return with_outcome(std::move(written), Outcome::not_applied);
   }

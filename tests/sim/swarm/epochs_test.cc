@@ -102,6 +102,25 @@ TEST_P(LockedBucket, a_failed_deletion_of_the_bucket_leaves_object_lock_on) {
   EXPECT_EQ(lock_mode_of("/vault/tuesday"), "GOVERNANCE");
 }
 
+class ForcedFailover : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, ForcedFailover, Values(Variant{Mode::async, 2}),
+                         PrintToStringParamName());
+
+TEST_P(ForcedFailover, a_new_bucket_does_not_inherit_the_object_lock_of_a_hidden_bucket) {
+  settle();
+  isolate_targets();
+  wait(10s);
+  const test::S3Request create{"PUT", "/vault"};
+  test::S3Request with_lock = create;
+  with_lock.headers.push_back({"x-amz-bucket-object-lock-enabled", "true"});
+  ASSERT_EQ(send_unjudged(with_lock).summary(), "200");
+  isolate_only_a();
+  force_failover("b");
+  ASSERT_EQ(send_unjudged(create).summary(), "200");
+  bring_back();
+  EXPECT_EQ(send_unjudged({"GET", "/vault?object-lock"}).status, 404);
+}
+
 class ThirdEpoch : public ScriptedTest {
  protected:
   /// Interrupts the deletion of a noncurrent version, and replaces the successor of "a" as well.
