@@ -440,7 +440,12 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   }
   const std::string copy_key = version_key(offer.key, version_id(version));
   GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
-  if (own_copy.position != 0) co_return Result<void>();
+  // A tombstone from the version's own epoch is the step of an operation that never changed the
+  // key.
+  const bool is_stray = effect.own && effect.hides_before && own_copy.own &&
+                        own_copy.record.versions.empty() &&
+                        epoch_of(own_copy.record) <= version.epoch;
+  if (own_copy.position != 0 && !is_stray) co_return Result<void>();
 
   // The primary has saved or deleted the version, unless the primary never saw the version, or
   // another program overwrote the object there.

@@ -91,7 +91,10 @@ Task<void> History::join(const Context& context, Peer& former, const catalog::Fe
   const std::string copy_key = version_key(offer.key, version_id(*version));
   GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
   GODWIT_CO_TRY(const catalog::Entry known, co_await core_.catalog.find_latest(context, copy_key));
-  if (known.position != 0) co_return Result<void>();
+  // A tombstone from the version's own epoch is the step of an operation that never changed the
+  // key.
+  if (!known.record.versions.empty() || epoch_of(known.record) > version->epoch)
+    co_return Result<void>();
   GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, offer.key));
   const auto current = core_.winner(own.record.versions);
   // A null version replaces the previous null version.
