@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include <set>
 #include "sim/swarm/search.h"
 
 namespace godwit::swarm {
@@ -135,6 +136,12 @@ class Judge {
       if (!has_primary && request.verb == Verb::remove)
         last_delete = std::max(last_delete, operation->end);
     }
+    std::set<std::string> shown;
+    for (const Operation* const operation : operations) {
+      for (const ShownVersion& version : operation->response.versions)
+        shown.insert(version.content);
+      if (operation->request.expected) shown.insert(*operation->request.expected);
+    }
     std::vector<Candidate> candidates;
     for (const Operation* const operation : operations) {
       Duration earliest = operation->start;
@@ -143,7 +150,12 @@ class Judge {
       }
       const bool may_lose =
           operation->request.verb <= Verb::remove && operation->start <= last_delete;
-      candidates.push_back({operation, earliest, !operation->is_decided() || may_lose});
+      const Request& request = operation->request;
+      const bool is_unseen = request.verb == Verb::put && !operation->is_ok() &&
+                             !request.expected && request.lock == Lock() &&
+                             !shown.contains(request.value);
+      candidates.push_back(
+          {operation, earliest, !operation->is_decided() || may_lose, {}, is_unseen});
     }
     std::ranges::stable_sort(candidates, {}, &Candidate::earliest);
     const auto has_failed = [](const Operation& write) {

@@ -18,6 +18,7 @@ struct Candidate {
   bool is_optional = false;  ///< the operation may never take effect
   /// G2: an optional operation cannot follow any of these candidates, given by their indexes.
   std::vector<std::size_t> precedes = {};
+  bool is_unseen = false;  ///< a plain put whose content no response shows
 };
 
 /// The furthest point that a failed search has reached.
@@ -118,11 +119,15 @@ class Search {
       const bool is_more_urgent =
           std::pair(other.precedes.size(), index) > std::pair(own.precedes.size(), i);
       if (prefix.is_used[i] == 0 && other.is_optional && is_more_urgent &&
-          !other.operation->is_ok() && other.operation->request == own.operation->request) {
+          !other.operation->is_ok() && are_alike(own, other)) {
         return true;
       }
     }
     return false;
+  }
+
+  [[nodiscard]] static bool are_alike(const Candidate& one, const Candidate& other) {
+    return (one.is_unseen && other.is_unseen) || one.operation->request == other.operation->request;
   }
 
   [[nodiscard]] std::string mark_used(std::string is_used, std::size_t index) const {
