@@ -113,7 +113,8 @@ void RecordFolder::apply(group::RecordValue record, std::uint64_t requested) {
   if (unconfirmed_[name] > requested) return;
   const auto known = values_.find(name);
   const bool is_same = known == values_.end() ? !record.value : known->second == record.value;
-  if (!is_same) set(name, std::move(record.value));
+  // Even an unchanged value must prevail over an older response that is still in flight.
+  if (!is_same || !requests_.empty()) set(name, std::move(record.value));
   if (requests_.empty() || unconfirmed_[name] <= *requests_.begin()) unconfirmed_.erase(name);
 }
 
