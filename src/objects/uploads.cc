@@ -255,7 +255,9 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
     const bool is_repeated = replaced && replaced->etag == described->etag;
     if (on_stored && (!*earlier || is_repeated)) on_stored(*described);
     // Only committed data may replace a part, because a failover could otherwise lose both.
-    if (!*earlier) recorded = co_await table.write(key, replica::encode_part(*described));
+    if (*earlier) co_return;
+    recorded = co_await table.create(key, replica::encode_part(*described));
+    if (!*recorded && recorded->error().code() == Code::precondition_failed) recorded.reset();
   };
   GODWIT_CO_TRY(UploadedPart part,
                 co_await write_part_data(bucket, upload.id, number, body, record_early));

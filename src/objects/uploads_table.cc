@@ -112,6 +112,15 @@ Task<void> UploadTable::write(std::string key, std::string value,
   co_return Result<void>();
 }
 
+Task<void> UploadTable::create(std::string key, std::string value) const {
+  const Context context = bucket_.operation_context(value.size());
+  ViewBody bytes(as_bytes(value));
+  const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
+  const WriteOptions options{.expected = Expected()};
+  GODWIT_CO_CHECK(co_await bucket_.group->put(context, key, body, options));
+  co_return Result<void>();
+}
+
 Task<void> UploadTable::remove(std::string key, WriteOptions options) const {
   const Context context = bucket_.operation_context();
   GODWIT_CO_CHECK(co_await bucket_.group->remove(context, key, options));
