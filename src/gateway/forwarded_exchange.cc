@@ -17,7 +17,7 @@ constexpr char kHeadFrame = 'H';
 constexpr char kBodyFrame = 'B';
 constexpr char kLastFrame = 'Z';
 constexpr std::size_t kFramePrefixSize = 9;
-/// A download of this size counts as a stream, as in `Download`.
+/// A response of this size counts as a stream, as in `Download`.
 constexpr Bytes kMinRelayedStream = 256 * kKiB;
 
 void add_frame(std::string& frames, char type, std::string_view content) {
@@ -139,17 +139,26 @@ Task<void> relay_response(const Call& call, Body& frames) {
   http::ResponseLength size;
   if (type != kHeadFrame || !read_head_end(packed, response.headers, size.bytes))
     co_return fail(malformed);
-  // A slow client holds a connection to the primary's node.
+  // A slow client would hold a connection to the primary's node, so a small body is read first.
+  const bool is_small =
+      call.request.method == "HEAD" || (size.bytes && *size.bytes < kMinRelayedStream);
   S3Result<AdmissionControl::Share> stream;
-  if (call.request.method == "GET" && !call.request.key.empty() && size.bytes >= kMinRelayedStream)
-    stream = call.admission.for_download(call.holder());
+  if (!is_small && call.request.is_read()) stream = call.admission.for_download(call.holder());
   if (!stream) co_return fail(Code::throttled, stream.error().message);
-  if (!co_await call.exchange.begin(std::move(response), size)) co_return fail(disconnected);
-  while (true) {
+  std::string buffered;
+  GODWIT_CO_TRY(type, co_await read_frame(frames, content));
+  while (is_small && type == kBodyFrame) {
+    buffered += content;
     GODWIT_CO_TRY(type, co_await read_frame(frames, content));
-    if (type != kBodyFrame) break;
+  }
+  if (is_small) std::ignore = co_await read_all(frames, 0);
+  if (!co_await call.exchange.begin(std::move(response), size)) co_return fail(disconnected);
+  if (!buffered.empty() && !co_await call.exchange.send(as_bytes(buffered)))
+    co_return fail(disconnected);
+  while (type == kBodyFrame) {
     if (!co_await call.exchange.send(as_bytes(content))) co_return fail(disconnected);
     call.record.bytes_sent += content.size();
+    GODWIT_CO_TRY(type, co_await read_frame(frames, content));
   }
   AccessRecord& record = call.record;
   bool is_complete = false;
@@ -159,7 +168,7 @@ Task<void> relay_response(const Call& call, Body& frames) {
   }
   // The request has ended, whatever happens to the two connections now.
   if (is_complete) std::ignore = co_await call.exchange.end();
-  std::ignore = co_await read_all(frames, 0);
+  if (!is_small) std::ignore = co_await read_all(frames, 0);
   co_return Result<void>();
 }
 

@@ -47,13 +47,13 @@ RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& option
       // Use separate connections, so that heartbeats never queue behind copies.
       heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
       calls_(transports.forwarded, options.node, options.calls() + "primary/"),
-      renewals_(transports.forwarded, options.node, options.calls() + "primary/",
-                http::Lane::second) {}
+      urgent_calls_(transports.forwarded, options.node, options.calls() + "primary/",
+                    http::Lane::second) {}
 
 void RemoteNode::set_token(const std::string& token) {
   heartbeats_.set_token(token);
   calls_.set_token(token);
-  renewals_.set_token(token);
+  urgent_calls_.set_token(token);
 }
 
 Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
@@ -124,12 +124,12 @@ Task<primary::NewestRecord> RemoteNode::newest(const Context& context, const Gro
 Task<group::RecordChanges> RemoteNode::record_changes(const Context& context,
                                                       const GroupState& state,
                                                       const group::RecordQuery& query) {
-  return ask<group::RecordChanges>(context, calls_, "records",
+  return ask<group::RecordChanges>(context, urgent_calls_, "records",
                                    encode_call(context, {.state = state, .records = query}));
 }
 
 Task<primary::FeedProgress> RemoteNode::progress(const Context& context, const GroupState& state) {
-  return ask<primary::FeedProgress>(context, calls_, "progress",
+  return ask<primary::FeedProgress>(context, urgent_calls_, "progress",
                                     encode_call(context, {.state = state}));
 }
 
@@ -158,7 +158,7 @@ Task<std::unique_ptr<Body>> RemoteNode::request(const Context& context,
 }
 
 Task<void> RemoteNode::renew(const Context& context, primary::RequestEnvelope envelope) {
-  return ask<void>(context, renewals_, "renew", encode(envelope));
+  return ask<void>(context, urgent_calls_, "renew", encode(envelope));
 }
 
 }  // namespace godwit::peers

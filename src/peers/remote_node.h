@@ -60,7 +60,7 @@ class RemoteNode final : public primary::OtherNode {
   RemotePeer& peer_;
   http::RpcClient heartbeats_;
   http::RpcClient calls_;
-  http::RpcClient renewals_;  ///< never queue behind the requests that they renew
+  http::RpcClient urgent_calls_;  ///< renewals and revocations never queue behind clients
   bool refuses_ = false;
 };
 
