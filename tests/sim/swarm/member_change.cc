@@ -93,12 +93,14 @@ bool MemberChange::move_clients() {
   return is_drained_;
 }
 
-/// Returns true if the leaving store is the former primary of an `async` group. Removing that store
-/// before it has returned declares its unreplicated writes lost.
+/// Returns true if the leaving store may be an earlier primary of an `async` group. Removing that
+/// store before it has returned declares its unreplicated writes lost.
 bool MemberChange::holds_writes_at_risk() const {
   if (!plan_.has_primary() || cluster_.options().mode != Mode::async) return false;
   const Node& node = cluster_.node_of(cluster_.primary());
-  return node.is_up && node.stores().replicas().roster().of(leaving_).is_former;
+  if (!node.is_up) return false;
+  const group::Seat seat = node.stores().replicas().roster().of(leaving_);
+  return seat.is_former || (seat.standing == Standing::behind && !seat.is_leaving);
 }
 
 asio::awaitable<void> MemberChange::move_primary_away() {
