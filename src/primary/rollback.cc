@@ -100,6 +100,16 @@ Task<bool> defies_later_epoch(const Context& context, const Member& primary,
   co_return is_contrary&& epoch_of(entry.record) > epoch_of_write(row);
 }
 
+/// Returns true if a target's `row` would make a version current that a later epoch has deleted.
+Task<bool> revives_version(const Context& context, const Member& primary,
+                           const catalog::FeedEntry& row) {
+  GODWIT_CO_TRY(const bool is_defiant, co_await defies_later_epoch(context, primary, row));
+  if (!is_defiant) co_return false;
+  GODWIT_CO_TRY(const auto own,
+                co_await primary.replica->record_of(row.key, replica::Pending::left_out));
+  co_return is_news(row.record, own);
+}
+
 }  // namespace
 
 Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
@@ -116,7 +126,8 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
     // bucket.
     if (catalog::kind_of(offer.key).is_user_data) {
       GODWIT_CO_TRY(const bool is_homeless, co_await lost_its_bucket(context, primary, offer));
-      if (is_homeless) GODWIT_CO_CHECK(co_await undo(context, primary, offer));
+      GODWIT_CO_TRY(const bool is_revival, co_await revives_version(context, primary, offer));
+      if (is_homeless || is_revival) GODWIT_CO_CHECK(co_await undo(context, primary, offer));
     }
     co_return co_await applier.apply(context, former, offer);
   }

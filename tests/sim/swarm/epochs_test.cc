@@ -121,6 +121,29 @@ TEST_P(ForcedFailover, a_new_bucket_does_not_inherit_the_object_lock_of_a_hidden
   EXPECT_EQ(send_unjudged({"GET", "/vault?object-lock"}).status, 404);
 }
 
+class LateCopy : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, LateCopy, Values(Variant{.mode = Mode::async, .versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(LateCopy, does_not_bring_back_a_version_that_the_new_primary_has_deleted) {
+  put("good");
+  settle();
+  set_reachable("b", false);
+  const std::string leaked = put("leaked");
+  ASSERT_TRUE(until([this] { return holds("c", "docs/k", "leaked"); }));
+  wait(1s);
+  set_reachable("a", false);
+  set_reachable("c", false);
+  set_reachable("b", true);
+  force_failover("b");
+  ASSERT_TRUE(until([&] { return send(remove_version(leaked)).status == Status::ok; }));
+  set_reachable("c", true);
+  wait(10s);
+  EXPECT_EQ(read(), "good");
+  bring_back();
+  EXPECT_EQ(send(get_version(leaked)).error, "NoSuchVersion");
+}
+
 class ThirdEpoch : public ScriptedTest {
  protected:
   /// Interrupts the deletion of a noncurrent version, and replaces the successor of "a" as well.
