@@ -224,6 +224,8 @@ Task<Written> VersionedWrite::execute() {
 
 Task<Written> VersionedWrite::delete_current(HybridTime time) {
   if (policy_.state != Versioning::off) co_return co_await add_marker(time);
+  // The bucket may have versioning by the time that a former primary returns with an object.
+  if (!request_.options.bucket.empty()) GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   GODWIT_CO_CHECK(co_await replica_.history.keep_current(context_, held_, time));
   co_return co_await remove_key(time);
 }
@@ -297,7 +299,9 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
 Task<void> VersionedWrite::remove_unseen_nulls() {
   // A null version in a bucket with object lock may be locked.
   if (!request_.may_miss_versions || policy_.has_lock) co_return Result<void>();
-  co_return co_await remove(version_key(key_, kAnyNullVersion));
+  std::string tombstone = version_key(key_, kAnyNullVersion);
+  if (tombstone.size() > kLongestKey) co_return Result<void>();  // the key can have no history
+  co_return co_await remove(std::move(tombstone));
 }
 
 /// Deletes the null versions and markers that the null version or marker `id` has replaced.

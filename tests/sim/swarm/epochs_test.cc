@@ -121,6 +121,17 @@ TEST_P(ForcedFailover, a_new_bucket_does_not_inherit_the_object_lock_of_a_hidden
   EXPECT_EQ(send_unjudged({"GET", "/vault?object-lock"}).status, 404);
 }
 
+TEST_P(ForcedFailover, enabling_versioning_does_not_bring_back_a_hidden_object_that_was_deleted) {
+  settle();
+  isolate_targets();
+  put("hidden");
+  fail_over();
+  must({Verb::remove, "docs", "k"});
+  must({Verb::set_versioning, "docs", "", "", "Enabled"});
+  bring_back();
+  EXPECT_EQ(read(), "NoSuchKey");
+}
+
 class LateCopy : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, LateCopy, Values(Variant{.mode = Mode::async, .versioning = "Enabled"}),
                          PrintToStringParamName());
