@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Checks that restic and rclone keep their data across a failover, with every vendor profile.
 
 Usage: tests/vendor_proof.py BUILD_FOLDER [PROFILE...]
