@@ -1,4 +1,5 @@
 """Options, markers and shared fixtures for all Python tests. See tests/README.md."""
+import os
 import pathlib
 import shutil
 import sys
@@ -45,6 +46,8 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    # A nearly full disk on the test machine must not appear in any daemon's status.
+    os.environ["GODWIT_TEST_AMPLE_SPACE"] = "64MiB"
     for name, meaning in MARKERS.items():
         config.addinivalue_line("markers", f"{name}: {meaning}")
 

@@ -16,6 +16,8 @@ constexpr Duration kNodeCheckInterval = std::chrono::seconds(2);
 constexpr Duration kCertificateCheckInterval = std::chrono::minutes(1);
 constexpr Duration kDiskCallTimeout = std::chrono::seconds(5);
 constexpr Bytes kMaxCertificateFileSize = 4 * kMiB;
+/// Keeps the tests independent of how full the machine's own disk is. Not a setting.
+constexpr const char* kTestAmpleSpaceVariable = "GODWIT_TEST_AMPLE_SPACE";
 
 /// A PEM file that the config names.
 struct CertificateFile {
@@ -81,6 +83,8 @@ std::vector<std::string> exchange_secret_ids(node::Session& session,
 }  // namespace
 
 asio::awaitable<void> NodeMonitor::run(Context context, S3Endpoint* s3) {
+  if (const std::optional<std::string> text = world_.environment(kTestAmpleSpaceVariable))
+    state_.ample_space = parse_bytes(*text).value_or(state_.ample_space);
   MonoTime certificates_due = world_.mono_now() + kCertificateCheckInterval;
   do {
     co_await check_secret(s3);

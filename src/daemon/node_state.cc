@@ -65,7 +65,8 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
     const auto is_reported_full = [&](const TargetStatus& target) {
       return target.name == disk.store && target.is_full;
     };
-    if (!affects_group(disk) || disk.space.free >= disk.space.total / 100 * kMinFreePercent ||
+    const Bytes enough = std::min(disk.space.total / 100 * kMinFreePercent, node.ample_space);
+    if (!affects_group(disk) || disk.space.free >= enough ||
         std::ranges::any_of(group.targets, is_reported_full)) {
       continue;
     }

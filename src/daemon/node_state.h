@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <string>
 #include <vector>
@@ -30,6 +31,8 @@ struct DiskUse {
 struct NodeState {
   std::vector<CertificateExpiry> certificates = {};
   std::vector<DiskUse> disks = {};
+  /// A disk with this much free space is not low on space, whatever its size.
+  Bytes ample_space = std::numeric_limits<Bytes>::max();
   /// The access keys, policies and ACLs that none of this node's cluster secrets protects.
   std::uint64_t unreadable_records = 0;
   /// By group: a store of each node whose cluster secret does not match this node's.

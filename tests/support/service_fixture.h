@@ -56,6 +56,8 @@ class LockedStream final : private std::streambuf, public std::ostream {
 /// A service over directory stores. It runs on the test's thread, only during requests.
 class ServiceTest : public testing::Test {
  protected:
+  // A nearly full disk on the test machine must not appear in the status.
+  ServiceTest() { ::setenv("GODWIT_TEST_AMPLE_SPACE", "64MiB", /*overwrite=*/0); }
   ~ServiceTest() override { close(); }
 
   /// Returns a config with the primary store "a" and the targets "b" and "c".
