@@ -1,4 +1,4 @@
-"""Checks every state of the models of members and of the witness, and that every mutant is caught.
+"""Checks every state of the models of members and leases, and that every mutant is caught.
 
     python3 tests/model/members
 
@@ -13,12 +13,13 @@ sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 import runner  # noqa: E402
 from members.lease import Lease  # noqa: E402
 from members.mutants import MUTANTS  # noqa: E402
+from members.read_lease import ReadLease  # noqa: E402
 from members.search import first_failure, first_violation  # noqa: E402
 from members.standings import SYNC, Standings  # noqa: E402
 
 
 def main():
-    models = [Lease(stores) for stores in ("ab", "abc")]
+    models = [Lease(stores) for stores in ("ab", "abc")] + [ReadLease()]
     models += [Standings(stores, ks, degrades)
                for stores, ks in [("ab", (1, SYNC)), ("abc", (1, 2, SYNC)), ("abcd", (1, 2, SYNC))]
                for degrades in (False, True)]

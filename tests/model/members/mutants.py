@@ -2,6 +2,8 @@
 from typing import NamedTuple
 
 from .lease import PERIOD, Lease
+from .read_lease import PERIOD as READ_PERIOD
+from .read_lease import ReadLease
 from .standings import NONE, SYNC, Standings
 
 
@@ -204,3 +206,51 @@ class FollowsDuringMove(Lease):
 class FollowsAfterRestart(Lease):
     def restart(self, state):
         return super().restart(state)._replace(follows=True)
+
+
+@breaks("L1")
+class GrantsWithoutRequiring(ReadLease):
+    def may_grant(self, state):
+        return not state.is_recording
+
+
+@breaks("L1")
+class GrantsDuringChange(ReadLease):
+    def may_grant(self, state):
+        return state.requires
+
+
+@breaks("L2")
+class DropsLeaseHolder(ReadLease):
+    def may_drop(self, state):
+        return state.promise <= 1
+
+
+@breaks("L3")
+class CountsReadLeaseFromResponse(ReadLease):
+    def lease_of(self, grant):
+        return grant._replace(left=READ_PERIOD)
+
+
+@breaks("L3")
+class ServesBeforeCatchingUp(ReadLease):
+    def has_caught_up(self, state):
+        return True
+
+
+@breaks("L4")
+class ServesUncommittedVersion(ReadLease):
+    def is_committed(self, state):
+        return True
+
+
+@breaks("L5")
+class SuccessorIgnoresLeases(ReadLease):
+    def first_wait(self):
+        return 0
+
+
+@breaks("L5")
+class KeepsLeaseOfPredecessor(ReadLease):
+    def is_current(self, state):
+        return True
