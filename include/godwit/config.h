@@ -116,7 +116,7 @@ struct ReplicationConfig {
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   ReadPreference read_preference = ReadPreference::primary;  ///< default for reads
   /// How far this node's target may lag behind a primary on another node, and still serve reads
-  /// with `ReadOptions::may_be_stale` alone. 0: never. Otherwise at least one second.
+  /// with `ReadOptions::may_be_local` alone. 0: never. Otherwise at least one second.
   Duration max_staleness{};
   ConflictPolicy conflict_resolution = ConflictPolicy::last_write_wins;
   /// The merger for ConflictPolicy::merge: `json`, `join`, `counter`, `set`, `max`, `min`, or a

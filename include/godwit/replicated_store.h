@@ -77,9 +77,9 @@ struct ReadOptions {
   Bytes max_bytes = Bytes{256} << 20;  ///< size limit for a body that is read into memory
   Duration timeout{};                  ///< 0: `ReplicationConfig::call_timeout`
   std::string request_id = {};         ///< see `WriteOptions::request_id`
-  /// Lets this node's target serve the read or listing within `ReplicationConfig::max_staleness`.
-  /// Has no effect if `preference` is set to `primary`.
-  bool may_be_stale = false;
+  /// Lets this node's target serve a read without asking the primary, under a read lease or within
+  /// `ReplicationConfig::max_staleness`. Has no effect if `preference` is set to `primary`.
+  bool may_be_local = false;
 };
 
 /// An object's attributes and version, without its body.

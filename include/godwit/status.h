@@ -108,7 +108,7 @@ struct TargetStatus {
   Duration round_trip{};
   std::uint64_t workers = 0;   ///< maximum number of concurrent copies
   std::uint64_t active = 0;    ///< copies in flight
-  bool reads_locally = false;  ///< the target's node now serves reads within `max_staleness`
+  bool reads_locally = false;  ///< under a read lease, or within `max_staleness`
 
   /// Returns the end time of the last comparison of all keys, provided that the target now has
   /// everything that the comparison found missing.

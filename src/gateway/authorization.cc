@@ -161,7 +161,7 @@ S3Task<void> authorize_route(Call& call, const Route& route) {
   co_return attempt.check();
 }
 
-bool may_read_stale(const Call& call, const Route& route, const objects::AccessKeys& keys) {
+bool may_read_locally(const Call& call, const Route& route, const objects::AccessKeys& keys) {
   const Request& request = call.request;
   const bool is_listing = route.name == "ListObjects";
   const bool is_plain_read = route.handler == &get_object && !request.parameter("versionId");

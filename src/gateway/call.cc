@@ -79,7 +79,7 @@ http::ServerResponse Call::upload_response(const std::string& etag,
 
 S3Task<Bucket> Call::bucket(const std::string& name) const {
   GODWIT_CO_TRY(Bucket found, co_await buckets.find(name, id));
-  found.reads.may_be_stale = may_be_stale;
+  found.reads.may_be_local = may_be_local;
   if (permit) {
     found.context = found.context.with_permit(permit);
     found.reads.preference = ReadPreference::primary;

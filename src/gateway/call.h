@@ -37,7 +37,7 @@ struct Call {
   const BucketSettings* settings = nullptr;
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
-  bool may_be_stale = false;  ///< see `may_read_stale`
+  bool may_be_local = false;  ///< see `may_read_locally`
   /// Set if another node has forwarded the request.
   std::shared_ptr<const WritePermit> permit = {};
   /// The headers that the result adds to the response, once they are known ahead of the commit.
@@ -91,11 +91,11 @@ struct Route {
 /// Authorizes the route's action. DeleteObjects and CreateBucket need the right only on some part
 /// of the bucket, and their handlers check the rest. Errors: see `Call::authorize`.
 [[nodiscard]] S3Task<void> authorize_route(Call& call, const Route& route);
-/// Returns true if `max_staleness` applies to a request, unless its object authorizes it. The
+/// Returns true if a target's node may serve a request alone, unless its object authorizes it. The
 /// request must be a plain read or listing, and must not rely on a key or a policy that may have
 /// been revoked long ago.
-[[nodiscard]] bool may_read_stale(const Call& call, const Route& route,
-                                  const objects::AccessKeys& keys);
+[[nodiscard]] bool may_read_locally(const Call& call, const Route& route,
+                                    const objects::AccessKeys& keys);
 /// Checks that the ACL or the tags of the version in `read` allow `action`.
 /// Errors: AccessDenied; those of the group.
 [[nodiscard]] S3Task<void> authorize_by_version(const Call& call, Action action,

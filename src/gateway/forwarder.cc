@@ -147,7 +147,7 @@ S3Task<bool> Forwarder::forward(const Call& call, const Route& route) {
   const objects::Group* const target = kind ? group_of(call.request) : nullptr;
   const group::RequestChannel* const channel = target ? target->replicas->requests() : nullptr;
   if (channel == nullptr || !channel->should_forward(*kind)) co_return false;
-  if (call.may_be_stale && channel->has_recent_store()) co_return false;
+  if (call.may_be_local && channel->has_local_store(*kind)) co_return false;
   const S3Result<std::string> view = co_await view_of(call);
   if (!view) co_return false;
   const auto paused = pauses_.find(*view);

@@ -300,13 +300,13 @@ Reply Gateway::execute(Call& call, const Route& route, const Visitor& visitor) {
   // A write is authorized before its body takes memory. The authorization of a read can have steps.
   const bool is_read = call.request.is_read();
   if (!is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));
-  call.may_be_stale = may_read_stale(call, route, registry_.keys());
+  call.may_be_local = may_read_locally(call, route, registry_.keys());
   if (!call.permit && !visitor.upload) {
     GODWIT_CO_TRY(const bool is_done, co_await forwarder_.forward(call, route));
     if (is_done) co_return http::ServerResponse{.status = call.record.status};
   }
   if (is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));
-  if (call.authorized_version) call.may_be_stale = false;
+  if (call.authorized_version) call.may_be_local = false;
   Reply operation = visitor.upload ? post_object(call, *visitor.upload, visitor.upload_sizes)
                                    : route.handler(call);
   S3Result<http::ServerResponse> reply = co_await std::move(operation);

@@ -45,8 +45,8 @@ class RequestChannel {
 
   /// Returns true if a request of `kind` needs the primary, which serves on another node.
   [[nodiscard]] virtual bool should_forward(RequestKind kind) const = 0;
-  /// Returns true if this node's store is within `max_staleness`.
-  [[nodiscard]] virtual bool has_recent_store() const = 0;
+  /// Returns true if this node's store can now serve a request with ReadOptions::may_be_local.
+  [[nodiscard]] virtual bool has_local_store(RequestKind kind) const = 0;
   /// Sends `request` once, and never waits for a primary. Fails with Outcome::not_applied if the
   /// request has had no effect. Any other failure is reported only when no more write can start.
   [[nodiscard]] virtual Task<void> forward(const Context& context, const WholeRequest& request) = 0;

@@ -86,7 +86,7 @@ GODWIT_MAP_PART(WriteOptions, WriteOptions,
                 (metadata, expected, mode, priority, lock, attributes, bucket, incarnation),
                 /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
-                /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_stale));
+                /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_local));
 GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, request_id));
 GODWIT_MAP(group::RecordCursor, RecordCursor, (journal, changes, is_listing, listed));
@@ -94,7 +94,7 @@ GODWIT_MAP(group::RecordQuery, RecordQuery, (prefix, cursor, names, max_wait));
 GODWIT_MAP(group::RecordValue, RecordValue, (name, value));
 GODWIT_MAP(group::RecordChanges, RecordChanges, (records, cursor, is_restart, has_more));
 GODWIT_MAP(Forwarded, Forwarded,
-           (state, timeout, key, write, replaced, read, list, move, records, s3_etag, etag,
+           (state, timeout, key, write, replaced, read, list, move, records, holder, s3_etag, etag,
             deadline, keeps_replaced, delete_version, set_lock, create_bucket, deletes_bucket,
             must_lack_settings));
 GODWIT_MAP_PART(transfer::UploadedPart, UploadedPart, (number, size, etag, token, modified),
@@ -106,7 +106,7 @@ GODWIT_MAP(Receipt, Receipt, (version, etag, superseded, targets, label));
 GODWIT_MAP(WriteResult, WriteResult, (error, receipt, should_retry, replaced));
 GODWIT_MAP(Head, Head, (info, version, from));
 GODWIT_MAP(Newest, Newest, (record));
-GODWIT_MAP(primary::FeedProgress, FeedProgress, (epoch, feed, end, committed));
+GODWIT_MAP(primary::FeedProgress, FeedProgress, (epoch, feed, end, committed, is_leased));
 GODWIT_MAP(WriteAtRisk, WriteAtRisk, (key, version, removal));
 GODWIT_MAP_PART(MoveReport, MoveReport,
                 (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync),

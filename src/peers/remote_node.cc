@@ -128,9 +128,10 @@ Task<group::RecordChanges> RemoteNode::record_changes(const Context& context,
                                    encode_call(context, {.state = state, .records = query}));
 }
 
-Task<primary::FeedProgress> RemoteNode::progress(const Context& context, const GroupState& state) {
+Task<primary::FeedProgress> RemoteNode::progress(const Context& context, const GroupState& state,
+                                                 const std::string& holder) {
   return ask<primary::FeedProgress>(context, urgent_calls_, "progress",
-                                    encode_call(context, {.state = state}));
+                                    encode_call(context, {.state = state, .holder = holder}));
 }
 
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,

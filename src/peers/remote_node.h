@@ -45,7 +45,8 @@ class RemoteNode final : public primary::OtherNode {
                                                           const GroupState& state,
                                                           const group::RecordQuery& query) override;
   [[nodiscard]] Task<primary::FeedProgress> progress(const Context& context,
-                                                     const GroupState& state) override;
+                                                     const GroupState& state,
+                                                     const std::string& holder) override;
   [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
                                                   const ListOptions& range) override;
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,

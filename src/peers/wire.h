@@ -17,7 +17,7 @@ namespace godwit::peers {
 
 /// The protocol versions that this release supports. Two nodes cooperate if their ranges overlap.
 /// See docs/internals/protocol.md.
-inline constexpr http::ProtocolRange kProtocols{.oldest = 16, .newest = 16};
+inline constexpr http::ProtocolRange kProtocols{.oldest = 17, .newest = 17};
 
 /// Checks a caller's http::kProtocolHeader. Errors: unsupported unless the range overlaps `own`.
 [[nodiscard]] Result<void> check_protocols(std::string_view header, http::ProtocolRange own);
@@ -96,7 +96,8 @@ struct Forwarded {
   ListOptions list = {};
   MoveOptions move = {};
   group::RecordQuery records = {};
-  bool s3_etag = false;  ///< use the body's MD5 as the ETag; see transfer::Incoming
+  std::string holder = {};  ///< the store that asks for a read lease
+  bool s3_etag = false;     ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
   primary::ClockReading deadline = {};  ///< for the start of a write, on the receiver's clock
   bool keeps_replaced = false;          ///< see group::ClientWrite

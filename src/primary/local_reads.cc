@@ -16,21 +16,24 @@ constexpr std::size_t kMaxCheckedChanges = 1000;
 }  // namespace
 
 asio::awaitable<void> LocalReads::run(Context context, AskPrimary ask) {
-  if (max_staleness_ == Duration::zero()) co_return;
+  if (node_.group.options().remote.empty()) co_return;
   for (Duration pause{}; co_await context.sleep(pause);) {
     pause = kCheckpointInterval;
     OtherNode* const node = lease_.locate_primary().remote;
     if (node == nullptr) continue;
     const replica::Peer& primary = node->replica();
     const Member& store = node_.group.replicas().home();
+    const bool may_lease = members_.is_required(node_.role.state(), store.name());
+    if (max_staleness_ == Duration::zero() && !may_lease) continue;
     advance(store, primary);
     const std::uint32_t epoch = node_.role.epoch();
     const catalog::ReplicaId feed = primary.self().id;
     Checkpoint checkpoint{.asked = node_.world.mono_now(),
-                          .own = catalog::position_of(store.replica->self().read_by, feed)};
+                          .own = catalog::position_of(store.replica->self().read_by, feed),
+                          .restarts = lease_.node_of(primary.name()).restarts};
     const Context limited = context.with_timeout(kCheckpointTimeout);
     // The lease reports an unreachable primary, so an error needs no report of its own.
-    const Result<FeedProgress> progress = co_await ask(limited);
+    const Result<FeedProgress> progress = co_await ask(limited, store.name());
     if (!progress) pause = kCheckpointRetry;
     if (!progress || node_.role.epoch() != epoch || progress->epoch != epoch) continue;
     if (feed == 0 || progress->feed != feed || unapplied_.size() == kMaxCheckpoints) continue;
@@ -67,15 +70,30 @@ void LocalReads::advance(const Member& store, const replica::Peer& primary) {
   }
 }
 
+Member* LocalReads::leased_store() const {
+  if (!applied_ || !applied_->primary.is_leased) return nullptr;
+  // The next primary, or the next process of this primary, does not know of the lease.
+  const bool is_valid = applied_->primary.epoch == node_.role.epoch() &&
+                        applied_->restarts == lease_.node_of(node_.role.primary()).restarts &&
+                        node_.world.mono_now() - applied_->asked <= less_drift(kReadLeasePeriod);
+  return is_valid ? working_store() : nullptr;
+}
+
 Member* LocalReads::recent_store() const {
-  if (!applied_ || lease_.locate_primary().local != nullptr) return nullptr;
+  if (!applied_ || max_staleness_ == Duration::zero()) return nullptr;
   const bool is_recent = max_staleness_ == kUnboundedStaleness ||
                          node_.world.mono_now() - applied_->asked <= less_drift(max_staleness_);
+  return is_recent ? working_store() : nullptr;
+}
+
+/// Returns this node's store if the store is a target that can serve reads, and otherwise null.
+Member* LocalReads::working_store() const {
+  if (lease_.locate_primary().local != nullptr) return nullptr;
   Member& store = node_.group.replicas().home();
   const Health health = store.health.health();
   const bool works = (health == Health::healthy || health == Health::degraded) &&
                      store.replica->self().id == replica_ && !store.lacks_keys;
-  return is_recent && works && !store.is_paused() ? &store : nullptr;
+  return works && !store.is_paused() ? &store : nullptr;
 }
 
 /// Returns the position in the store's own feed up to which all rows are committed.

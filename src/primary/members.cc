@@ -160,20 +160,65 @@ Task<void> Members::record(const Context& context, const std::function<GroupStat
   const std::uint32_t epoch = state_.epoch;
   const auto is_uncertain = [this] { return progress_.is_in_doubt || !node_.role.is_verified(); };
   if (!is_uncertain() && next() == state_) co_return Result<void>();
+  if (const Duration left = revoke_read_leases(next()); left > Duration::zero()) {
+    node_.world.mark("a change of the members waits for a read lease");
+    GODWIT_CO_CHECK(co_await context.sleep(left));
+  }
   const PrimaryRole::Edit edit = [&](GroupState& state) -> Result<void> {
     if (state.epoch != epoch) return fail(primary_changed());
     state = next();
+    if (revoke_read_leases(state) > Duration::zero())
+      return fail(Error(Code::unavailable, "a target still holds a read lease").with(Retry::later));
     // The offer was made for the previous members.
     if (state.members != state_.members) state.successor.clear();
     if (is_uncertain()) ++state.changes;
     return {};
   };
   const Context limited = context.with_timeout(kRecordTimeout);
+  progress_.is_recording = true;
   Result<void> changed = co_await node_.role.change(limited, edit);
+  progress_.is_recording = false;
   if (epoch != state_.epoch) co_return fail(primary_changed());
   if (changed || changed.error().outcome() != Outcome::not_applied)
     progress_.is_in_doubt = !changed;
   co_return changed;
+}
+
+// Read leases.
+
+bool Members::is_required(const GroupState& state, const std::string& store) const {
+  const StoreNames targets = in_sync(state);
+  return replicas_.options().mode != Mode::async && targets.contains(store) &&
+         targets.size() <= wanted();
+}
+
+bool Members::grant_read_lease(const std::string& store) {
+  const bool is_settled = local_primary() != nullptr && node_.role.is_verified() &&
+                          !progress_.is_in_doubt && !progress_.is_recording;
+  if (!is_settled || !is_required(state_, store) || !takeover_.unmerged().empty()) return false;
+  // Writes would have to wait for the lease of a store that is about to be dropped.
+  if (is_lost(store) || lease_.node_of(store).is_stopping) return false;
+  // Commits of old changes do not require a store in initial sync.
+  if (!replicas_.peer(store)->has_synced()) return false;
+  const MonoTime now = node_.world.mono_now();
+  ReadLease& lease = progress_.read_leases[store];
+  // A write can time out before the lease expires. The next write must not wait all over again.
+  if (lease.is_revoked && now < lease.until + kReadLeasePeriod) return false;
+  lease = {.until = now + kReadLeasePeriod};
+  return true;
+}
+
+/// Stops renewing the leases of the stores that `next` does not require, and returns the time until
+/// those leases have expired.
+Duration Members::revoke_read_leases(const GroupState& next) {
+  const MonoTime now = node_.world.mono_now();
+  Duration left{};
+  for (auto& [store, lease] : progress_.read_leases) {
+    if (is_required(next, store)) continue;
+    lease.is_revoked = true;
+    left = std::max(left, lease.until - now);
+  }
+  return left;
 }
 
 // Facts about the stores.

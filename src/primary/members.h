@@ -23,6 +23,9 @@ namespace godwit::primary {
 /// the writes that it has acknowledged. In an `async` group, only protections commit, on one
 /// target.
 ///
+/// A target that every commit requires may hold a read lease (LocalReads). A change that ends the
+/// requirement is recorded only after that lease has expired.
+///
 /// Every node keeps its roster, but only the primary's node changes the state.
 /// Source: the in-sync replicas of Kafka; decision 0063. Thread safety: engine executor only.
 class Members final : public group::Roster::Keeper {
@@ -47,11 +50,21 @@ class Members final : public group::Roster::Keeper {
   /// Drops all targets, after which the primary commits alone.
   [[nodiscard]] Task<void> drop_all(const Context& context);
 
+  /// Returns true if every commit requires the acknowledgement of `store` in `state`.
+  [[nodiscard]] bool is_required(const GroupState& state, const std::string& store) const;
+  /// Promises to require `store` for kReadLeasePeriod, or returns false.
+  [[nodiscard]] bool grant_read_lease(const std::string& store);
+
  private:
   /// The writes that had begun at one moment.
   struct Goal {
     catalog::VersionVector writes;
     MonoTime since{};
+  };
+
+  struct ReadLease {
+    MonoTime until{};
+    bool is_revoked = false;  ///< a change has waited for the lease
   };
 
   /// The changes that the primary has begun in its epoch. Each goal includes the commits of earlier
@@ -66,6 +79,8 @@ class Members final : public group::Roster::Keeper {
     std::map<std::string, std::optional<Goal>> retiring = {};
     std::optional<Goal> inherited = {};  ///< see GroupState::inherits_commits
     bool is_in_doubt = false;            ///< a change that has failed can still take effect
+    bool is_recording = false;           ///< a change is on its way to the coordinator
+    std::map<std::string, ReadLease> read_leases = {};
   };
 
   [[nodiscard]] const Member* local_primary() const;
@@ -87,6 +102,7 @@ class Members final : public group::Roster::Keeper {
   [[nodiscard]] GroupState next_state() const;
   void add_entries(GroupState& state) const;
   void remove(GroupState& state, const StoreNames& stores) const;
+  [[nodiscard]] Duration revoke_read_leases(const GroupState& next);
   [[nodiscard]] Task<void> record(const Context& context, const std::function<GroupState()>& next);
 
   const LocalNode& node_;

@@ -51,9 +51,11 @@ struct Neighbour {
   bool is_removed = false;
   ClockReading newest = {};       ///< of the node's newest heartbeat, whether request or response
   bool is_reconfiguring = false;  ///< according to that heartbeat
+  std::uint64_t restarts = 0;     ///< see NodeView
 
   void observe(const Heartbeat& heartbeat) {
     if (heartbeat.clock.process == newest.process && heartbeat.clock.time < newest.time) return;
+    if (heartbeat.clock.process != newest.process) ++restarts;
     newest = heartbeat.clock;
     is_reconfiguring = heartbeat.is_reconfiguring;
   }
@@ -117,6 +119,7 @@ class MultiNodeLease final : public PrimaryLease {
             .is_reconfiguring = !other->failure && other->is_reconfiguring,
             .forwards_streams = !other->failure && other->response.forwards_streams,
             .clock = {.reading = other->response.clock, .arrival = other->responded},
+            .restarts = other->restarts,
             .time = other->time_at(world_.mono_now()),
             .round_trip = other->failure ? Duration() : other->round_trip.value,
             .primary_round_trip = other->failure ? Duration() : other->response.primary_round_trip,
@@ -404,9 +407,19 @@ class MultiNodeLease final : public PrimaryLease {
   bool may_serve() const {
     if (!is_primary() || is_replaced()) return false;
     const MonoTime now = world_.mono_now();
-    if (has_lease() && now < lease_until_) return true;
+    if (has_lease() && now < lease_until_) return have_read_leases_ended();
     return std::ranges::all_of(others_, [&](const Neighbour& other) {
       return other.response.state.epoch == role_.epoch() && now < other.follows_until;
+    });
+  }
+
+  /// Returns true if no target can hold a read lease of an earlier epoch or process.
+  bool have_read_leases_ended() const {
+    if (world_.mono_now() >= role_.since() + kReadLeasePeriod) return true;
+    return std::ranges::all_of(role_.state().members, [this](const MemberState& member) {
+      if (!member.is_in_sync() || member.name == own_.name()) return true;
+      const Neighbour* const other = find(member.name);
+      return other != nullptr && other->response.state.epoch == role_.epoch();
     });
   }
 

@@ -60,6 +60,7 @@ struct FeedProgress {
   catalog::ReplicaId feed = 0;  ///< the primary's ID; 0 while the primary may still lack writes
   catalog::FeedPosition end = 0;
   catalog::FeedPosition committed = 0;
+  bool is_leased = false;  ///< the caller has been granted a read lease; see LocalReads
 };
 
 /// The interface to another node of a primary-replica group. Implemented in src/peers.
@@ -97,8 +98,9 @@ class OtherNode {
                                                   const std::string& key) = 0;
   [[nodiscard]] virtual Task<group::RecordChanges> record_changes(
       const Context& context, const GroupState& state, const group::RecordQuery& query) = 0;
-  [[nodiscard]] virtual Task<FeedProgress> progress(const Context& context,
-                                                    const GroupState& state) = 0;
+  /// Also asks for a read lease for the store `holder`.
+  [[nodiscard]] virtual Task<FeedProgress> progress(const Context& context, const GroupState& state,
+                                                    const std::string& holder) = 0;
   /// Returns the first page of a listing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
                                                           const GroupState& state,

@@ -21,6 +21,9 @@ using group::StoreNames;
 /// Shortens `period` by 10%, the largest assumed difference between the rates of two clocks.
 [[nodiscard]] constexpr Duration less_drift(Duration period) { return period * 9 / 10; }
 
+/// How long a target may serve reads after asking for a read lease. See LocalReads.
+inline constexpr Duration kReadLeasePeriod = std::chrono::seconds(2);
+
 /// Where the primary is served. Exactly one field is set.
 struct PrimaryLocation {
   Member* local = nullptr;
@@ -53,6 +56,7 @@ struct NodeView {
   bool is_reconfiguring = false;  ///< another node reports PrimaryRole::delays_large_writes
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   RemoteClock clock = {};
+  std::uint64_t restarts = 0;  ///< grows whenever a heartbeat comes from another process
   HybridTime time = {};  ///< at least the timestamp of any write that the node has made; 0: unknown
   Duration round_trip{};          ///< of this node's heartbeats, smoothed
   Duration primary_round_trip{};  ///< as the node reports it; 0: unknown
@@ -180,6 +184,10 @@ struct Cluster {
 /// target that could commit offers itself through etcd, and the primary's node promotes that
 /// target. The same happens if most nodes cannot call the primary's node. In all cases the primary
 /// stops serving before the group state changes.
+///
+/// A new or restarted primary does not know its predecessor's read leases. Before serving, it waits
+/// until each in-sync target has answered a heartbeat, which ends that target's read lease, or
+/// until all read leases have expired.
 ///
 /// A witness is billed per request, so the primary renews its lease there only while a heartbeat is
 /// missing, and the nodes of a healthy group read the state once in a minute or more.

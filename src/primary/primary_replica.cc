@@ -68,7 +68,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, monitor_),
-      reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, local_reads_,
+      reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, members_, local_reads_,
              options_.read_preference),
       tasks_(world.executor()) {
   group_->replicas().set_arbiter(std::bind_front(&Rollback::judge, &rollback_));
@@ -153,7 +153,7 @@ Result<void> PrimaryReplica::check_writer(std::uint32_t epoch) const {
 Heartbeat PrimaryReplica::receive(const Heartbeat& heartbeat) {
   Heartbeat response = lease_->receive(heartbeat);
   response.primary_round_trip = lease_->node_of(role_.primary()).round_trip;
-  response.reads_locally = local_reads_.recent_store() != nullptr;
+  response.reads_locally = reads_.has_local_store(group::RequestKind::download);
   return response;
 }
 
@@ -184,7 +184,8 @@ GroupStatus PrimaryReplica::status() const {
       const bool is_own = node.remote == nullptr;
       target->round_trip =
           is_own ? lease_->node_of(role_.primary()).round_trip : node.primary_round_trip;
-      target->reads_locally = is_own ? local_reads_.recent_store() != nullptr : node.reads_locally;
+      target->reads_locally =
+          is_own ? reads_.has_local_store(group::RequestKind::download) : node.reads_locally;
     }
     const bool primary_lacks_writes = local != nullptr && !peer->self().is_paused &&
                                       !group_->replicas().follower(*local, *peer).has_all();

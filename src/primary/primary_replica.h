@@ -161,7 +161,7 @@ class PrimaryReplica final : public group::GroupInterface {
   PrimaryMover mover_;
   PrimaryLocator locator_;
   WriteRouter writes_;
-  LocalReads local_reads_{node_, *lease_, options_.max_staleness};
+  LocalReads local_reads_{node_, *lease_, members_, options_.max_staleness};
   ReadRouter reads_;
   RequestForwarder requests_{node_, *lease_, reads_};
   CancelSource stopped_;

@@ -168,11 +168,16 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
     if (options.from != node_.role.primary()) co_return co_await remote(context, *node);
     co_return co_await read_primary<T>(context, key, local, remote);
   }
-  if (Member* const store = stale_store(key, options)) {
+  const auto own_store = [&] { return local_store(group::RequestKind::download, key, options); };
+  if (Member* const store = own_store()) {
     Result<T> result = co_await local(context, *store);
     const Result<NewestRecord> committed = co_await local_reads_.confirm_key(*store, key);
     const bool is_confirmed = committed && *committed && is_wanted(result, **committed);
-    if (is_final(result) && is_confirmed && stale_store(key, options) == store) co_return result;
+    if (is_final(result) && is_confirmed && own_store() == store) {
+      node_.world.mark(local_reads_.leased_store() ? "a target reads under its lease"
+                                                   : "a target reads within max_staleness");
+      co_return result;
+    }
   }
   const ReadPreference preference = options.preference.value_or(default_preference_);
   const bool avoids_primary = preference == ReadPreference::secondary_only;
@@ -242,35 +247,48 @@ Task<group::RecordChanges> ReadRouter::record_changes(const Context& context,
   co_return co_await at_primary<group::RecordChanges>(context, local, remote);
 }
 
-Task<FeedProgress> ReadRouter::progress(const Context& context) {
+Task<FeedProgress> ReadRouter::progress(const Context& context, const std::string& holder) {
   const auto local = [&](const Context& call, Member& primary) {
-    return progress_of(call, primary);
+    return progress_of(call, primary, holder);
   };
   const auto remote = [&](const Context& call, OtherNode& node) {
-    return node.progress(call, node_.role.state());
+    return node.progress(call, node_.role.state(), holder);
   };
   co_return co_await at_primary<FeedProgress>(context, local, remote);
 }
 
-Task<FeedProgress> ReadRouter::progress_of(const Context& context, const Member& primary) {
+Task<FeedProgress> ReadRouter::progress_of(const Context& context, const Member& primary,
+                                           const std::string& holder) {
   FeedProgress progress{.epoch = node_.role.epoch()};
   replica::Replica& source = *primary.replica;
   if (!takeover_.is_done() || primary.lacks_keys || !source.self().is_complete) co_return progress;
+  // Grant first, so that `end` includes all writes that can commit without the holder.
+  const bool is_leased = members_.grant_read_lease(holder);
   if (source.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await source.catalog().drain(context));
   // Targets keep following a deposed primary's feed, so their progress counts only while it serves.
   if (node_.role.epoch() != progress.epoch || !lease_.check_serving()) co_return progress;
   progress.feed = source.self().id;
+  progress.is_leased = is_leased;
   progress.end = progress.committed = source.self().last;
   if (gate_.is_enabled())
     progress.committed = node_.group.writes().commits().committed_position(primary);
   co_return progress;
 }
 
-/// Returns the target that may serve `key`, or a listing below `key`, without asking the primary.
-Member* ReadRouter::stale_store(const std::string& key, const ReadOptions& options) const {
-  const bool may_be_stale = options.may_be_stale && options.preference != ReadPreference::primary &&
+/// Returns the target that may serve a request without asking the primary. A read lease does not
+/// cover listings, because a target acknowledges a write before its catalog lists the write.
+Member* ReadRouter::local_store(group::RequestKind kind) const {
+  Member* const leased =
+      kind == group::RequestKind::download ? local_reads_.leased_store() : nullptr;
+  return leased != nullptr ? leased : local_reads_.recent_store();
+}
+
+/// Like the function above, for a read of `key` or a listing below `key`.
+Member* ReadRouter::local_store(group::RequestKind kind, const std::string& key,
+                                const ReadOptions& options) const {
+  const bool may_be_local = options.may_be_local && options.preference != ReadPreference::primary &&
                             catalog::kind_of(key).is_user_data;
-  return may_be_stale ? local_reads_.recent_store() : nullptr;
+  return may_be_local ? local_store(kind) : nullptr;
 }
 
 /// Returns the local store that ReadOptions::from names, as a list of one.
@@ -334,8 +352,7 @@ class ReadRouter::RoutedListing final : public Listing {
       return node.list(call, router_.node_.role.state(), range_);
     };
     std::optional<Entries> page;
-    if (Member* const store = router_.stale_store(range_.prefix, options_))
-      page = co_await stale_page(context, *store);
+    if (Member* const store = stale_store()) page = co_await stale_page(context, *store);
     if (!page) {
       GODWIT_CO_TRY(page, co_await router_.at_primary<Entries>(context, local, remote));
     }
@@ -344,6 +361,10 @@ class ReadRouter::RoutedListing final : public Listing {
   }
 
  private:
+  [[nodiscard]] Member* stale_store() const {
+    return router_.local_store(group::RequestKind::read, range_.prefix, options_);
+  }
+
   /// Returns the next page from this node's target, or nullopt if the primary must serve the page.
   asio::awaitable<std::optional<Entries>> stale_page(const Context& context, Member& store) {
     local_.reset();
@@ -351,7 +372,7 @@ class ReadRouter::RoutedListing final : public Listing {
     Result<Entries> page = co_await listing->next(context);
     const Result<bool> is_committed =
         co_await router_.local_reads_.confirm_range(context, store, range_);
-    const bool is_recent = router_.stale_store(range_.prefix, options_) == &store;
+    const bool is_recent = stale_store() == &store;
     if (!page || !is_committed.value_or(false) || !is_recent) co_return std::nullopt;
     co_return *std::move(page);
   }

@@ -15,13 +15,13 @@ namespace godwit::primary {
 
 /// Chooses the store that serves each read or listing. A target serves a key only if it has the
 /// primary's version of the key, so every read that names no store passes through `read_primary`,
-/// unless the read may be stale and LocalReads allows it.
+/// unless the read may be local and LocalReads allows it.
 /// The public calls are those of PrimaryReplica. Thread safety: engine executor only.
 class ReadRouter {
  public:
   /// `preference` applies to reads that specify none. All references must outlive this object.
   ReadRouter(const LocalNode& node, const PrimaryLease& lease, PrimaryLocator& locator,
-             Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
+             Takeover& takeover, CommitGate& gate, InheritedVersions& inherited, Members& members,
              const LocalReads& local_reads, ReadPreference preference)
       : node_(node),
         lease_(lease),
@@ -29,6 +29,7 @@ class ReadRouter {
         takeover_(takeover),
         gate_(gate),
         inherited_(inherited),
+        members_(members),
         local_reads_(local_reads),
         default_preference_(preference) {}
 
@@ -43,10 +44,14 @@ class ReadRouter {
   [[nodiscard]] Task<group::RecordChanges> record_changes(const Context& context,
                                                           group::GroupInterface& group,
                                                           const group::RecordQuery& query);
-  [[nodiscard]] Task<FeedProgress> progress(const Context& context);
+  /// Returns the state of the primary's feed, and asks for a read lease for the store `holder`.
+  [[nodiscard]] Task<FeedProgress> progress(const Context& context, const std::string& holder);
   /// Returns true if this node's target may serve a request of `kind`, which then stays here.
   [[nodiscard]] bool may_serve_locally(group::RequestKind kind) const;
-  [[nodiscard]] bool has_recent_store() const { return local_reads_.recent_store() != nullptr; }
+  /// See RequestChannel.
+  [[nodiscard]] bool has_local_store(group::RequestKind kind) const {
+    return local_store(kind) != nullptr;
+  }
   [[nodiscard]] const HedgeCounts& hedges() const { return hedges_; }
 
  private:
@@ -67,8 +72,11 @@ class ReadRouter {
                                        const std::string& key, const Local& local);
   [[nodiscard]] Result<std::vector<Member*>> named_store(const std::string& store) const;
   [[nodiscard]] std::vector<Member*> preferred_stores(const ReadOptions& options);
-  [[nodiscard]] Member* stale_store(const std::string& key, const ReadOptions& options) const;
-  [[nodiscard]] Task<FeedProgress> progress_of(const Context& context, const Member& primary);
+  [[nodiscard]] Member* local_store(group::RequestKind kind) const;
+  [[nodiscard]] Member* local_store(group::RequestKind kind, const std::string& key,
+                                    const ReadOptions& options) const;
+  [[nodiscard]] Task<FeedProgress> progress_of(const Context& context, const Member& primary,
+                                               const std::string& holder);
   [[nodiscard]] bool is_readable(const Member& target, const replica::Peer& primary) const;
 
   const LocalNode& node_;
@@ -77,6 +85,7 @@ class ReadRouter {
   Takeover& takeover_;
   CommitGate& gate_;
   InheritedVersions& inherited_;
+  Members& members_;
   const LocalReads& local_reads_;
   const ReadPreference default_preference_;
   HedgeCounts hedges_;

@@ -26,7 +26,9 @@ class RequestForwarder final : public group::RequestChannel {
       : node_(node), role_(node.role), lease_(lease), reads_(reads) {}
 
   [[nodiscard]] bool should_forward(group::RequestKind kind) const override;
-  [[nodiscard]] bool has_recent_store() const override { return reads_.has_recent_store(); }
+  [[nodiscard]] bool has_local_store(group::RequestKind kind) const override {
+    return reads_.has_local_store(kind);
+  }
   [[nodiscard]] Task<void> forward(const Context& context,
                                    const group::WholeRequest& request) override;
   void set_handler(Handler handler) override { handler_ = std::move(handler); }

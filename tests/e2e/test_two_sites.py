@@ -71,6 +71,8 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
     write(b, "first")
     wait_in_sync(sites)
     assert "enforces conditional writes" in cli(b, "doctor", "--json", expect=None)
+    for site in sites:
+        eventually(lambda: "(reads locally)" in cli(site, "status", expect=None))
 
     a.kill()
     write(b, "without-a")

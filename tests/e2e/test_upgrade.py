@@ -16,7 +16,7 @@ from support.ports import reserve_port
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
-PROTOCOL = 16
+PROTOCOL = 17
 # Keeps a CPU-starved daemon from being replaced.
 NO_FAILOVER_BY_LOAD = 'failover_detection_window = "20s"\nfailover_check_timeout = "5s"\n'
 

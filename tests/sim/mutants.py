@@ -265,7 +265,11 @@ SWARM_MUTANTS = [
      "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
     ("changed_tags_unread", "src/replica/version_attributes.cc", "if (!value) co_return stored;",
      "if (BUG || !value) co_return stored;"),
-    ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same) set(", "if (!BUG && !is_same) set("),
+    ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same || !requests_.empty()) set(",
+     "if (!BUG && (!is_same || !requests_.empty())) set("),
+    ("spare_holds_read_lease", "src/primary/members.cc", "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
+    ("leased_read_is_uncommitted", "src/primary/local_reads.cc", "if (state.position > committed)",
+     "if (!BUG && state.position > committed)"),
 ]
 MUTANTS += SWARM_MUTANTS
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))

@@ -145,6 +145,8 @@ class Judge {
     std::vector<Candidate> candidates;
     for (const Operation* const operation : operations) {
       Duration earliest = operation->start;
+      if (operation->request.verb == Verb::get && !operation->is_final)
+        earliest -= expectations_.max_staleness;
       if (operation->is_cached_read() && !operation->is_final) {
         earliest = std::min(earliest, expectations_.first_fault) - Expectations::kMaxCacheAge;
       }

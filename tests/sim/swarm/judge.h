@@ -34,6 +34,7 @@ struct Expectations {
   /// From this time until the final reads, a node may be unable to refresh such copies.
   Duration first_fault = Duration::max();
   Duration lifecycle_day{};  ///< the age at which a lifecycle rule expires a version
+  Duration max_staleness{};  ///< how long before its request a plain get may take effect
 };
 
 /// Checks the history of each key, bucket and access key against the reference model (model.h).

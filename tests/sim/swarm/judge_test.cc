@@ -81,6 +81,16 @@ TEST_F(JudgeTest, OnlyAConcurrentReadMayMissAWrite) {
   EXPECT_THAT(rules(), ElementsAre("a noncurrent version is current"));
 }
 
+TEST_F(JudgeTest, AGetMayMissTheWritesOfMaxStaleness) {
+  put("1");
+  put("2");
+  get("1");
+  get("2");
+  EXPECT_THAT(rules({.max_staleness = 2s}), IsEmpty());
+  get("1");
+  EXPECT_THAT(rules({.max_staleness = 2s}), ElementsAre("a noncurrent version is current"));
+}
+
 TEST_F(JudgeTest, AFailedWriteMayTakeEffectUntilTheNextAcknowledgedWrite) {
   put("1");
   put("late", kFailed);

@@ -1,4 +1,4 @@
-// Reads with `max_staleness`. The judge demands linearizability, so these reads bypass it.
+// Reads under a read lease and with `max_staleness`. These reads bypass the judge.
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -134,6 +134,65 @@ TEST_P(UnboundedReads, continue_while_cut_off_but_not_for_a_key_that_may_be_revo
   EXPECT_EQ(read_at("b"), "old");
   EXPECT_EQ(ask("b", {"GET", "/docs?list-type=2"}).element("Key"), "k");
 }
+
+class LeasedReads : public StaleReads {
+ protected:
+  LeasedReads() { cluster_.options().max_staleness = {}; }
+
+  /// Repeats a write until it succeeds, and checks that "b" never returns the old content again.
+  void expect_no_stale_read() {
+    const Request write{Verb::put, "docs", "k", "", "new"};
+    ASSERT_TRUE(until([&] { return send(write).status == Status::ok; }));
+    EXPECT_NE(read_at("b"), "old");
+  }
+};
+INSTANTIATE_TEST_SUITE_P(
+    , LeasedReads,
+    Values(Variant{.stores = 2, .degrades = true, .coordination = Coordination::witness},
+           Variant{.mode = Mode::sync, .versioning = "Enabled", .degrades = true}),
+    PrintToStringParamName());
+
+TEST_P(LeasedReads, cost_no_round_trip_and_show_each_acknowledged_write) {
+  EXPECT_LT(time_for("b", {"GET", "/docs/k"}), kRoundTrip);
+  EXPECT_LT(time_for("b", {"HEAD", "/docs/k"}), kRoundTrip);
+  EXPECT_GE(time_for("b", {"GET", "/docs?list-type=2"}), kRoundTrip);
+  for (const TargetStatus& target : primary_node().group->status().targets)
+    EXPECT_TRUE(target.reads_locally);
+  for (const char* const content : {"second", "third"}) {
+    put(content);
+    EXPECT_EQ(read_at("b"), content);
+  }
+}
+
+TEST_P(LeasedReads, end_before_a_pause_lets_writes_commit_without_the_holder) {
+  set_reachable("b", false);
+  ASSERT_TRUE(result_of(primary_node().group->pause_target(context_, "b")));
+  expect_no_stale_read();
+  EXPECT_GT(world_.marks().count("a change of the members waits for a read lease"), 0U);
+}
+
+TEST_P(LeasedReads, end_during_a_partition_and_resume_afterwards) {
+  set_reachable("b", false);
+  expect_no_stale_read();
+  bring_back();
+  EXPECT_LT(time_for("b", {"GET", "/docs/k"}), kRoundTrip);
+  EXPECT_EQ(read_at("b"), "new");
+}
+
+TEST_P(LeasedReads, are_not_extended_by_a_freeze) {
+  cluster_.freeze(cluster_.node_of("b"), 5s);
+  set_reachable("b", false);
+  expect_no_stale_read();
+  EXPECT_NE(read_at("b"), "old");
+}
+
+class SpareTargets : public LeasedReads {};
+INSTANTIATE_TEST_SUITE_P(, SpareTargets,
+                         Values(Variant{.mode = Mode::semi_sync},
+                                Variant{.mode = Mode::async, .stores = 2}),
+                         PrintToStringParamName());
+
+TEST_P(SpareTargets, hold_no_lease) { EXPECT_GE(time_for("b", {"GET", "/docs/k"}), kRoundTrip); }
 
 }  // namespace
 }  // namespace godwit::swarm

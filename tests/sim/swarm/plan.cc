@@ -49,6 +49,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"leaving", 12, kChangingMembers | kThreeStores},
     {"witness", 45, kEtcd},
     {"degrade", 40, kPrimary},
+    {"stale_reads", 15, kEtcd},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},

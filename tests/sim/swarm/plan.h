@@ -33,8 +33,9 @@ enum class Ingredient : std::uint8_t {
   scrub,  ///< every store reads all its objects every few seconds
   joining,
   leaving,
-  witness,  ///< a witness takes the place of etcd, also in the faults that name etcd
-  degrade,  ///< writes go on without lost targets
+  witness,      ///< a witness takes the place of etcd, also in the faults that name etcd
+  degrade,      ///< writes go on without lost targets
+  stale_reads,  ///< the group has `max_staleness`
   // Faults that last for an episode.
   switchover,
   stop,

@@ -20,6 +20,7 @@ using sim::Cluster;
 
 /// The length of a day for lifecycle rules.
 constexpr Duration kShortDay = 4s;
+constexpr Duration kMaxStaleness = 2s;
 
 Cluster::Options options_of(const Plan& plan, Story& story) {
   Cluster::Options options{
@@ -33,6 +34,7 @@ Cluster::Options options_of(const Plan& plan, Story& story) {
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
   options.witness = plan.has(Ingredient::witness);
   if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
+  if (plan.has(Ingredient::stale_reads)) options.max_staleness = kMaxStaleness;
   if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
@@ -91,6 +93,7 @@ class Run {
     Expectations expectations{.first_fault = nemesis_.first_fault(), .lifecycle_day = kShortDay};
     if (plan_.mode == Mode::async && cluster_.has_failed_over())
       expectations.promise = Promise::eventually_linearizable;
+    if (plan_.has(Ingredient::stale_reads)) expectations.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expectations.promise = Promise::last_write_wins;
     std::ranges::move(judge(client_.history(), expectations), std::back_inserter(violations_));
     for (const Operation& operation : client_.history()) {
