@@ -152,7 +152,7 @@ S3Task<Receipt> write_uploaded(const Object& object, const transfer::Incoming& b
     writing.spawn(store_result(object.put(*context, body, options), written));
   };
   const Result<void> listed = co_await table.write(replica::part_list_key(upload),
-                                                   replica::encode_part_list(upload), start);
+                                                   replica::encode_part_list(upload), {}, start);
   if (!context) GODWIT_CO_CHECK(listed);
   start({});
   co_await writing.join();
@@ -256,7 +256,8 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
     if (on_stored && (!*earlier || is_repeated)) on_stored(*described);
     // Only committed data may replace a part, because a failover could otherwise lose both.
     if (*earlier) co_return;
-    recorded = co_await table.create(key, replica::encode_part(*described));
+    const WriteOptions if_absent{.expected = Expected()};
+    recorded = co_await table.write(key, replica::encode_part(*described), if_absent);
     if (!*recorded && recorded->error().code() == Code::precondition_failed) recorded.reset();
   };
   GODWIT_CO_TRY(UploadedPart part,

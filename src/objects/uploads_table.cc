@@ -101,22 +101,12 @@ Task<std::set<std::string>> UploadTable::keys_below(std::string prefix) const {
   }
 }
 
-Task<void> UploadTable::write(std::string key, std::string value,
+Task<void> UploadTable::write(std::string key, std::string value, WriteOptions options,
                               std::function<void(const std::string&)> on_stored) const {
   const Context context = bucket_.operation_context(value.size());
   ViewBody bytes(as_bytes(value));
   const transfer::Incoming body{
       .body = &bytes, .size = value.size(), .s3_etag = true, .on_stored = std::move(on_stored)};
-  const WriteOptions options;
-  GODWIT_CO_CHECK(co_await bucket_.group->put(context, key, body, options));
-  co_return Result<void>();
-}
-
-Task<void> UploadTable::create(std::string key, std::string value) const {
-  const Context context = bucket_.operation_context(value.size());
-  ViewBody bytes(as_bytes(value));
-  const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
-  const WriteOptions options{.expected = Expected()};
   GODWIT_CO_CHECK(co_await bucket_.group->put(context, key, body, options));
   co_return Result<void>();
 }

@@ -33,10 +33,8 @@ class UploadTable {
   /// record that has not reached this node yet.
   [[nodiscard]] Task<std::map<std::string, std::string>> read_below(std::string prefix) const;
   /// See transfer::Incoming for `on_stored`.
-  [[nodiscard]] Task<void> write(std::string key, std::string value,
+  [[nodiscard]] Task<void> write(std::string key, std::string value, WriteOptions options = {},
                                  std::function<void(const std::string&)> on_stored = {}) const;
-  /// Writes `key` unless it exists. Errors: also precondition_failed.
-  [[nodiscard]] Task<void> create(std::string key, std::string value) const;
   /// Returns the keys below `prefix`.
   [[nodiscard]] Task<std::set<std::string>> keys_below(std::string prefix) const;
   [[nodiscard]] Task<void> remove(std::string key, WriteOptions options = {}) const;
