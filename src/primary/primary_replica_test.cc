@@ -1,4 +1,5 @@
 #include "support/primary_fixture.h"
+#include "world/window.h"
 
 namespace godwit::primary {
 namespace {
@@ -127,6 +128,26 @@ TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_recovers_th
   EXPECT_EQ(get("written later"), "3");
   EXPECT_EQ(get("removed later"), "not_found");
   EXPECT_TRUE(has_happened(EventType::conflict_detected)) << "the loser is kept";
+}
+
+TEST_F(PrimaryReplicaTest, a_failover_counts_a_large_backlog_instead_of_checking_each_key) {
+  constexpr std::size_t kBacklog = 5001;
+  names_ = {"sgp1", "nyc3"};
+  options_.failover.automatic = false;
+  open();
+  outages_["nyc3"] = Outage::hangs;
+  Window window(world_, 256);
+  const auto write_key = [this](std::size_t i) -> Task<void> {
+    GODWIT_CO_CHECK(co_await write(std::to_string(i), "1", {}));
+    co_return Result<void>();
+  };
+  ASSERT_TRUE(run(window.for_each(kBacklog, write_key)));
+  only_fails("sgp1");
+  const auto report = move({.kind = MoveKind::failover, .to = "nyc3"});
+  ASSERT_TRUE(report) << report.error().to_string();
+  EXPECT_THAT(report->at_risk, IsEmpty());
+  EXPECT_FALSE(report->exact);
+  EXPECT_GE(report->lacking, kBacklog);
 }
 
 TEST_F(PrimaryReplicaTest, the_new_primary_backfills_from_another_target) {

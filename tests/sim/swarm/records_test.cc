@@ -47,6 +47,17 @@ TEST_P(PushedRecords, new_keys_neither_delay_a_revocation_nor_cause_idle_traffic
   EXPECT_LT(idle_traffic(), with_one_key * 5 / 4);
 }
 
+TEST_P(PushedRecords, idle_nodes_neither_fetch_nor_parse_the_settings_of_buckets) {
+  const Bytes with_one_bucket = idle_traffic();
+  for (int i = 0; i < 40; ++i) must({Verb::create_bucket, fmt::format("team-{}", i)});
+  settle();
+  const objects::Buckets& buckets = cluster_.node_of("b").gateway->registry().buckets();
+  const std::uint64_t generation = buckets.generation();
+  EXPECT_GE(generation, 40U);
+  EXPECT_LT(idle_traffic(), with_one_bucket * 5 / 4);
+  EXPECT_EQ(buckets.generation(), generation);
+}
+
 TEST_P(PushedRecords, a_returning_primary_learns_what_changed_in_the_next_epoch) {
   run(create_key("leaked"));
   must({Verb::create_bucket, "old"});
