@@ -22,6 +22,8 @@ import time
 import urllib.request
 from random import Random
 
+from s3_lab import peak_memory
+
 GODWIT = os.path.abspath(sys.argv[1])
 ROUNDS = int(os.environ.get("GODWIT_BENCH_ROUNDS", "3"))
 A, B = os.environ.get("GODWIT_TEST_S3_A"), os.environ.get("GODWIT_TEST_S3_B")
@@ -29,18 +31,6 @@ MIB = 1 << 20
 LAB = tempfile.mkdtemp(prefix="godwit-bench.", dir=os.environ.get("GODWIT_BENCH_DIR"))
 os.environ["HOME"] = LAB
 os.environ["RCLONE_CONFIG"] = f"{LAB}/rclone.conf"
-
-
-def peak_memory(pid, field="VmHWM"):
-    """Returns the process's peak resident memory so far, or another status field, in MiB."""
-    try:
-        with open(f"/proc/{pid}/status") as status:
-            for line in status:
-                if line.startswith(field):
-                    return int(line.split()[1]) / 1024
-    except OSError:
-        pass
-    return 0
 
 
 def measure(command):

@@ -1,16 +1,20 @@
 // A minimal S3 server that is fast enough for benchmarks to measure only the client.
 //
 // Usage: fast_s3 [PORT]. The server is single-threaded, uses epoll, keeps objects in memory and
-// checks no signatures. It supports object GET, HEAD and PUT, and ListObjectsV2. A bucket named
+// checks no signatures. It supports object GET, HEAD, PUT and DELETE with their ETag conditions,
+// CopyObject, DeleteObjects, and ListObjectsV2 without a delimiter. A bucket named
 // "synthetic-COUNT" lists COUNT generated keys. "GET /?requests" returns the number of earlier
-// requests. The server prints its port and exits when its standard input closes.
+// requests, and "GET /BUCKET?count=PREFIX" the number of objects below a prefix. The server prints
+// its port and exits when its standard input closes.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <strings.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstdio>
@@ -19,6 +23,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "base/checksum.h"
 #include "http/url.h"
@@ -59,6 +64,18 @@ std::string parameter(std::string_view query, std::string_view name) {
   return {};
 }
 
+/// Returns the value of the header `name`, or an empty string if the request has no such header.
+std::string_view header(std::string_view head, std::string_view name) {
+  while (!head.empty()) {
+    const std::string_view line = head.substr(0, head.find("\r\n"));
+    head.remove_prefix(std::min(head.size(), line.size() + 2));
+    const bool is_named = line.size() > name.size() + 1 && line[name.size()] == ':' &&
+                          ::strncasecmp(line.data(), name.data(), name.size()) == 0;
+    if (is_named) return line.substr(name.size() + 2);
+  }
+  return {};
+}
+
 /// Returns the header lines of a PUT that are stored with the object.
 std::string metadata_of(std::string_view head) {
   std::string kept;
@@ -78,6 +95,11 @@ void head(std::string& out, const char* status, std::size_t length, const std::s
   out.append(metadata).append("\r\n\r\n");
 }
 
+void reply(std::string& out, const std::string& body) {
+  head(out, "200 OK", body.size(), "");
+  out += body;
+}
+
 void add_row(std::string& xml, std::string_view key, std::size_t size, std::string_view etag) {
   xml.append("<Contents><Key>").append(key).append("</Key><LastModified>").append(kStamp);
   xml.append("</LastModified><ETag>&quot;").append(etag).append("&quot;</ETag><Size>");
@@ -89,37 +111,80 @@ class Server {
  public:
   void answer(const Request& request, std::string& out) {
     if (request.query == "requests") {
-      const std::string count = std::to_string(requests_);
-      head(out, "200 OK", count.size(), "");
-      out += count;
+      reply(out, std::to_string(requests_));
       return;
     }
     ++requests_;
-    if (request.key.empty() && request.method == "GET") {
+    if (!request.key.empty()) {
+      answer_for_object(request, out);
+    } else if (request.query.starts_with("count=")) {
+      const auto [first, end] =
+          objects_below(request.bucket, parameter(request.query, "count"), "");
+      reply(out, std::to_string(std::distance(first, end)));
+    } else if (request.query.starts_with("delete")) {
+      remove_all(request, out);
+    } else if (request.method == "GET") {
       list(request, out);
-    } else if (request.key.empty()) {
-      head(out, "200 OK", 0, "");
-    } else if (request.method == "PUT") {
-      Object& object = buckets_[request.bucket][request.key];
-      object.bytes = request.body;
-      object.etag = godwit::to_hex(godwit::md5(godwit::as_bytes(object.bytes)));
-      object.metadata = metadata_of(request.head);
-      head(out, "200 OK", 0, object.etag);
     } else {
-      get(request, out);
+      reply(out, "");
     }
   }
 
  private:
-  void get(const Request& request, std::string& out) {
-    const Bucket& bucket = buckets_[request.bucket];
+  std::pair<Bucket::const_iterator, Bucket::const_iterator> objects_below(
+      const std::string& name, const std::string& prefix, const std::string& after) {
+    const Bucket& bucket = buckets_[name];
+    const std::string first = std::max(prefix, after + '\0');
+    return {bucket.lower_bound(first), bucket.lower_bound(std::max(first, prefix + '\xff'))};
+  }
+
+  void answer_for_object(const Request& request, std::string& out) {
+    Bucket& bucket = buckets_[request.bucket];
     const auto found = bucket.find(request.key);
-    if (found == bucket.end()) {
+    const bool exists = found != bucket.end();
+    const bool is_read = request.method == "GET" || request.method == "HEAD";
+    const std::string_view etag = header(request.head, "if-match");
+    if (!exists && (is_read || !etag.empty())) {
+      head(out, "404 Not Found", 0, "");
+    } else if ((!etag.empty() && !etag.contains(found->second.etag)) ||
+               (exists && header(request.head, "if-none-match") == "*")) {
+      head(out, "412 Precondition Failed", 0, "");
+    } else if (is_read) {
+      head(out, "200 OK", found->second.bytes.size(), found->second.etag, found->second.metadata);
+      if (request.method == "GET") out += found->second.bytes;
+    } else if (request.method == "DELETE") {
+      bucket.erase(request.key);
+      head(out, "204 No Content", 0, "");
+    } else if (const auto source = header(request.head, "x-amz-copy-source"); !source.empty()) {
+      copy(request, source, out);
+    } else {
+      const std::string md5 = godwit::to_hex(godwit::md5(godwit::as_bytes(request.body)));
+      bucket[request.key] = {std::string(request.body), md5, metadata_of(request.head)};
+      head(out, "200 OK", 0, md5);
+    }
+  }
+
+  void copy(const Request& request, std::string_view source, std::string& out) {
+    const std::string path = uri_decode(source.substr(source.starts_with('/') ? 1 : 0)).value();
+    const Bucket& from = buckets_[path.substr(0, path.find('/'))];
+    const auto found = from.find(path.substr(path.find('/') + 1));
+    if (found == from.end()) {
       head(out, "404 Not Found", 0, "");
       return;
     }
-    head(out, "200 OK", found->second.bytes.size(), found->second.etag, found->second.metadata);
-    if (request.method == "GET") out += found->second.bytes;
+    Object& object = buckets_[request.bucket][request.key] = found->second;
+    if (header(request.head, "x-amz-metadata-directive") == "REPLACE")
+      object.metadata = metadata_of(request.head);
+    reply(out, "<CopyObjectResult><ETag>" + object.etag + "</ETag></CopyObjectResult>");
+  }
+
+  void remove_all(const Request& request, std::string& out) {
+    constexpr std::string_view kOpen = "<Key>";
+    for (std::string_view rest = request.body; rest.contains(kOpen);) {
+      rest.remove_prefix(rest.find(kOpen) + kOpen.size());
+      buckets_[request.bucket].erase(std::string(rest.substr(0, rest.find('<'))));
+    }
+    reply(out, "<DeleteResult></DeleteResult>");
   }
 
   void list(const Request& request, std::string& out) {
@@ -141,8 +206,7 @@ class Server {
       xml.append("<NextContinuationToken>").append(last).append("</NextContinuationToken>");
     }
     xml.append(rows).append("</ListBucketResult>");
-    head(out, "200 OK", xml.size(), "");
-    out += xml;
+    reply(out, xml);
   }
 
   /// Appends generated keys to `rows`, and returns the last key if more remain. Keys are "k" plus
@@ -175,14 +239,13 @@ class Server {
 
   std::string list_stored(const Request& request, const std::string& after, std::size_t count,
                           std::string& rows) {
-    const Bucket& bucket = buckets_[request.bucket];
+    auto [at, end] = objects_below(request.bucket, parameter(request.query, "prefix"), after);
     std::string last;
-    auto at = bucket.upper_bound(after);
-    for (; at != bucket.end() && count > 0; ++at, --count) {
+    for (; at != end && count > 0; ++at, --count) {
       add_row(rows, at->first, at->second.bytes.size(), at->second.etag);
       last = at->first;
     }
-    return at == bucket.end() ? "" : last;
+    return at == end ? "" : last;
   }
 
   std::unordered_map<std::string, Bucket> buckets_;

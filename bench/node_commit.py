@@ -10,11 +10,12 @@ import os
 import pathlib
 import re
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+
+from s3_lab import serving
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
 from support import daemon, regions  # noqa: E402
@@ -65,10 +66,8 @@ def paced_puts(nodes, key_of, seconds):
 def measure_latency(binary, relay, seconds):
     with daemon_factory(binary) as (make_daemon, cleanup):
         def route(port):
-            process = cleanup.enter_context(subprocess.Popen(
-                [relay, "--to", f"127.0.0.1:{port}", "--rtt-ms", str(ROUND_TRIP_MS)],
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
-            return process.stdout.readline().strip()
+            return str(cleanup.enter_context(
+                serving(relay, "--to", f"127.0.0.1:{port}", "--rtt-ms", ROUND_TRIP_MS)))
 
         nodes = DistantRegions(make_daemon, route).start()
         paced_puts(nodes, "warm-up{}".format, 2)  # Opens the connections between the nodes.

@@ -36,6 +36,16 @@ def running(command, home, **more):
         process.wait()
 
 
+@contextlib.contextmanager
+def serving(*command):
+    """Runs fast_s3 or relay, which exit when their input closes. Yields the port that they print."""
+    with subprocess.Popen(list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        try:
+            yield int(process.stdout.readline())
+        finally:
+            process.communicate()
+
+
 def wait_for(what, holds):
     deadline = time.monotonic() + 60
     while time.monotonic() < deadline:
@@ -89,6 +99,18 @@ class Cpu:
         now = Cpu(self.pids)
         exact = sum(ran - self.threads.get(path, 0) for path, ran in now.threads.items()) / 1e9
         return max(exact, (now.ticks - self.ticks - 2 * len(self.pids)) * TICK)
+
+
+def peak_memory(pid, field="VmHWM"):
+    """Returns the process's peak resident memory so far, or another status field, in MiB."""
+    try:
+        with open(f"/proc/{pid}/status") as status:
+            for line in status:
+                if line.startswith(field):
+                    return int(line.split()[1]) / 1024
+    except OSError:
+        pass
+    return 0
 
 
 def share_of_busy_cores():
