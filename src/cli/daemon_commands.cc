@@ -381,6 +381,10 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
       .add_option("--install-dir", cluster->install_dir,
                   "where the nodes will find the files (default: the folder of the config)")
       ->needs(nodes);
+  command
+      .add_option("--shared-name", cluster->shared_name,
+                  "a DNS name that every node's certificate also covers, such as a load balancer's")
+      ->needs(nodes);
   command.footer(R"(
 Writes ./godwit.toml or the file given by --config, and never replaces a config. With the same
 stores, the config keeps the state and the credentials of godwit serve.
@@ -446,6 +450,7 @@ void add_certificate_command(CLI::App& app, StandaloneCommand& chosen) {
   command.footer(R"(
 Uses the CA that godwit init --nodes wrote into the working directory, or next to --config. Writes
 NAME/node.pem, and renews NAME/etcd.pem if it exists. The certificates are valid for 10 years.
+NAME/node.pem also covers the name in the file shared_name, which init --shared-name writes.
 
 Examples:
   godwit certificate syd1=syd1.example.com)");

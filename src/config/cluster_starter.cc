@@ -22,6 +22,8 @@ constexpr std::uint16_t kEtcdPeerPort = 2380;
 /// Each further node on the same host adds this number to all default ports.
 constexpr int kPortStep = 10;
 constexpr std::size_t kMaxEtcdMembers = 5;
+/// This file next to the CA keeps the shared name, so that a renewal cannot drop the name.
+constexpr const char* kSharedNameFile = "/shared_name";
 
 constexpr std::string_view kClusterTemplate =
     R"(# All nodes use this file. Start each with: godwit run --node NAME
@@ -119,6 +121,12 @@ bool is_word(std::string_view text, std::string_view punctuation) {
   });
 }
 
+Result<void> check_shared_name(const std::string& name, std::string_view source) {
+  if (is_word(name, "-_.")) return {};
+  return fail(Error(Code::invalid_argument, fmt::format("{}: '{}' is not a DNS name", source, name))
+                  .with_hint("give one name without a port, such as s3.example.com"));
+}
+
 Result<PlannedNode> parse_node(const std::string& text) {
   const std::size_t equals = text.find('=');
   PlannedNode node{.name = text.substr(0, equals), .host = text.substr(equals + 1)};
@@ -207,6 +215,9 @@ Result<ClusterPlan> plan_cluster(World& world, const ClusterStarter& starter,
   if (count < 2) return fail(Code::invalid_argument, "--nodes needs at least two nodes");
   if (stores.size() != 1 && stores.size() != count) {
     return fail(Code::invalid_argument, "give one STORE for all nodes, or one STORE per node");
+  }
+  if (!starter.shared_name.empty()) {
+    GODWIT_CHECK(check_shared_name(starter.shared_name, "--shared-name"));
   }
   ClusterPlan plan{.starter = starter};
   GODWIT_TRY(plan.api, parse_listen(starter.group.api_listen));
@@ -323,6 +334,18 @@ Result<void> create_ca(World& world, const std::string& directory) {
   return save_text(world, directory + "/ca.pem", ca.certificate, Access::shared);
 }
 
+/// Returns the hosts that node.pem covers: the node's own, and the saved shared name, if any.
+Result<std::vector<std::string>> hosts_of_node(World& world, const std::string& directory,
+                                               const PlannedNode& node) {
+  const std::string file = directory + kSharedNameFile;
+  Result<std::string> name = read_file(world.disk(), file, kKiB);
+  if (!name && name.error().code() == Code::not_found) return std::vector{node.host};
+  GODWIT_CHECK(name);
+  name->erase(name->find_last_not_of("\r\n") + 1);
+  GODWIT_CHECK(check_shared_name(*name, file));
+  return std::vector{node.host, *name};
+}
+
 /// Writes node.pem, and etcd.pem for an etcd member, which runs as another user.
 Result<void> issue_for(World& world, const std::string& directory, const PlannedNode& node) {
   GODWIT_TRY(const auto key, read_secret_if_there(world.disk(), directory + "/ca.key", kMiB));
@@ -332,10 +355,12 @@ Result<void> issue_for(World& world, const std::string& directory, const Planned
   }
   http::Identity ca{.key = *key};
   GODWIT_TRY(ca.certificate, read_file(world.disk(), directory + "/ca.pem", kMiB));
+  GODWIT_TRY(const auto node_hosts, hosts_of_node(world, directory, node));
   for (const std::string_view user : {"node", "etcd"}) {
     if (user == "etcd" && !node.runs_etcd) continue;
+    const auto hosts = user == "node" ? node_hosts : std::vector{node.host};
     GODWIT_TRY(const http::Identity own,
-               http::issue_certificate(ca, node.name, {node.host}, world.wall_now()));
+               http::issue_certificate(ca, node.name, hosts, world.wall_now()));
     GODWIT_CHECK(save_text(world, fmt::format("{}/{}/{}.pem", directory, node.name, user),
                            own.certificate + own.key, Access::owner_only));
   }
@@ -357,6 +382,10 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
     return fail(Code::invalid_argument, "--install-dir must be an absolute path");
   GODWIT_TRY(const ClusterPlan plan, plan_cluster(world, starter, working_directory));
   GODWIT_CHECK(create_ca(world, directory));
+  if (!starter.shared_name.empty()) {
+    GODWIT_CHECK(
+        save_text(world, directory + kSharedNameFile, starter.shared_name + "\n", Access::shared));
+  }
   for (const char* const name : {"cluster_secret", "nodes_token", "api_token", "s3_secret"}) {
     GODWIT_CHECK(create_secret(world, directory + "/secrets", directory + "/secrets/" + name));
   }

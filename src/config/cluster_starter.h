@@ -19,6 +19,8 @@ struct ClusterStarter {
   std::vector<std::string> etcd;
   std::string witness;      ///< the URL of a bucket
   std::string install_dir;  ///< where the nodes will find the files; empty: where they are written
+  /// A DNS name that every node's certificate also covers, such as that of a load balancer.
+  std::string shared_name;
 };
 
 /// A node of a generated config.
@@ -41,6 +43,7 @@ struct StartedNode {
                                                              const std::string& working_directory);
 
 /// Issues or renews the certificates of `node` (NAME=HOST[:PORT]) with the CA in `directory`.
+/// The node's certificate covers the shared name that `write_cluster` has saved there.
 /// Errors: invalid_argument; not_found without the CA; corrupted; those of `Disk`.
 [[nodiscard]] Result<StartedNode> write_node_certificate(World& world, const std::string& directory,
                                                          const std::string& node);

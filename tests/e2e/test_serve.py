@@ -98,3 +98,19 @@ def test_init_writes_the_config_of_serve_and_replaces_no_file(godwit, ports):
 def test_serve_rejects_bad_arguments_and_creates_no_store(godwit, arguments):
     godwit("serve", *arguments, "--api-listen", "127.0.0.1:0", expect=2)
     assert not (godwit.home / "a").exists()
+
+
+def test_the_certificates_of_all_nodes_cover_the_shared_name(godwit):
+    def covers(file, name):
+        command = ["openssl", "verify", "-CAfile", "ca.pem", "-verify_hostname", name, file]
+        return subprocess.run(command, cwd=godwit.home, capture_output=True).returncode == 0
+
+    init = ("init", "/srv/objects", "--nodes", "a=a.test,b=b.test,c=c.test", "--shared-name")
+    assert "is not a DNS name" in godwit(*init, "s3.test,DNS:other", expect=2).stderr
+    assert not (godwit.home / "ca.key").exists()
+    godwit(*init, "s3.test")
+    godwit("certificate", "a=a.test")  # A renewal keeps the name, and a new node gets it too.
+    godwit("certificate", "d=d.test")
+    for node in "abcd":
+        assert covers(f"{node}/node.pem", "s3.test") and covers(f"{node}/node.pem", f"{node}.test")
+    assert covers("a/etcd.pem", "a.test") and not covers("a/etcd.pem", "s3.test")
