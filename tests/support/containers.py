@@ -36,9 +36,13 @@ class Network:
         """Defines a container. The first container gets the address 127.0.0.1."""
         container = Container(self, host, f"127.0.0.{len(self.containers) + 1}", **settings)
         self.containers[host] = container
+        self.add_name(host, container)
+        return container
+
+    def add_name(self, host, container):
+        """Makes a host name resolve to a container."""
         with (self.home / "hosts").open("a") as hosts:
             print(container.address, host, file=hosts)
-        return container
 
     def close(self):
         """Kills the containers, and prints their logs for the report of a failed test."""
@@ -87,7 +91,7 @@ class Container:
     def _localize_config(self):
         text = self.path("/etc/godwit/godwit.toml").read_text()
         table = re.escape(f"[nodes.{self.env['GODWIT_NODE']}]\n")
-        text = re.sub(table, r'\g<0>listen = "0.0.0.0:7071"\n', text)  # This is the default.
+        text = re.sub(table + "(?!listen)", r'\g<0>listen = "0.0.0.0:7071"\n', text)  # The default.
         copy = self.network.home / f"{self.host}.toml"
         copy.write_text(text.replace("0.0.0.0", self.address))
         self.volumes["/etc/godwit/godwit.toml"] = (copy, True)

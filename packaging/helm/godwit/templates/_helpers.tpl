@@ -16,6 +16,20 @@
 {{ .Values.tls.existingSecret | default (print (include "godwit.name" .) "-tls") }}
 {{- end }}
 
+{{- define "godwit.image" -}}
+"{{ required "set image.repository to your godwit image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- end }}
+
+{{/* The scheme of the S3 port, which `config` can change. */}}
+{{- define "godwit.s3Scheme" -}}
+{{ (include "godwit.settings" . | fromJson).s3.certificate_file | empty | ternary "http" "https" }}
+{{- end }}
+
+{{/* Is "true" if the chart runs etcd, and otherwise empty. */}}
+{{- define "godwit.runsEtcd" -}}
+{{ if not (or .Values.witness .Values.etcd.endpoints) }}true{{ end }}
+{{- end }}
+
 {{/* The host names of the chart's etcd members, separated by commas. */}}
 {{- define "godwit.etcdHosts" -}}
 {{- $etcd := print (include "godwit.name" .) "-etcd" }}
@@ -72,14 +86,4 @@ capabilities: { drop: [ALL] }
     {{- end }}
     resources:
       requests: { storage: {{ quote .size }} }
-{{- end }}
-
-{{/* Writes a flat map as TOML. Helm's toToml would turn integers into floats. */}}
-{{- define "godwit.keys" -}}
-{{- range $key, $value := . }}
-{{- if and (regexMatch "(secret|secret_key|token|password|webhook)$" $key) (not (regexMatch "^(env|file):" (toString $value))) }}
-{{- fail (printf "%s would be visible in a ConfigMap; write \"env:NAME\" and set envFrom" $key) }}
-{{- end }}
-{{ $key }} = {{ toRawJson $value }}
-{{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- range empty .Values.etcd.endpoints | ternary (list "node" "etcd") (list "node") }}
+{{- range include "godwit.runsEtcd" . | empty | ternary (list "node") (list "node" "etcd") }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-{{- if not .Values.etcd.endpoints }}
+{{- if include "godwit.runsEtcd" . }}
 {{- $name := print (include "godwit.name" .) "-etcd" }}
 {{- $labels := include "godwit.labels" (list . "etcd") }}
 {{- $host := printf "$(POD_NAME).%s.%s" $name (include "godwit.domain" .) }}
@@ -35,6 +35,7 @@ spec:
       labels: {{- $labels | nindent 8 }}
     spec:
       {{- include "godwit.pod" (list . "etcd") | nindent 6 }}
+      affinity: {{ toJson .Values.etcd.affinity }}
       containers:
         - name: etcd
           image: {{ .Values.etcd.image }}

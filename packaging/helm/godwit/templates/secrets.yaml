@@ -12,7 +12,11 @@ metadata:
   labels: {{- include "godwit.labels" (list . "node") | nindent 4 }}
   annotations: { helm.sh/resource-policy: keep }
 data:
-  {{- range list "cluster_secret" "nodes_token" "api_token" "metrics_token" "s3_secret" }}
+  {{- $keys := list "cluster_secret" "nodes_token" "api_token" "metrics_token" "s3_secret" }}
+  {{- range $id, $key := .Values.accessKeys }}
+  {{- if not $key.secret_key }}{{ $keys = append $keys (print "s3_secret." $id) }}{{ end }}
+  {{- end }}
+  {{- range $keys }}
   {{ . }}: {{ get $old . | default (randAlphaNum 40 | b64enc) | quote }}
   {{- end }}
 {{- end }}

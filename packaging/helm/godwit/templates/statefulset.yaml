@@ -5,9 +5,10 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- $labels | nindent 4 }}
+  annotations: {{ toJson .Values.annotations }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ len .Values.stores }}
+  replicas: {{ if .Values.site }}1{{ else }}{{ len .Values.stores }}{{ end }}
   # A node is ready only when it reaches the primary, which may be any pod.
   podManagementPolicy: Parallel
   # A restarted node gets time to catch up before the next node stops.
@@ -16,19 +17,24 @@ spec:
     matchLabels: {{- $labels | nindent 6 }}
   template:
     metadata:
-      labels: {{- $labels | nindent 8 }}
-      annotations:
-        checksum/config: {{ include "godwit.config" . | sha256sum | quote }}
+      labels: {{ merge (fromYaml $labels) .Values.podLabels | toJson }}
+      annotations: {{ merge (dict "checksum/config" (include "godwit.config" . | sha256sum)) .Values.podAnnotations | toJson }}
     spec:
       {{- include "godwit.pod" (list . "node") | nindent 6 }}
+      serviceAccountName: {{ .Values.serviceAccount.existingName | default $name }}
+      affinity: {{ toJson .Values.affinity }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       containers:
         - name: godwit
-          image: "{{ required "set image.repository to your godwit image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "godwit.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
             - name: GODWIT_NODE
+              {{- with .Values.site }}
+              value: {{ quote . }}
+              {{- else }}
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+              {{- end }}
           envFrom: {{ toJson .Values.envFrom }}
           ports:
             - { name: api, containerPort: 7070 }
@@ -61,6 +67,9 @@ spec:
             - { name: tls, mountPath: /run/godwit/tls, readOnly: true }
             - { name: data, mountPath: /var/lib/godwit }
             - { name: tmp, mountPath: /tmp }
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: config
           configMap: { name: {{ $name }} }
@@ -71,4 +80,7 @@ spec:
           secret: { secretName: {{ include "godwit.tlsSecret" . }}, defaultMode: 0440 }
         - name: tmp
           emptyDir: {}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates: {{- include "godwit.claim" .Values.persistence | nindent 4 }}
