@@ -2,7 +2,8 @@
 
 import {sentence} from './format.js';
 
-const kTokenName = 'godwit.token';
+// A proxy can serve several daemons below different paths of one origin.
+const kTokenName = `godwit.token:${location.pathname}`;
 const kReadTimeout = 30_000;
 
 /** The daemon responded with an error. */
@@ -23,6 +24,13 @@ export class UnreachableError extends Error {
   }
 }
 
+/** A form would overwrite a change that the page does not show yet. */
+export class StaleError extends Error {
+  constructor() {
+    super('Another client has changed this setting. Cancel to see the change, and try again');
+  }
+}
+
 // The token is kept in sessionStorage, which is private to this tab and discarded with the tab.
 export const token = {
   get: () => sessionStorage.getItem(kTokenName) ?? '',
@@ -30,12 +38,12 @@ export const token = {
   forget: () => sessionStorage.removeItem(kTokenName),
 };
 
-/** A template tag that builds an API path and escapes each value: api`/groups/${name}`. */
+/** A template tag that builds a relative API path and escapes each value: api`/groups/${name}`. */
 export function api(parts, ...values) {
   // Browsers resolve dot segments even if they are escaped, which would address another resource.
   const dots = values.find((value) => value === '.' || value === '..');
   if (dots) throw new Error(`a browser cannot address the name "${dots}"; use the command line`);
-  return `/api/v1${String.raw(parts, ...values.map(encodeURIComponent))}`;
+  return `api/v1${String.raw(parts, ...values.map(encodeURIComponent))}`;
 }
 
 /** Appends the parameters that are not empty to `path`. */

@@ -1,14 +1,20 @@
 // The list of buckets with their usage, and the settings of one bucket.
 
-import {api, get, post, remove} from './api.js';
+import {api, get, post, remove, StaleError} from './api.js';
 import {ask, Button, toast} from './dialog.js';
 import {bytes, count, duration, plural} from './format.js';
-import {href, useLoad, useSession} from './state.js';
+import {PublicAccess, PublicMark} from './public_access.js';
+import {kCors, kLifecycle, kTags, Rules} from './rules.js';
+import {href, useLoad, useSession, useSorting, useState} from './state.js';
 import {Card, Empty, Facts, Field, html, Icon, loaded, PageHeader, Table, Time} from './ui.js';
 
 const kGiB = 1024 ** 3;
-const kDocuments = {
-  policy: 'Bucket policy', acl: 'ACL', cors: 'CORS rules', lifecycle: 'Lifecycle rules', tagging: 'Tags',
+const kRuleCards = [['lifecycle', 'Lifecycle rules', kLifecycle], ['cors', 'CORS rules', kCors], ['tagging', 'Tags', kTags]];
+const kBucketOrders = {
+  Name: ({name}) => name,
+  Objects: ({objects = -1}) => objects,
+  Size: (bucket) => bucket.bytes ?? -1,
+  Created: ({created = ''}) => created,
 };
 
 export const NoEndpoint = () => html`
@@ -31,16 +37,33 @@ export function Buckets() {
 }
 
 function BucketTable() {
-  return loaded(useLoad(() => get(api`/buckets`), []), ({buckets}) => (buckets.length === 0
-    ? html`<${Empty} icon="buckets" title="No buckets yet">Create a bucket here or with any S3 client.<//>`
-    : html`<${Table} items=${buckets} keyOf=${({name}) => name} columns=${[
-      ['Name', ({name, group}) => html`
-        <a class="entry" href=${href('objects', {group, bucket: name})}><${Icon} name="buckets"/>${name}</a>`],
-      ['Group', ({group}) => group, 'optional'],
-      ['Objects', (bucket) => usageOf(bucket.objects, bucket.max_objects, count), 'number'],
-      ['Size', (bucket) => usageOf(bucket.bytes, bucket.max_bytes, bytes), 'number'],
-      ['Created', ({created}) => created && html`<${Time} at=${created}/>`, 'optional number'],
-    ]}/>`));
+  const [search, setSearch] = useState('');
+  const sorting = useSorting(kBucketOrders);
+  return loaded(useLoad(() => get(api`/buckets`), []), ({buckets}) => {
+    if (buckets.length === 0) {
+      return html`<${Empty} icon="buckets" title="No buckets yet">Create a bucket here or with any S3 client.<//>`;
+    }
+    const matches = buckets.filter(({name}) => name.includes(search.toLowerCase()));
+    return html`
+      <header>
+        <h2>${search && `${matches.length} of `}${plural(buckets.length, 'bucket')}</h2>
+        <input type="search" aria-label="Search buckets" placeholder="Search buckets…"
+               onInput=${(event) => setSearch(event.target.value)}/>
+      </header>
+      <${Table} items=${sorting.sort(matches)} sorting=${sorting} keyOf=${({name}) => name} columns=${[
+        ['Name', (bucket) => html`
+          <div class="row">
+            <a class="entry" href=${href('objects', {group: bucket.group, bucket: bucket.name})}>
+              <${Icon} name="buckets"/>${bucket.name}
+            </a>
+            <${PublicMark} bucket=${bucket}/>
+          </div>`],
+        ['Group', ({group}) => group, 'optional'],
+        ['Objects', (bucket) => usageOf(bucket.objects, bucket.max_objects, count), 'number'],
+        ['Size', (bucket) => usageOf(bucket.bytes, bucket.max_bytes, bytes), 'number'],
+        ['Created', ({created}) => created && html`<${Time} at=${created}/>`, 'optional number'],
+      ]}/>`;
+  });
 }
 
 function usageOf(used, limit, format) {
@@ -80,12 +103,12 @@ export function BucketSettings({bucket, group}) {
         ]}/>
       <//>
     </div>
-    <${Card} title="Access and rules" actions=${html`<small>Change these settings with an S3 client.</small>`}>
-      <ul class="rows">${Object.entries(kDocuments).map(([name, title]) => html`
-        <li><strong>${title}</strong> ${current.documents[name]
-          ? html`<pre tabindex="0">${current.documents[name]}</pre>` : html`<span class="quiet">none</span>`}</li>`)}
-      </ul>
-    <//>
+    <${PublicAccess} bucket=${bucket} settings=${current}
+                     save=${(name, text) => saveDocument(bucket, current, name, text)}/>
+    ${kRuleCards.map(([name, title, kind]) => html`
+      <${Card} title=${title} id=${name}>
+        <${Rules} kind=${kind} text=${current.documents[name]} save=${(text) => saveDocument(bucket, current, name, text)}/>
+      <//>`)}
     <${Card} title="Location" actions=${!bucket.configured && button('Delete bucket', () => deleteBucket(bucket))}>
       <${Facts} rows=${[
         ['Group', bucket.group],
@@ -93,6 +116,14 @@ export function BucketSettings({bucket, group}) {
         ['Defined', bucket.configured ? 'in the config file' : 'at run time'],
       ]}/>
     <//>`);
+}
+
+/** Replaces a document of the settings `shown`, or deletes the document if `text` is null. */
+async function saveDocument(bucket, shown, name, text) {
+  const latest = await get(api`/buckets/${bucket.name}/settings`);
+  if (latest.documents[name] !== shown.documents[name]) throw new StaleError();
+  const path = api`/buckets/${bucket.name}/settings/${name}`;
+  return text === null ? remove(path) : post(path, {document: text});
 }
 
 function lockOf({object_lock: isEnabled, retention_mode: mode, retention_days: days, retention_years: years}) {

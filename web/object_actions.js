@@ -3,6 +3,7 @@
 import {api, get, post, remove, send, upload, withQuery} from './api.js';
 import {ask, Copyable, inform, toast, withProgress} from './dialog.js';
 import {bytes, duration, plural, visible} from './format.js';
+import {endpointOf} from './node.js';
 import {Field, html, Key, Notice, Select} from './ui.js';
 
 /** The browser buffers a download, because a plain link cannot carry the token. */
@@ -75,12 +76,13 @@ export async function download(group, {key, size, id, replaced}) {
 }
 
 export async function share(group, key) {
+  const {s3} = await get(api`/node`);
   const {url} = await ask({
     title: `Share ${baseName(key)}`,
     body: html`
       <${Select} label="Valid for" name="expires" options=${kLinkLifetimes}/>
-      <${Field} label="Public S3 URL" name="endpoint" type="url" placeholder="https://HOST:PORT"
-                help="Needed only if the S3 endpoint listens on all addresses, or is behind a proxy."/>`,
+      <${Field} label="Public S3 URL" name="endpoint" type="url" defaultValue=${s3 && endpointOf(s3)}
+                help="Change this URL if the S3 endpoint is behind a proxy."/>`,
     label: 'Create link',
     submit: ({expires, endpoint}) =>
       post(api`/groups/${group.name}/links`, {key, expires, endpoint: endpoint || undefined}),
@@ -90,34 +92,41 @@ export async function share(group, key) {
     <${Copyable} label="Link" value=${url}/>`);
 }
 
-/** Deletes an object, or all objects in a subfolder. */
-export async function deleteEntry({group, bucket}, {key, prefix: isFolder}) {
+/** Deletes listing entries: objects, and subfolders with all their objects. */
+export async function deleteEntries({group, bucket}, entries) {
   const isVersioned = bucket && (await get(api`/buckets/${bucket.name}/settings`)).versioning === 'enabled';
   const period = isVersioned ? '' : ` for ${duration(group.keep_versions_ms)}`;
+  const subject = entries.length === 1 ? baseName(entries[0].key) : plural(entries.length, 'item');
   await ask({
-    title: `Delete ${baseName(key)}?`,
+    title: `Delete ${subject}?`,
     body: html`
-      <p>${isFolder && 'Every object in '}<${Key} name=${key}/> will be deleted in all regions.</p>
+      <p>These objects will be deleted in all regions:</p>
+      <ul class="samples">${entries.map(({key, prefix}) => html`<li>${prefix && 'Every object in '}<${Key} name=${key}/></li>`)}</ul>
       ${isVersioned || group.keep_versions_ms > 0
         ? html`<p>You can undo the deletion in the Deleted tab${period}.</p>`
         : html`<${Notice}>Without versioning, the deletion cannot be undone.<//>`}`,
     label: 'Delete',
     kind: 'danger',
   });
-  if (isFolder) await withProgress('Deleting', (report) => deleteAll(group, key, report));
-  else await remove(objectPath(group, key));
-  toast(`Deleted ${baseName(key)}.`);
+  await withProgress('Deleting', (report) => deleteAll(group, entries, report));
+  toast(`Deleted ${subject}.`);
 }
 
-async function deleteAll(group, prefix, report) {
+async function deleteAll(group, entries, report) {
   let deleted = 0;
-  for (let page = {objects: [], more: true}; page.more;) {
-    page = await get(api`/groups/${group.name}/objects`, {prefix, start_after: page.objects.at(-1)?.key});
-    for (let i = 0; i < page.objects.length; i += kConcurrentDeletes) {
+  const deleteObjects = async (objects) => {
+    for (let i = 0; i < objects.length; i += kConcurrentDeletes) {
       report(`Deleted ${plural(deleted, 'object')}.`);
-      const batch = page.objects.slice(i, i + kConcurrentDeletes);
+      const batch = objects.slice(i, i + kConcurrentDeletes);
       await Promise.all(batch.map(({key}) => remove(objectPath(group, key))));
       deleted += batch.length;
+    }
+  };
+  await deleteObjects(entries.filter(({prefix}) => !prefix));
+  for (const folder of entries.filter(({prefix}) => prefix)) {
+    for (let page = {objects: [], more: true}; page.more;) {
+      page = await get(api`/groups/${group.name}/objects`, {prefix: folder.key, start_after: page.objects.at(-1)?.key});
+      await deleteObjects(page.objects);
     }
   }
 }

@@ -1,10 +1,11 @@
-// The panel for one object: preview, metadata, the regions that hold it, and its versions.
+// The panel for one object: preview, metadata, tags, regions and versions.
 
-import {api, get, send} from './api.js';
+import {api, get, post, send, StaleError} from './api.js';
 import {Button} from './dialog.js';
 import {bytes, clock} from './format.js';
 import {baseName, download, findObject, objectPath, share} from './object_actions.js';
 import {restoreVersion} from './restore.js';
+import {kTags, Rules} from './rules.js';
 import {useLayoutEffect, useLoad, useRef, useSession, useState} from './state.js';
 import {Badge, Facts, html, Icon, loaded, Notice, Time} from './ui.js';
 
@@ -42,6 +43,7 @@ export function ObjectDetails({folder: {group, bucket, link}, name}) {
             ${canOperate && bucket && html`<${Button} icon="share" action=${() => share(group, name)}>Share<//>`}
           </div>
           <${Content} group=${group} entry=${entry}/>
+          ${bucket && html`<h3>Tags</h3><${Tags} bucket=${bucket} name=${name}/>`}
           <h3>Regions</h3>
           <${Locations} group=${group} name=${name}/>`
           : html`<${Notice} tone="warn">This key has no current version.<//>`))}
@@ -92,6 +94,18 @@ function Content({group, entry}) {
       ...[...headers].filter(([header]) => header.startsWith(kMetadataHeader))
           .map(([header, value]) => [header.slice(kMetadataHeader.length), value]),
     ]}/>`);
+}
+
+function Tags({bucket, name}) {
+  const path = api`/buckets/${bucket.name}/object-tags`;
+  const key = name.slice(bucket.prefix.length);
+  const load = async () => (await get(path, {key})).tagging;
+  const save = async (shown, text) => {
+    if (await load() !== shown) throw new StaleError();
+    await post(path, {key, tagging: text ?? '<Tagging><TagSet/></Tagging>'});
+  };
+  return html`<div id="tags">${loaded(useLoad(load, []), (shown) => html`
+    <${Rules} kind=${kTags} text=${shown} save=${(text) => save(shown, text)}/>`)}</div>`;
 }
 
 function Locations({group, name}) {

@@ -1,4 +1,4 @@
-// The object browser for a bucket or a whole group. It holds one page of keys at a time.
+// The object browser for a bucket or a whole group.
 //
 // Components share a `folder`: {group, bucket, path, link}. `path` and all keys are relative to the
 // group, so they include the bucket's prefix. `link(changes)` returns the URL of a related view.
@@ -7,15 +7,16 @@ import {api, get} from './api.js';
 import {BucketSettings} from './buckets.js';
 import {Button, perform} from './dialog.js';
 import {bytes, plural, visible} from './format.js';
-import {createFolder, deleteEntry, download, uploadFiles} from './object_actions.js';
+import {kPageSize, listDeleted, listObjects} from './listing.js';
+import {createFolder, deleteEntries, download, uploadFiles} from './object_actions.js';
 import {ObjectDetails} from './object_details.js';
+import {PublicMark} from './public_access.js';
 import {restoreToTime, restoreVersion, undeleteFolder} from './restore.js';
-import {href, refresh, useListener, useLoad, useRef, useSession, useState} from './state.js';
-import {Empty, html, Icon, loaded, PageHeader, Table, Time} from './ui.js';
+import {href, refresh, useListener, useLoad, useRef, useSession, useSorting, useState} from './state.js';
+import {Check, Empty, html, Icon, Key, loaded, PageHeader, Table, Time} from './ui.js';
 
-const kPageSize = 100;
-/** Maximum number of requests in search of one page of deleted objects. */
-const kMaxEmptyPages = 20;
+const kTypingPause = 200;
+const kEntryOrders = {Name: ({key}) => key, Size: ({prefix, size}) => (prefix ? -1 : size), Modified: ({prefix, modified}) => (prefix ? '' : modified)};
 
 export function Objects({group, route}) {
   const {groups} = useSession();
@@ -32,7 +33,7 @@ export function Objects({group, route}) {
     };
     const tabs = [['', 'Objects'], ['deleted', 'Deleted'], ...name ? [['settings', 'Settings']] : []];
     return html`
-      <${PageHeader} title=${name ?? group.name}
+      <${PageHeader} title=${html`${name ?? group.name} <${PublicMark} bucket=${info}/>`}
                      subtitle=${info.objects >= 0 && `${plural(info.objects, 'object')} · ${bytes(info.bytes)}`}>
         <${FolderActions} folder=${folder} tab=${tab}/>
       <//>
@@ -65,51 +66,57 @@ function FolderActions({folder, tab}) {
         <input type="file" multiple hidden ref=${picker} onChange=${onPicked}/>`}`;
 }
 
-async function listObjects({group, path}, search, cursor) {
-  // Starting after `path` omits the empty object that represents the folder itself.
-  const {objects, more} = await get(api`/groups/${group.name}/objects`,
-      {prefix: path + search, delimiter: '/', start_after: cursor ?? path, limit: kPageSize});
-  return {entries: objects, next: more && objects.at(-1).key};
-}
-
-async function listDeleted({group, path}, search, cursor) {
-  const page = {entries: [], next: cursor};
-  for (let i = 0; i < kMaxEmptyPages && page.entries.length === 0 && page.next !== ''; ++i) {
-    const {objects, folders, next} = await get(api`/groups/${group.name}/deleted`,
-        {prefix: path + search, start_after: page.next, limit: kPageSize});
-    page.entries = [...folders.map((key) => ({key, prefix: true})), ...objects.filter(({key}) => key !== path)];
-    page.next = next;
+/**
+ * Returns the current page. `previous` and `next` turn the page, or are false at either end.
+ * The daemon lists only by name, so any other order loads the folder once and sorts the entries here.
+ */
+function usePage(folder, list, query, sorting) {
+  const isComplete = !sorting.isDefault;
+  const view = JSON.stringify([query, sorting.column, sorting.direction]);
+  const [position, setPosition] = useState({});
+  const cursors = position.view === view ? position.cursors : [];
+  const cursor = isComplete ? undefined : cursors.at(-1);
+  const result = useLoad(() => list(folder, {...query, isComplete}, cursor), [query, isComplete, cursor]);
+  let {entries = [], next} = result.data ?? {};
+  const unread = isComplete && next;
+  if (isComplete) {
+    const end = (cursors.length + 1) * kPageSize;
+    next = entries.length > end && end;
+    entries = sorting.sort(entries).slice(end - kPageSize, end);
   }
-  return page;
+  return {
+    result, entries, number: cursors.length + 1, unread,
+    previous: cursors.length > 0 && (() => setPosition({view, cursors: cursors.slice(0, -1)})),
+    next: Boolean(next) && (() => setPosition({view, cursors: [...cursors, next]})),
+  };
 }
 
 function Listing({folder, isTrash, selected}) {
   const {canOperate} = useSession();
-  const [{search, cursors}, setView] = useState({search: '', cursors: []});
-  const list = isTrash ? listDeleted : listObjects;
-  const page = useLoad(() => list(folder, search, cursors.at(-1)), [search, cursors]);
-  const next = page.data?.next;
+  const [query, setQuery] = useState({search: '', isDeep: false});
+  const sorting = useSorting(isTrash ? {} : kEntryOrders);
+  const page = usePage(folder, isTrash ? listDeleted : listObjects, query, sorting);
+  const {entries, previous, next} = page;
   const onDrag = (event) => {
     event.preventDefault();
     const files = [...event.dataTransfer.files];
     if (event.type === 'drop' && canOperate && !isTrash) perform(() => uploadFiles(folder, files));
   };
-  const pager = (text, to) => html`
-    <button aria-disabled=${!to} onClick=${() => to && setView({search, cursors: to})}>${text}</button>`;
+  const pager = (text, turn) => html`<button aria-disabled=${!turn} onClick=${() => turn && turn()}>${text}</button>`;
   return html`
     <section class="card" id="listing" onDragOver=${onDrag} onDrop=${onDrag}>
       <header>
         <${Breadcrumbs} folder=${folder}/>
-        <${Search} onInput=${(event) => setView({search: event.target.value, cursors: []})}/>
+        <${Search} isDeep=${isTrash ? null : query.isDeep} onChange=${(change) => setQuery((old) => ({...old, ...change}))}/>
       </header>
-      ${loaded(page, ({entries}) => (entries.length > 0
-        ? html`<${Entries} ...${{folder, entries, isTrash, selected}}/>`
-        : html`<${NoEntries} isTrash=${isTrash} isPartial=${search || next || cursors.length > 0}/>`))}
-      ${(next || cursors.length > 0) && html`
+      ${page.unread && html`
+        <p class="notice warn">This folder is too large to sort. Only the names up to <${Key} name=${page.unread}/> are included.</p>`}
+      ${loaded(page.result, () => (entries.length > 0
+        ? html`<${Entries} ...${{folder, entries, isTrash, selected, sorting}}/>`
+        : html`<${NoEntries} isTrash=${isTrash} isPartial=${query.search || next || previous}/>`))}
+      ${(next || previous) && html`
         <footer>
-          <span class="quiet">Page ${cursors.length + 1}</span>
-          ${pager('Previous', cursors.length > 0 && cursors.slice(0, -1))}
-          ${pager('Next', next && [...cursors, next])}
+          <span class="quiet">Page ${page.number}</span>${pager('Previous', previous)}${pager('Next', next)}
         </footer>`}
     </section>`;
 }
@@ -123,17 +130,25 @@ function NoEntries({isTrash, isPartial}) {
     <//>`;
 }
 
-function Search({onInput}) {
+/** `isDeep` is null if the listing cannot search subfolders. */
+function Search({isDeep, onChange}) {
   const input = useRef();
+  const timer = useRef();
+  const onInput = ({target}) => {
+    clearTimeout(timer.current);
+    timer.current = setTimeout(() => onChange({search: target.value}), kTypingPause);
+  };
+  const label = isDeep ? 'Name contains' : 'Name starts with';
   useListener(document, 'keydown', (event) => {
-    if (event.key !== '/' || event.target.closest('input, select, dialog')) return;
+    if (event.key !== '/' || event.target.closest('input:not([type=checkbox]), select, dialog')) return;
     event.preventDefault();
     input.current.focus();
   });
   return html`
     <div class="row">
-      <input type="search" ref=${input} aria-label="Name starts with" aria-keyshortcuts="/"
-             placeholder="Name starts with…" onInput=${onInput}/>
+      ${isDeep !== null && html`
+        <${Check} label="Search subfolders" name="deep" checked=${isDeep} onChange=${() => onChange({isDeep: !isDeep})}/>`}
+      <input type="search" ref=${input} aria-label=${label} aria-keyshortcuts="/" placeholder="${label}…" onInput=${onInput}/>
       <button class="ghost" aria-label="Refresh" title="Refresh" onClick=${refresh}><${Icon} name="refresh"/></button>
     </div>`;
 }
@@ -149,8 +164,31 @@ function Breadcrumbs({folder: {group, bucket, path, link}}) {
     </nav>`;
 }
 
-function Entries({folder, entries, isTrash, selected}) {
+/** The actions for the `chosen` entries. */
+function Selection({folder, chosen, clear}) {
   const {canOperate} = useSession();
+  const downloadAll = async () => {
+    for (const entry of chosen) await download(folder.group, entry);
+  };
+  return html`
+    <div class="row" id="selection">
+      <strong>${chosen.length} selected</strong>
+      ${chosen.every(({prefix}) => !prefix) && html`<${Button} kind="small" action=${downloadAll}>Download selected<//>`}
+      ${canOperate && html`<${Button} kind="small" action=${() => deleteEntries(folder, chosen).then(clear)}>Delete selected<//>`}
+    </div>`;
+}
+
+function Entries({folder, entries, isTrash, selected, sorting}) {
+  const {canOperate} = useSession();
+  // Only entries that the page shows can be chosen, so that no action affects a hidden entry.
+  const [checked, setChecked] = useState([]);
+  const chosen = entries.filter((entry) => checked.includes(entry.key));
+  const checkbox = (label, subset) => {
+    const isChecked = subset.every((entry) => chosen.includes(entry));
+    const others = chosen.filter((entry) => !subset.includes(entry));
+    const toggle = () => setChecked((isChecked ? others : [...others, ...subset]).map(({key}) => key));
+    return html`<input type="checkbox" aria-label=${label} checked=${isChecked} onChange=${toggle}/>`;
+  };
   const {group, path, link} = folder;
   const nameOf = ({key}) => visible(key.slice(path.length));
   const restore = (entry) => (entry.prefix ? undeleteFolder(group, entry.key) : restoreVersion(group, entry));
@@ -160,8 +198,9 @@ function Entries({folder, entries, isTrash, selected}) {
     ${!entry.prefix && html`
       <${Button} kind="ghost" icon="download" label="Download ${nameOf(entry)}" action=${() => download(group, entry)}/>`}
     ${canOperate && html`
-      <${Button} kind="ghost" icon="trash" label="Delete ${nameOf(entry)}" action=${() => deleteEntry(folder, entry)}/>`}`;
-  return html`<${Table} items=${entries} keyOf=${({key}) => key} selected=${selected} columns=${[
+      <${Button} kind="ghost" icon="trash" label="Delete ${nameOf(entry)}" action=${() => deleteEntries(folder, [entry])}/>`}`;
+  const columns = [
+    !isTrash && [checkbox('Select all', entries), (entry) => checkbox(`Select ${nameOf(entry)}`, [entry]), 'choice'],
     ['Name', (entry) => html`
       <a class="entry" href=${link(entry.prefix ? {prefix: entry.key} : {key: entry.key})}>
         <${Icon} name=${entry.prefix ? 'folder' : 'file'}/>${nameOf(entry)}
@@ -170,5 +209,8 @@ function Entries({folder, entries, isTrash, selected}) {
     [isTrash ? 'Deleted' : 'Modified',
       (entry) => !entry.prefix && html`<${Time} at=${entry.replaced ?? entry.modified}/>`, 'optional number'],
     ['Actions', isTrash ? trashActions : actions, 'actions'],
-  ]}/>`;
+  ];
+  return html`
+    <${Table} items=${entries} keyOf=${({key}) => key} ...${{selected, sorting, columns}}/>
+    ${chosen.length > 0 && html`<${Selection} folder=${folder} chosen=${chosen} clear=${() => setChecked([])}/>`}`;
 }

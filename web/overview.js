@@ -1,4 +1,4 @@
-// The overview page: problems, key figures, the map of regions and two charts.
+// The overview page: problems, key figures, the map of regions, this node and two charts.
 
 import {useEvents} from './activity.js';
 import {api, get} from './api.js';
@@ -6,6 +6,7 @@ import {Banner, headlineOf} from './banner.js';
 import {Charts, useHistory} from './charts.js';
 import {bytes, count, duration, plural, sentence} from './format.js';
 import {MoveButtons} from './moves.js';
+import {NodeCards} from './node.js';
 import {RegionMap} from './region_map.js';
 import {href, useLoad, useSession} from './state.js';
 import {Card, Facts, html, PageHeader} from './ui.js';
@@ -30,6 +31,7 @@ export function Overview({group}) {
     <${Figures} group=${group}/>
     <${RegionMap} group=${group} history=${history.data}/>
     <${Attention}/>
+    <${NodeCards} group=${group}/>
     <${Charts} fields=${['lag_ms', 'bytes_per_second']} history=${history} events=${events} range=${kChartRange}/>`;
 }
 

@@ -41,7 +41,7 @@ function Login({name, tokenHelp, problem, onDone}) {
   return html`
     <main class="login">
       <form class="card" ref=${form} onSubmit=${submit}>
-        <img src="/console/icon.svg" alt="" width="44" height="44"/>
+        <img src="console/icon.svg" alt="" width="44" height="44"/>
         <h1>Log in to ${name}</h1>
         <${Field} label="Token" name="token" type="password" required pattern="[ -~]+"/>
         ${problem && html`<${Notice}>${problem}<//>`}
@@ -100,7 +100,7 @@ export function Frame({status, title, problems, location, picker, links, banners
 function Sidebar({name, session, picker, links, logOut}) {
   return html`
     <header class="sidebar">
-      <a class="brand" href="#/"><img src="/console/icon.svg" alt="" width="28" height="28"/>${name}</a>
+      <a class="brand" href="#/"><img src="console/icon.svg" alt="" width="28" height="28"/>${name}</a>
       ${picker}
       <nav aria-label="Pages">${links.map((link) => html`
         <a href=${link.href} aria-current=${link.isCurrent ? 'page' : null}>

@@ -54,6 +54,23 @@ export function useLoad(load, inputs, interval = 0) {
   return state.key === key ? state : {};
 }
 
+/**
+ * Returns the sort order of a Table. `keys` maps the title of each sortable column to a function
+ * that returns an item's sort key. The items arrive in the order of the first of these columns.
+ */
+export function useSorting(keys) {
+  const [first] = Object.keys(keys);
+  const [{column, sign}, setOrder] = useState({column: first, sign: 1});
+  const compare = (a, b) => sign * ((a > b) - (a < b));
+  const isDefault = column === first && sign > 0;
+  return {
+    column, isDefault, direction: sign > 0 ? 'ascending' : 'descending',
+    has: (title) => Object.hasOwn(keys, title),
+    toggle: (title) => setOrder({column: title, sign: title === column ? -sign : 1}),
+    sort: (items) => (isDefault ? items : [...items].sort((a, b) => compare(keys[column](a), keys[column](b)))),
+  };
+}
+
 /** Calls `listener` for each event of `type` while the component is mounted. */
 export function useListener(target, type, listener) {
   useLayoutEffect(() => {

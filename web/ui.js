@@ -30,6 +30,7 @@ const kIcons = {
   trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
   restore: 'M4 4v5h5M4.5 9a8 8 0 1 1 0 6',
   refresh: 'M20 4v5h-5M19.5 9a8 8 0 1 0 0 6',
+  edit: 'M4 20l1-5L16 4l4 4L9 19zM13 7l4 4',
   plus: 'M12 5v14M5 12h14',
   close: 'M6 6l12 12M18 6 6 18',
   theme: 'M20 14A8.5 8.5 0 1 1 10 4a7 7 0 0 0 10 10z',
@@ -71,15 +72,19 @@ export const Facts = ({rows, layout = 'list'}) => html`
 
 /**
  * Renders one row per item. A column is [title, cell(item), classes], where the classes are
- * "number", "actions", or "optional" for a column that phones omit.
+ * "number", "actions", or "optional" for a column that phones omit. `sorting` is from useSorting.
  */
-export function Table({items, keyOf, selected, columns}) {
+export function Table({items, keyOf, selected, columns, sorting}) {
   const shown = columns.filter(Boolean);
+  const heading = ([title, , classes]) => html`
+    <th class=${classes} aria-sort=${sorting?.column === title ? sorting.direction : null}>
+      ${sorting?.has(title)
+        ? html`<button aria-label="Sort by ${title.toLowerCase()}" onClick=${() => sorting.toggle(title)}>${title}</button>`
+        : html`<span>${title}</span>`}
+    </th>`;
   return html`
     <table>
-      <thead><tr>
-        ${shown.map(([title, , classes]) => html`<th class=${classes}><span>${title}</span></th>`)}
-      </tr></thead>
+      <thead><tr>${shown.map(heading)}</tr></thead>
       <tbody>${items.map((item) => html`
         <tr key=${keyOf(item)} aria-current=${keyOf(item) === selected || null}>
           ${shown.map(([, cell, classes]) => html`<td class=${classes}>${cell(item)}</td>`)}

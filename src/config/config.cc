@@ -503,6 +503,10 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
   }
   GODWIT_CHECK(reader.read_groups(root));
   GODWIT_CHECK(reader.read_s3(root));
+  if (config.s3 && !nodes.empty()) {
+    GODWIT_TRY(const http::Url url, http::parse_url(nodes.at(own).url));
+    config.s3->node_host = url.endpoint.host;
+  }
   GODWIT_CHECK(place_access_keys(config));
   return config;
 }

@@ -28,6 +28,7 @@ struct NodeConfig {
 /// [s3]: the endpoint for S3 clients.
 struct S3Config {
   std::string listen = "127.0.0.1:9000";
+  std::string node_host;  ///< the host of this node's URL in [nodes]; empty without [nodes]
   std::string certificate_file;
   std::string key_file;
   std::size_t max_connections = 2048;

@@ -1,4 +1,4 @@
-// The routes for S3 buckets, access keys and presigned links.
+// The routes for S3 buckets, tags, access keys and presigned links.
 #include <fmt/format.h>
 
 #include "base/text.h"
@@ -7,6 +7,10 @@
 #include "daemon/shapes.h"
 #include "gateway/presign.h"
 #include "http/url.h"
+#include "objects/acl.h"
+#include "objects/cors.h"
+#include "objects/lifecycle.h"
+#include "objects/policy.h"
 #include "objects/versions.h"
 
 namespace godwit::daemon {
@@ -14,6 +18,10 @@ namespace {
 
 using objects::Registry;
 using objects::to_result;
+
+constexpr std::array kDocumentSettings{objects::kAclSetting, objects::kCorsSetting,
+                                       objects::kLifecycle, objects::kPolicySetting,
+                                       objects::kBucketTags};
 
 /// A route handler that runs on the gateway's thread. It must not use `call.service`.
 using RegistryHandler = Task<Reply> (*)(Registry&, const Call&);
@@ -90,6 +98,55 @@ Task<Reply> change_versioning(Registry& registry, const Call& call) {
   const objects::Versioning state = call.body.value("enabled", false) ? enabled : suspended;
   GODWIT_CO_CHECK(to_result(co_await objects::set_versioning(bucket, state)));
   co_return co_await get_settings(registry, call);
+}
+
+/// Replaces a setting with the request's document, or deletes the setting if there is no document.
+Task<Reply> change_setting(Registry& registry, const Call& call) {
+  const std::string& name = call.path.at("setting");
+  const auto* const setting = std::ranges::find(
+      kDocumentSettings, name, [](const auto& each) { return std::string_view(each.field); });
+  if (setting == kDocumentSettings.end()) {
+    co_return fail(Code::not_found, fmt::format("buckets have no setting '{}'", name));
+  }
+  std::optional<std::string> document;
+  if (call.body.contains("document")) document = field(call, "document");
+  GODWIT_CO_CHECK(to_result(
+      co_await registry.buckets().set(call.path.at("bucket"), call.id, *setting, document)));
+  co_return co_await get_settings(registry, call);
+}
+
+/// The current version of an object in a bucket.
+struct TaggedVersion {
+  objects::Object object;
+  group::ReadResult read;
+};
+
+/// Finds an object of the request's bucket, at the primary if any.
+Task<TaggedVersion> find_tagged(Registry& registry, const Call& call, std::string key) {
+  GODWIT_CO_TRY(objects::Bucket bucket,
+                to_result(co_await registry.buckets().find(call.path.at("bucket"), call.id)));
+  if (bucket.has_primary) bucket.reads.preference = ReadPreference::primary;
+  GODWIT_CO_TRY(std::string full_key, to_result(bucket.key_of(key)));
+  const Context context = bucket.operation_context();
+  objects::Object object{std::move(bucket), std::move(full_key)};
+  GODWIT_CO_TRY(group::ReadResult read, co_await object.head(context));
+  co_return TaggedVersion{std::move(object), std::move(read)};
+}
+
+Task<Reply> get_object_tags(Registry& registry, const Call& call) {
+  GODWIT_CO_TRY(const auto found, co_await find_tagged(registry, call, call.argument("key")));
+  GODWIT_CO_TRY(const objects::Tags tags, co_await objects::tags_of(found.object, found.read));
+  co_return Reply{.body = {{"tagging", objects::tagging_document(tags)}}};
+}
+
+Task<Reply> put_object_tags(Registry& registry, const Call& call) {
+  GODWIT_CO_TRY(objects::Tags tags,
+                to_result(objects::parse_tagging(field(call, "tagging"), objects::kMaxObjectTags)));
+  GODWIT_CO_TRY(const auto found, co_await find_tagged(registry, call, field(call, "key")));
+  GODWIT_CO_CHECK(to_result(
+      co_await objects::allow_tag_changes(registry.buckets(), call.path.at("bucket"), call.id)));
+  GODWIT_CO_CHECK(co_await objects::set_tags(found.object, found.read, std::move(tags)));
+  co_return Reply{.status = 204};
 }
 
 Task<Reply> delete_bucket(Registry& registry, const Call& call) {
@@ -191,11 +248,16 @@ std::vector<Route> bucket_routes() {
       {.name = "max_bytes", .type = Type::count, .help = "0: no limit; absent: unchanged"}};
   const Argument enabled{
       .name = "enabled", .type = Type::boolean, .required = true, .help = "false: suspend"};
+  const Argument document{.name = "document",
+                          .required = true,
+                          .help = "as in the S3 API; for acl, the name of a canned ACL"};
+  const Argument key{.name = "key", .required = true, .help = "the object's key in the bucket"};
+  const Argument tagging{.name = "tagging", .required = true, .help = "S3's Tagging document"};
   const std::vector<Argument> link = {
       {.name = "key", .required = true, .help = "the object's key in the group"},
       {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
       {.name = "access_key", .help = "the signing key (default: the first that may read)"},
-      {.name = "endpoint", .help = "the S3 endpoint's public URL (default: from `listen`)"}};
+      {.name = "endpoint", .help = "the S3 endpoint's public URL (default: see /node)"}};
   return {{.method = "GET",
            .path = "/api/v1/buckets",
            .handler = on_registry<list_buckets>,
@@ -211,6 +273,20 @@ std::vector<Route> bucket_routes() {
            .handler = on_registry<get_settings>,
            .summary = "Returns the S3 settings of a bucket",
            .response = "BucketSettings"},
+          {.method = "GET",
+           .path = "/api/v1/buckets/{bucket}/object-tags",
+           .handler = on_registry<get_object_tags>,
+           .summary = "Returns the tags of an object",
+           .response = "ObjectTags",
+           .query = {key}},
+          change_route("POST", "/buckets/{bucket}/object-tags", on_registry<put_object_tags>,
+                       "Replaces the tags of an object", "", {key, tagging}),
+          change_route("POST", "/buckets/{bucket}/settings/{setting}", on_registry<change_setting>,
+                       "Replaces the acl, cors, lifecycle, policy or tagging of a bucket",
+                       "BucketSettings", {document}),
+          change_route(
+              "DELETE", "/buckets/{bucket}/settings/{setting}", on_registry<change_setting>,
+              "Deletes the acl, cors, lifecycle, policy or tagging of a bucket", "BucketSettings"),
           change_route("POST", "/buckets/{bucket}/versioning", on_registry<change_versioning>,
                        "Enables or suspends S3 versioning", "BucketSettings", {enabled}),
           change_route("POST", "/buckets", on_registry<create_bucket>, "Creates a bucket", "Bucket",

@@ -36,6 +36,42 @@ Task<Reply> role(Call& call) {
                            {"s3", call.service.config().s3.has_value()}}};
 }
 
+Json s3_traffic_json(const http::Endpoint& address, const gateway::RequestMetrics& counts) {
+  std::uint64_t requests = 0;
+  std::uint64_t server_errors = 0;
+  for (const auto& [labels, count] : counts.requests) {
+    const auto& [operation, bucket, status] = labels;
+    requests += count;
+    if (status >= 500) server_errors += count;
+  }
+  gateway::RequestMetrics::Traffic total;
+  for (const auto& [bucket, traffic] : counts.traffic) {
+    total.received += traffic.received;
+    total.sent += traffic.sent;
+  }
+  return {{"url", address.to_string()},
+          {"requests", requests},
+          {"server_errors", server_errors},
+          {"received_bytes", total.received},
+          {"sent_bytes", total.sent}};
+}
+
+Task<Reply> describe_node(Call& call) {
+  Service& service = call.service;
+  Json body{{"disks", Json::array()}};
+  for (const DiskUse& disk : service.monitor().state().disks) {
+    body["disks"].push_back({{"group", disk.group},
+                             {"store", disk.store},
+                             {"free_bytes", disk.space.free},
+                             {"total_bytes", disk.space.total}});
+  }
+  if (S3Endpoint* const s3 = service.s3(); s3 != nullptr && service.is_ready()) {
+    GODWIT_CO_TRY(const gateway::RequestMetrics counts, co_await s3->metrics());
+    body["s3"] = s3_traffic_json(s3->address(), counts);
+  }
+  co_return Reply{.body = std::move(body)};
+}
+
 Task<Reply> metrics(Call& call) {
   Service& service = call.service;
   service.record_scrape();
@@ -130,6 +166,11 @@ std::vector<Route> system_routes() {
            .handler = role,
            .summary = "Returns the role of the caller's token: read or operate",
            .response = "Role"},
+          {.method = "GET",
+           .path = "/api/v1/node",
+           .handler = describe_node,
+           .summary = "Returns this node's disk space, and the URL and traffic of its S3 endpoint",
+           .response = "Node"},
           {.method = "GET",
            .path = "/metrics",
            .access = Access::metrics,

@@ -77,7 +77,7 @@ TEST(Console, is_complete_small_and_contacts_no_other_host) {
     for (std::sregex_iterator at(text.begin(), text.end(), host), end; at != end; ++at) {
       EXPECT_EQ(at->str(), "http://www.w3.org/") << asset.name;
     }
-    const std::regex named(R"re((/console/|from '\./)([a-z_.]+))re");
+    const std::regex named(R"re((console/|from '\./)([a-z_.]+))re");
     for (std::sregex_iterator at(text.begin(), text.end(), named), end; at != end; ++at) {
       EXPECT_NE(find_asset(assets(), (*at)[2].str()), nullptr) << (*at)[2] << " of " << asset.name;
       const bool preloaded =

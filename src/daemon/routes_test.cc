@@ -32,6 +32,9 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"before", {"x", 400}},
                                                       {"cluster", {"nobody", 404}},
                                                       {"discard", {"x", 400}},
+                                                      {"document", {"x", 400}},
+                                                      {"setting", {"nothing", 404}},
+                                                      {"tagging", {"x", 400}},
                                                       {"with", {"nobody", 400}},
                                                       {"dry_run", {"x", 400}},
                                                       {"expected", {"x", 400}},
@@ -65,13 +68,28 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
 const std::set<std::string> kFree = {"delimiter", "name",        "prefix", "region",
                                      "secret",    "start_after", "version"};
 /// Valid values for the other parameters, so that a request has exactly one error.
-const Json kValid = {{"cluster", "p"},   {"file", "index.html"}, {"group", "g"},
-                     {"job", "1"},       {"action", "retry"},    {"id", "dead_letter/b/k"},
-                     {"key", "k"},       {"kind", "sync"},       {"workers", 1},
-                     {"store", "c"},     {"target", "b"},        {"before", "1h"},
-                     {"bucket", "all"},  {"access_key", "app"},  {"name", "new"},
-                     {"pattern", "all"}, {"rights", "read"},     {"enabled", true},
-                     {"prefix", "k"}};
+const Json kValid = {{"cluster", "p"},
+                     {"file", "index.html"},
+                     {"group", "g"},
+                     {"job", "1"},
+                     {"action", "retry"},
+                     {"id", "dead_letter/b/k"},
+                     {"key", "k"},
+                     {"kind", "sync"},
+                     {"workers", 1},
+                     {"store", "c"},
+                     {"target", "b"},
+                     {"before", "1h"},
+                     {"bucket", "all"},
+                     {"access_key", "app"},
+                     {"name", "new"},
+                     {"pattern", "all"},
+                     {"rights", "read"},
+                     {"enabled", true},
+                     {"prefix", "k"},
+                     {"setting", "acl"},
+                     {"document", "private"},
+                     {"tagging", "<Tagging><TagSet/></Tagging>"}};
 
 const std::string kClusterSecret = "cluster_secret = \"0123456789abcdef\"\n";
 const std::string kS3Section = "[s3]\nlisten = \"127.0.0.1:0\"\n";
@@ -279,6 +297,11 @@ class ResponsesTest : public ServiceTest {
     succeed("PUT", kGroup + "/objects/photos/k", "1");
     succeed("POST", kGroup + "/links", R"({"key": "photos/k"})");
     get_all("/api/v1", {"/buckets", "/buckets/photos", "/keys", "/groups/g/usage"});
+    succeed("POST", "/api/v1/buckets/photos/object-tags",
+            R"({"key": "k", "tagging": "<Tagging><TagSet/></Tagging>"})");
+    succeed("POST", "/api/v1/buckets/photos/settings/acl", R"({"document": "public-read"})");
+    get_all("/api/v1", {"/buckets/photos/object-tags?key=k", "/node"});
+    succeed("DELETE", "/api/v1/buckets/photos/settings/acl");
     succeed("DELETE", kGroup + "/objects/photos/k");
     succeed("POST", "/api/v1/keys/app/deny", grant);
     succeed("DELETE", "/api/v1/keys/app");

@@ -68,8 +68,11 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
     GODWIT_CHECK(gateway_->listen(options));
     return gateway_->server().endpoint();
   };
-  GODWIT_CO_TRY(address_, co_await engine_.call(node::deferred(start)));
-  co_return address_;
+  GODWIT_CO_TRY(const http::Endpoint bound, co_await engine_.call(node::deferred(start)));
+  address_ = bound;
+  const bool is_wildcard = bound.host == "0.0.0.0" || bound.host == "::";
+  if (is_wildcard && !config.node_host.empty()) address_.host = config.node_host;
+  co_return bound;
 }
 
 Task<void> S3Endpoint::set_keys(const std::vector<objects::AccessKey>& keys) {

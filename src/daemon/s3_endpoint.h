@@ -21,7 +21,8 @@ class S3Endpoint {
 
   /// Starts listening. Errors: see `http::listen`.
   [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config);
-  /// REQUIRES: `listen` has succeeded.
+  /// Returns the address for clients. If the endpoint listens on all addresses, the host is that
+  /// of this node in [nodes], if any. REQUIRES: `listen` has succeeded.
   [[nodiscard]] const http::Endpoint& address() const { return address_; }
   /// Runs `work(registry, args...)` on the gateway's thread. May be called on any event loop.
   /// See `node::Host::call`.

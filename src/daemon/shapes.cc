@@ -50,6 +50,8 @@ Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& 
         "the default for new versions"},
        {"retention_days", retention.days},
        {"retention_years", retention.years},
+       {"policy_unreadable", settings.is_policy_unreadable,
+        "the policy is damaged, and denies all"},
        {"documents", documents, "those of acl, cors, lifecycle, policy and tagging that are set"}}};
 }
 
@@ -61,6 +63,8 @@ Shape shape_of(const BucketInfo& bucket) {
            {"group", bucket.location.group},
            {"prefix", bucket.location.prefix},
            {"configured", bucket.is_configured, "true if the config file defines the bucket"},
+           {"public", settings.is_public(), "the policy or the ACL allows something to everyone"},
+           {"public_objects", settings.has_public_objects, "some object has had a public ACL"},
            {"created", only_if(settings.created != WallTime(), settings.created)},
            {"objects", only_if(bucket.usage.has_value(), usage.objects), "absent if unknown"},
            {"bytes", only_if(bucket.usage.has_value(), usage.bytes)},

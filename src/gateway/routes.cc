@@ -85,7 +85,7 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"GetBucketLifecycleConfiguration", "GET", Level::bucket, "lifecycle",
      iam("GetLifecycleConfiguration"), setting_call<kLifecycle>, "withUpdatedAt"},
     {"PutBucketLifecycleConfiguration", "PUT", Level::bucket, "lifecycle",
-     iam("PutLifecycleConfiguration"), put_lifecycle},
+     iam("PutLifecycleConfiguration"), setting_call<kLifecycle>},
     {"DeleteBucketLifecycle", "DELETE", Level::bucket, "lifecycle",
      iam("PutLifecycleConfiguration"), setting_call<kLifecycle>},
     {"GetBucketTagging", "GET", Level::bucket, "tagging", iam("GetBucketTagging"),

@@ -42,15 +42,6 @@ Reply put_tags(const Call& call) {
   co_return call.response(is_put ? 200 : 204);
 }
 
-Reply put_lifecycle(const Call& call) {
-  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
-  if (!bucket.group->local_view().has_single_writer()) {
-    co_return refuse(kNotImplemented,
-                     "lifecycle rules need a group with a primary or with one node");
-  }
-  co_return co_await serve_setting(call, kLifecycle);
-}
-
 void add_expiration_header(const Call& call, const Object& object, WallTime written, Bytes size,
                            const Tags& tags) {
   const std::shared_ptr<const Lifecycle>& lifecycle = object.bucket.state->settings->lifecycle;

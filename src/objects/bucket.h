@@ -27,7 +27,8 @@ struct BucketSetting {
   /// Validates a client's document, and returns the text to store. XML has no declaration.
   S3Result<std::string> (*normalize)(std::string_view document,
                                      const std::string& bucket) = nullptr;
-  bool grants_access = false;  ///< if true, the field FIELD_mac holds the text's `grant_mac`
+  bool grants_access = false;        ///< if true, the field FIELD_mac holds the text's `grant_mac`
+  bool needs_single_writer = false;  ///< only for a group with a primary or with one node
 };
 
 /// Fails with NotImplemented without a cluster secret.

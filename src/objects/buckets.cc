@@ -344,6 +344,14 @@ S3Task<void> Buckets::edit(const std::string& name, const std::string& request_i
 
 S3Task<void> Buckets::set(const std::string& name, const std::string& request_id,
                           BucketSetting setting, std::optional<std::string_view> document) {
+  if (document && setting.needs_single_writer) {
+    GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
+    if (!bucket.group->local_view().has_single_writer()) {
+      co_return refuse(
+          kNotImplemented,
+          fmt::format("{} rules need a group with a primary or with one node", setting.field));
+    }
+  }
   std::string text;
   if (document) {
     if (setting.grants_access) GODWIT_CO_CHECK(check_can_grant(config_.cluster_secret));

@@ -78,7 +78,9 @@ struct Lifecycle {
 /// Validates a document like `Lifecycle::parse`, and gives every rule an ID.
 [[nodiscard]] S3Result<std::string> normalize_lifecycle(std::string_view xml,
                                                         const std::string& bucket);
-inline constexpr BucketSetting kLifecycle{
-    "lifecycle", {404, "NoSuchLifecycleConfiguration"}, normalize_lifecycle};
+inline constexpr BucketSetting kLifecycle{.field = "lifecycle",
+                                          .missing = {404, "NoSuchLifecycleConfiguration"},
+                                          .normalize = normalize_lifecycle,
+                                          .needs_single_writer = true};
 
 }  // namespace godwit::objects

@@ -16,6 +16,7 @@ import pytest
 
 from support import etcd
 from support.daemon import NO_SPURIOUS_FAILOVER, block_key
+from support.gateway import KEY_SECTION
 from support.wait import DEFAULT_TIMEOUT, eventually
 
 REGIONS = ("sgp1", "nyc3", "fra1")
@@ -390,3 +391,26 @@ def test_every_admin_command_works_through_a_target(cluster):
                          {"Authorization": "Bearer " + cluster.secret("nodes_token"),
                           "X-Godwit-Protocol": "1-99"})
             assert b"cannot be forwarded" in link.getresponse().read()
+
+
+def test_link_names_the_node_if_the_s3_endpoint_listens_on_all_addresses(daemon):
+    daemon.write_config(f"""[node]
+data_dir = "{daemon.home}/data"
+[nodes]
+a = {{ url = "http://a.example:7071" }}
+[api]
+listen = "127.0.0.1:{daemon.port}"
+[stores]
+one = {{ node = "a", url = "{daemon.home}/one" }}
+two = {{ node = "a", url = "{daemon.home}/two" }}
+[groups.g]
+primary = "one"
+targets = [{{ store = "two" }}]
+[s3]
+listen = "0.0.0.0:0"
+new_buckets_in = "g"
+{KEY_SECTION}""").start("--node", "a")
+    daemon.put("docs/k", b"1")
+    url = daemon.get_json("/api/v1/node")["s3"]["url"]
+    assert url.startswith("http://a.example:")
+    assert daemon.godwit("link", "g:docs/k", "--node", "a").stdout.startswith(f"{url}/docs/k?")

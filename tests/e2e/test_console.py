@@ -1,10 +1,13 @@
 """Tests the web console in headless Chromium against real daemons."""
 
 import base64
+import http.client
+import http.server
 import json
 import os
 import re
 import shutil
+import threading
 import time
 import urllib.request
 from datetime import datetime
@@ -24,6 +27,8 @@ pytestmark = [pytest.mark.browser, pytest.mark.xdist_group("browser")]
 MANUAL = 'conflict_resolution = "manual"\n'
 VERSIONS = 'keep_versions = "30d"\n'
 BODY = b"x" * 1000
+TAG_RULE = {"ID": "by-tag", "Status": "Enabled", "Filter": {"Tag": {"Key": "tmp", "Value": "<&>"}},
+            "Expiration": {"Days": 1}}
 PIXEL = base64.b64decode("R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7")  # a GIF
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -93,7 +98,58 @@ def fake_responses(page, path, function):
           ? Response.json(({function})(JSON.parse(options.body))) : real(url, options));""")
 
 
+def save_form(page, button, **values):
+    """Opens a form with `button`, replaces the given values, and submits the form with Enter."""
+    page.click(button)
+    for name, value in values.items():
+        field = page.find(f"dialog input[name$='{name}']")
+        field.clear()
+        field.send_keys(value)
+    page.press(ENTER)
+
+
+@pytest.fixture
+def proxy_url(daemon):
+    """The URL of a reverse proxy that serves the daemon below /godwit/, and nothing else."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def forward(self):
+            if not self.path.startswith("/godwit/"):
+                return self.send_error(404)
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            upstream = http.client.HTTPConnection("127.0.0.1", daemon.port)
+            upstream.request(self.command, self.path.removeprefix("/godwit"), body, self.headers)
+            response = upstream.getresponse()
+            self.send_response_only(response.status)
+            for name, value in response.getheaders():
+                self.send_header(name, value)
+            self.send_header("Connection", "close")
+            self.end_headers()
+            self.wfile.write(response.read())
+            upstream.close()
+
+        do_GET = do_HEAD = do_POST = forward
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        yield f"http://127.0.0.1:{server.server_port}/godwit"
+        server.shutdown()
+
+
 # Overview and activity.
+
+
+def test_overview_shows_the_endpoint_and_the_disks_below_the_path_of_a_proxy(page, gateway, proxy_url):
+    start_s3(gateway)
+    gateway.put("k", BODY)
+    gateway.get("k")
+    page.proxy_url = proxy_url
+    page.visit()
+    assert page.find("#endpoint input").get_property("value") == gateway.endpoint
+    page.wait_text("Received 0 B/s 1000 B in total Sent 0 B/s 1000 B in total", "#endpoint")
+    eventually(lambda: re.search(r" c [\d.]+ \w+ free of [\d.]+ \w+", page.text("#capacity")))
+    page.click("Pause b")
+    page.wait_text("b paused by an operator", "#attention")
+    page.check_console(allowed=["status of 401"])
 
 
 def test_overview_shows_a_paused_target_and_loads_only_from_the_daemon(page, daemon):
@@ -275,6 +331,9 @@ def test_bucket_is_created_configured_and_deleted(page, gateway):
     page.click("Settings")
     page.wait_text("ACL public-read")
     page.wait_text("https://app.example")
+    page.click("Remove public access 1")
+    page.confirm("ACL public-read", "Remove")
+    page.wait_text("Neither the bucket's policy nor its ACL allows public access.")
     page.click("Edit quota")
     page.fill("size", "1.5" + ENTER)
     page.wait_text("Maximum size 1.50 GiB")
@@ -286,6 +345,109 @@ def test_bucket_is_created_configured_and_deleted(page, gateway):
     page.click("Delete")
     page.wait_text("Deleted photos.", "#toast")
     assert [each["Name"] for each in gateway.s3.list_buckets()["Buckets"]] == ["bucket"]
+
+
+def test_bucket_is_made_public_and_private_without_losing_other_statements(page, gateway):
+    start_s3(gateway)
+    for key in ("open/k", "closed"):
+        gateway.put(key)
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject",
+            "Resource": "arn:aws:s3:::bucket/*"}
+    page.visit("objects", bucket="bucket", tab="settings")
+    page.click("Edit policy")
+    page.find("textarea").send_keys(json.dumps({"Statement": deny}))
+    page.click("Save")
+    page.find("#public-access summary")
+    assert page.text("h1") == "bucket"
+    page.click("Allow public access")
+    page.fill("list", " ")
+    page.fill("prefix", "open/" + ENTER)
+    page.wait_text("bucket public", "h1")
+
+    def anonymous_statuses():
+        paths = ("/bucket/open/k", "/bucket?prefix=open/", "/bucket/closed", "/bucket")
+        return [gateway.send("GET", path)[0] for path in paths]
+
+    assert anonymous_statuses() == [200, 200, 403, 403]
+    page.go("buckets")
+    page.wait_text("bucket public g", "#buckets")
+    page.go("objects", bucket="bucket", tab="settings")
+    for action in ("s3:GetObject", "s3:ListBucket"):
+        page.wait_text(action, "#public-access li:first-child")
+        page.click("Remove public access 1")
+        page.confirm(action, "Remove")
+    eventually(lambda: page.text("h1") == "bucket")
+    assert anonymous_statuses() == [403] * 4
+    assert json.loads(gateway.s3.get_bucket_policy(Bucket="bucket")["Policy"]) == {"Statement": [deny]}
+
+
+def test_rules_are_edited_without_losing_the_rules_of_other_clients(page, gateway):
+    start_s3(gateway)
+    s3 = gateway.s3
+    page.visit("objects", bucket="bucket", tab="settings")
+    page.wait_text("No lifecycle rules")
+    s3.put_bucket_lifecycle_configuration(Bucket="bucket", LifecycleConfiguration={"Rules": [TAG_RULE]})
+    save_form(page, "Add lifecycle rule", Days="30")
+    page.confirm("Another client has changed this setting", "Cancel")
+    page.wait_text("by-tag", "#lifecycle")
+    assert page.count("[aria-label='Edit lifecycle rule 1']") == 0
+    save_form(page, "Add lifecycle rule", ID="logs", Prefix="logs/", Days="30")
+    save_form(page, "Edit lifecycle rule 2", Days="", NoncurrentDays="7")
+    page.wait_text("Days until older versions expire 7", "#lifecycle")
+    assert s3.get_bucket_lifecycle_configuration(Bucket="bucket")["Rules"] == [
+        TAG_RULE, {"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"},
+                   "NoncurrentVersionExpiration": {"NoncurrentDays": 7}}]
+
+    save_form(page, "Add CORS rule", AllowedOrigin="https://a.example, https://b.example",
+              AllowedMethod="GET, PU")
+    page.wait_text("<AllowedMethod> must be", "dialog")
+    page.fill("AllowedMethod", "T" + ENTER)
+    page.wait_text("Methods GET, PUT", "#cors")
+    assert s3.get_bucket_cors(Bucket="bucket")["CORSRules"] == [
+        {"AllowedOrigins": ["https://a.example", "https://b.example"], "AllowedMethods": ["GET", "PUT"]}]
+    page.click("Remove CORS rule 1")
+    page.click("Remove")
+    page.wait_text("No CORS rules")
+    save_form(page, "Add tag", Key="team", Value="a&b")
+    page.wait_text("a&b", "#tagging")
+    assert s3.get_bucket_tagging(Bucket="bucket")["TagSet"] == [{"Key": "team", "Value": "a&b"}]
+
+
+def test_objects_are_sorted_found_tagged_and_deleted_together(page, gateway):
+    start_s3(gateway)
+    gateway.s3.create_bucket(Bucket="empty")
+    for key, size in (("a", 30), ("b", 4), ("c", 200), ("docs/2026/Report.txt", 1)):
+        gateway.put(key, b"x" * size, Tagging="state=draft")
+
+    def wait_names(names):
+        eventually(lambda: page.text("tbody .entry") == names)
+
+    page.visit("buckets")
+    page.click("Sort by size")
+    wait_names("empty bucket")
+    page.find("[type=search]").send_keys("uck")
+    wait_names("bucket")
+    page.click("bucket")
+    wait_names("a b c docs/")
+    for names in ("docs/ b a c", "c a b docs/"):
+        page.click("Sort by size")
+        wait_names(names)
+    page.click("a")
+    save_form(page, "Edit tag 1", Value="final")
+    page.wait_text("final", "#tags")
+    assert gateway.s3.get_object_tagging(Bucket="bucket", Key="a")["TagSet"] == [
+        {"Key": "state", "Value": "final"}]
+    page.click("Close details")
+    page.fill("deep", " ")
+    page.press("/", "report")
+    wait_names("docs/2026/Report.txt")
+    page.visit("objects", bucket="bucket")
+    for name in ("all", "b"):
+        page.find(f"[aria-label='Select {name}']").send_keys(" ")
+    page.click("Delete selected")
+    page.confirm("Delete 3 items?", "Delete")
+    wait_names("b")
+    assert [each["Key"] for each in gateway.s3.list_objects(Bucket="bucket")["Contents"]] == ["b"]
 
 
 def test_object_is_uploaded_located_downloaded_shared_and_rolled_back(page, gateway, daemon):
@@ -347,13 +509,16 @@ def test_deleted_folder_is_restored(page, gateway, history):
     assert [gateway.get(key).decode() for key in (*keys, "db/rewritten")] == [*keys, "new"]
 
 
-def test_folder_is_restored_through_the_node_of_a_target(page, make_daemon):
-    regions = Regions(make_daemon).start(group=VERSIONS)
+def test_node_of_a_target_shows_its_local_reads_and_restores_a_folder(page, make_daemon):
+    regions = Regions(make_daemon).start(group=VERSIONS + 'max_staleness = "5s"\n')
     eventually(lambda: regions.put("sgp1", "db/k", b"kept") == 200)
     eventually(lambda: regions.request("sgp1", "DELETE", "/objects/db/k")[0] == 200)
     regions.wait_healthy()
     page.daemon = regions["fra1"]
-    page.visit("objects", tab="deleted")
+    page.visit()
+    eventually(lambda: re.search(r"Round trip [\d.]+m?s Reads local", page.text("[data-store=fra1]")))
+    assert "Round trip" not in page.text("[data-store=sgp1]")
+    page.go("objects", tab="deleted")
     page.click("Restore db/")
     page.click("Show the plan")
     page.confirm("Restore 1 object?", "Restore")
@@ -468,6 +633,13 @@ def test_large_bucket_is_browsed_one_page_at_a_time(page, gateway, daemon, pytes
     sizes = page.run_script("return performance.getEntriesByType('resource')"
                             ".filter((e) => e.name.includes('/objects?')).map((e) => e.transferSize)")
     assert 0 < sum(sizes) < 500_000
+    page.visit("objects", bucket="bucket", prefix="logs/")
+    page.click("Sort by name")
+    sorted_count = min(total, 20_000)
+    page.wait_text(f"{sorted_count - 1:07}", "tbody tr:first-child")
+    page.click("Next")
+    page.wait_text(f"{sorted_count - 101:07}", "tbody tr:first-child")
+    assert ("too large to sort" in page.text()) == (total > sorted_count)
 
 
 def test_access_key_is_created_changed_and_revoked(page, gateway):
@@ -595,6 +767,9 @@ def fill_every_page(gateway, **options):
     daemon.put(LONG_KEY, BODY)
     gateway.put("gone")
     gateway.s3.delete_object(Bucket="bucket", Key="gone")
+    gateway.s3.put_bucket_acl(Bucket="bucket", ACL="public-read")
+    gateway.s3.put_bucket_lifecycle_configuration(Bucket="bucket",
+                                                  LifecycleConfiguration={"Rules": [TAG_RULE]})
     daemon.request("POST", "/api/v1/keys", {"name": "app"})
     daemon.request("POST", GROUP + "/jobs", {"kind": "verify", "target": "b"})
 
@@ -629,7 +804,7 @@ def test_read_only_role_sees_every_page_and_can_change_nothing(page, gateway, da
     for name in every_page(page):
         verbs = page.run_script("return [...document.querySelectorAll('main button')]"
                                 ".map((e) => (e.ariaLabel ?? e.innerText).split(' ')[0])")
-        assert set(verbs) <= {"Download", "Refresh", "Close", "Findings", "Show"}, name
+        assert set(verbs) <= {"Download", "Refresh", "Close", "Findings", "Show", "Sort", "Copy"}, name
         assert "Cannot load" not in page.text(), name
     assert page.module("api.js", "return m.remove(m.api`/keys/app`).catch((e) => e.status)") == 403
     page.browser.refresh()

@@ -95,12 +95,13 @@ class Page:
 
     def __init__(self, browser, daemon):
         self.browser, self.daemon = browser, daemon
+        self.proxy_url = None  # If set, the console is loaded from this URL.
         self._console = []
         self.emulate(1280, 1000, "light")
 
     @property
     def url(self):
-        return self.daemon.url
+        return self.proxy_url or self.daemon.url
 
     def emulate(self, width, height, scheme, scale=1):
         self.width = width
@@ -144,7 +145,7 @@ class Page:
         """Runs `script` with the console's module `name` bound to `m`, and returns the result."""
         result = self.browser.execute_async_script(
             "const done = arguments[arguments.length - 1];"
-            f"import('/console/{name}').then((m) => {{ {script} }}).then(done,"
+            f"import(new URL('console/{name}', location)).then((m) => {{ {script} }}).then(done,"
             "(e) => done('failed: ' + e))"
         )
         assert not (isinstance(result, str) and result.startswith("failed")), result

@@ -10,7 +10,7 @@ namespace {
 /// The hash allows the import map in index.html. Image previews are `data:` URLs, which have an
 /// opaque origin.
 constexpr const char* kContentSecurityPolicy =
-    "default-src 'self'; script-src 'self' 'sha256-XvxFRYhRGCNcI3fNfwOilt1A2xMCF6N1QIMtXY72YIE='; "
+    "default-src 'self'; script-src 'self' 'sha256-FT+BO/v9Z3ZZJALZCaxpf5kGDIBr/ux7y/LTPshtoa4='; "
     "img-src 'self' data:; object-src 'none'; frame-src 'none'; base-uri 'none'; "
     "form-action 'none'; frame-ancestors 'none'";
 
