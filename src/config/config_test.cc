@@ -207,6 +207,7 @@ TEST(ServiceConfig, invalid_daemon_settings_are_reported_with_their_line) {
       {"[api]\nlisten = \"garbage\"\n", "'listen': 'garbage' has no port"},
       {"[api]\nlisten = \"127.0.0.1:99999\"\n", "'listen': '99999' is not a valid port"},
       {"[api]\nlisten = \"example.com:80\"\n", "'listen': 'example.com' is not an IP address"},
+      {"[s3]\ntrusted_proxies = [\"nginx\"]\n", "'trusted_proxies': 'nginx' is not an IP address"},
       {"[api]\nmax_connections = 0\n", "'max_connections': must be at least 1"},
       {"[api]\nmetrics_alias = \"bad alias {\"\n", "'metrics_alias': 'bad alias {'"},
       {"[api]\nmetrics_alias = \"1st_\"\n", "'metrics_alias': '1st_'"},

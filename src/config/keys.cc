@@ -10,6 +10,7 @@
 #include "base/suggest.h"
 #include "base/text.h"
 #include "http/transport.h"
+#include "objects/network.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::config {
@@ -34,6 +35,16 @@ Result<void> check_node_entry(const NodeEntry& node) {
 Result<void> check_data_dir(const NodeConfig& node) {
   if (!node.data_dir.empty()) return {};
   return fail(Error(Code::invalid_argument, "is empty").with_hint("such as /var/lib/godwit"));
+}
+
+Result<void> check_trusted_proxies(const S3Config& s3) {
+  for (const std::string& text : s3.gateway.trusted_proxies) {
+    if (objects::Network::parse(text)) continue;
+    return fail(
+        Error(Code::invalid_argument, fmt::format("'{}' is not an IP address or a range", text))
+            .with_hint("such as 10.0.0.0/24"));
+  }
+  return {};
 }
 
 /// Checks that `metrics_alias` is a valid prefix for Prometheus metric names.
@@ -366,6 +377,10 @@ Keys<ApiConfig> api_keys() {
 
 Keys<S3Config> s3_keys() {
   using T = S3Config;
+  const auto proxies =
+      key("trusted_proxies", GODWIT_FIELD(gateway.trusted_proxies),
+          "addresses or CIDR ranges of the reverse proxies whose `X-Forwarded-For` and "
+          "`X-Forwarded-Proto` count in bucket policies");
   const auto listen = key("listen", GODWIT_FIELD(listen), "ADDRESS:PORT");
   const auto connections = key(
       "max_connections", GODWIT_FIELD(max_connections),
@@ -379,6 +394,7 @@ Keys<S3Config> s3_keys() {
           "enables virtual-hosted addressing as `BUCKET.DOMAIN` (default: path style only)"),
       key("signature_v2", GODWIT_FIELD(gateway.signature_v2),
           "also accepts Signature Version 2 in the `Authorization` header, for old clients"),
+      with_check(proxies, check_trusted_proxies),
       key("new_buckets_in", GODWIT_FIELD(gateway.new_buckets_in),
           "the group whose top-level folders are buckets, and in which new buckets are created "
           "(default: only configured buckets exist)"),

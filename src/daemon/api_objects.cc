@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include <functional>
-#include <ranges>
 #include <utility>
 
 #include "base/text.h"
@@ -11,7 +10,6 @@
 #include "gateway/download.h"
 #include "gateway/payload.h"
 #include "node/objects.h"
-#include "objects/acl.h"
 #include "objects/registry.h"
 #include "objects/restore.h"
 #include "store/objects.h"
@@ -109,7 +107,7 @@ http::Headers headers_of(const Head& head) {
   headers.set("Content-Security-Policy", "sandbox");
   headers.set("X-Content-Type-Options", "nosniff");
   for (const auto& [name, value] : metadata.user) {
-    if (name != objects::kAclMetadata) headers.add(std::string(kMetaPrefix) + name, value);
+    if (!is_reserved_metadata(name)) headers.add(std::string(kMetaPrefix) + name, value);
   }
   return headers;
 }
@@ -360,9 +358,8 @@ Task<Reply> put_object(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   options.metadata = metadata_of(call.exchange.head().headers);
-  if (std::ranges::any_of(std::views::keys(options.metadata.user), is_reserved_metadata)) {
-    co_return fail(Code::invalid_argument, "metadata names that begin with 'godwit-' are reserved");
-  }
+  std::erase_if(options.metadata.user,
+                [](const auto& field) { return is_reserved_metadata(field.first); });
   Receipt receipt;
   options.receipt = &receipt;
   gateway::Payload payload(call.service.world(), call.exchange, call.service.config().api.max_body);

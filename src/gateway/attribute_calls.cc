@@ -84,7 +84,7 @@ Reply get_attributes(const Call& call) {
   if (names.contains("ObjectParts") && attributes.part_count > 0) {
     GODWIT_CO_CHECK(add_object_parts(xml, call.request, attributes));
   }
-  if (names.contains("StorageClass")) xml.add("StorageClass", "STANDARD");
+  if (names.contains("StorageClass")) xml.add("StorageClass", storage_class_of(info.metadata));
   if (names.contains("ObjectSize")) xml.add("ObjectSize", info.size);
   co_return call.xml_response(xml.finish());
 }

@@ -22,10 +22,26 @@ constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
 
 /// Query parameters that SigV2 covers, in addition to "response-*". The other SigV2 subresources
 /// are rejected as not implemented.
-constexpr std::array kSubresources = std::to_array<std::string_view>(
-    {"acl", "attributes", "cors", "delete", "legal-hold", "lifecycle", "location", "object-lock",
-     "partNumber", "policy", "policyStatus", "retention", "tagging", "uploadId", "uploads",
-     "versionId", "versioning", "versions"});
+constexpr std::array kSubresources = std::to_array<std::string_view>({"acl",
+                                                                      "attributes",
+                                                                      "cors",
+                                                                      "delete",
+                                                                      "legal-hold",
+                                                                      "lifecycle",
+                                                                      "location",
+                                                                      "object-lock",
+                                                                      "ownershipControls",
+                                                                      "partNumber",
+                                                                      "policy",
+                                                                      "policyStatus",
+                                                                      "publicAccessBlock",
+                                                                      "retention",
+                                                                      "tagging",
+                                                                      "uploadId",
+                                                                      "uploads",
+                                                                      "versionId",
+                                                                      "versioning",
+                                                                      "versions"});
 
 /// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {

@@ -14,6 +14,7 @@ namespace {
 /// One question of authorization.
 struct Attempt {
   const AccessKey& client;
+  const ClientOrigin& origin;
   const BucketSettings* settings;  ///< null if the bucket has no record
   Action action;
   const std::string& bucket;
@@ -27,9 +28,9 @@ struct Attempt {
     if (has_right && action.name.ends_with("BucketPolicy")) return PolicyEffect::allow;
     if (settings == nullptr) return has_right ? PolicyEffect::allow : PolicyEffect::none;
     if (settings->is_policy_unreadable) return PolicyEffect::deny;
-    const PolicyEffect effect = settings->policy
-                                    ? settings->policy->evaluate(client.id, action, key, tags)
-                                    : PolicyEffect::none;
+    const PolicyEffect effect =
+        settings->policy ? settings->policy->evaluate(client.id, action, key, tags, origin)
+                         : PolicyEffect::none;
     if (effect != PolicyEffect::none) return effect;
     return has_right || bucket_acl_allows(settings->acl, action) ? PolicyEffect::allow : effect;
   }
@@ -67,7 +68,7 @@ struct Attempt {
 };
 
 Attempt attempt_of(const Call& call, Action action, std::string_view key) {
-  return {call.signer, call.settings, action, call.request.bucket, key};
+  return {call.signer, call.origin, call.settings, action, call.request.bucket, key};
 }
 
 /// Returns true if the object's ACL or tags can allow a request that nothing else allows.
@@ -129,7 +130,7 @@ bool expires_by_tag(const Call& call, const Tags& tags) {
 S3Task<void> Call::authorize(Action action, const std::string& bucket_name,
                              std::string_view key) const {
   GODWIT_CO_TRY(const auto current, co_await buckets.settings(bucket_name));
-  const Attempt attempt{signer, current.get(), action, bucket_name, key};
+  const Attempt attempt{signer, origin, current.get(), action, bucket_name, key};
   co_return attempt.check();
 }
 

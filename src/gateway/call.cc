@@ -118,12 +118,12 @@ Reply reply_when_done(const Call& call, S3Task<std::string> work, Silence silenc
   co_return call.xml_response(*document);
 }
 
-Reply serve_setting(const Call& call, BucketSetting setting) {
+Reply serve_setting(const Call& call, BucketSetting setting, std::string_view option) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
   if (request.method == "PUT") {
     GODWIT_CO_TRY(const Document body, co_await read_document(call));
-    GODWIT_CO_CHECK(co_await call.buckets.set(request.bucket, call.id, setting, body.text));
+    GODWIT_CO_CHECK(co_await call.buckets.set(request.bucket, call.id, setting, body.text, option));
     co_return call.response();
   }
   if (request.method == "DELETE") {

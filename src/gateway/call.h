@@ -11,6 +11,7 @@
 #include "objects/acl.h"
 #include "objects/action.h"
 #include "objects/buckets.h"
+#include "objects/policy.h"
 #include "objects/tags.h"
 #include "objects/uploads.h"
 
@@ -35,6 +36,7 @@ struct Call {
   http::Headers& headers;  ///< added to the response, even if that is an error
   /// The settings as of the start of the request, or null if the bucket has no record.
   const BucketSettings* settings = nullptr;
+  ClientOrigin origin = {};
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
   bool may_be_local = false;  ///< see `may_read_locally`
@@ -146,8 +148,9 @@ struct OpenSource {
 /// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
 [[nodiscard]] S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
 
-/// Serves the PUT, GET or DELETE of a bucket setting.
-[[nodiscard]] Reply serve_setting(const Call& call, BucketSetting setting);
+/// Serves the PUT, GET or DELETE of a bucket setting. For `option`, see `Buckets::set`.
+[[nodiscard]] Reply serve_setting(const Call& call, BucketSetting setting,
+                                  std::string_view option = {});
 /// The handler for all three routes of a setting.
 template <const BucketSetting& Setting>
 [[nodiscard]] Reply setting_call(const Call& call) {

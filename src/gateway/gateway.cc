@@ -63,6 +63,7 @@ struct Gateway::Visitor {
 /// A request that another node has forwarded.
 struct Gateway::Forwarded {
   const std::string& view;  ///< of the sender
+  const ClientOrigin& origin;
   std::shared_ptr<const WritePermit> permit;
   bool is_accepted = false;
 };
@@ -75,6 +76,10 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
       admission_(world) {}
 
 Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& make_server) {
+  listener_.has_tls = !options.certificate_file.empty();
+  for (const std::string& text : registry_.config().trusted_proxies) {
+    if (const auto proxies = Network::parse(text)) listener_.trusted_proxies.push_back(*proxies);
+  }
   options.log = &log_;
   options.name = "s3";
   options.refuse = [this](unsigned status, const std::string& why) {
@@ -131,7 +136,7 @@ asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::strin
   if (!decoded) co_return;
   ++forwarded_;
   ForwardedExchange exchange(link, *std::move(decoded), grace_ended_.token());
-  Forwarded forwarded{exchange.request().view, std::move(permit)};
+  Forwarded forwarded{exchange.request().view, exchange.request().origin, std::move(permit)};
   AccessRecord record{.request_id = exchange.request().request_id};
   http::Headers headers;
   S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers, &forwarded);
@@ -281,7 +286,8 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
             *payload,
             record,
             headers,
-            visitor.settings.get()};
+            visitor.settings.get(),
+            forwarded != nullptr ? forwarded->origin : listener_.origin_of(exchange.head())};
   if (forwarded == nullptr) co_return co_await execute(call, *route, visitor);
 
   GODWIT_CO_TRY(const std::string view, co_await view_of(call));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gateway/call.h"
+#include "gateway/client_origin.h"
 #include "gateway/forwarder.h"
 #include "godwit/log.h"
 #include "objects/expiry.h"
@@ -71,6 +72,7 @@ class Gateway {
   World& world_;
   LogSink& log_;
   Registry registry_;
+  Listener listener_;
   Authenticator authenticator_;
   std::uint64_t keys_generation_ = 0;  ///< of the keys in `authenticator_`
   Uploads uploads_{world_, log_};

@@ -42,11 +42,61 @@ TEST_F(GatewayTest, head_and_get_return_metadata_and_tags) {
   EXPECT_EQ(get("/data/missing?tagging"), "404 NoSuchKey");
 }
 
+TEST_F(GatewayTest, a_storage_class_is_a_label_that_a_copy_does_not_inherit) {
+  const http::Headers::Field infrequent{"x-amz-storage-class", "STANDARD_IA"};
+  const http::Headers::Field source{"x-amz-copy-source", "data/k"};
+  const auto class_of = [this](const std::string& path) {
+    return send({"HEAD", path}).header("x-amz-storage-class");
+  };
+  ASSERT_EQ(status({"PUT", "/data/k", "1", {infrequent}}), "200");
+  EXPECT_EQ(class_of("/data/k"), "STANDARD_IA");
+  EXPECT_EQ(send({"HEAD", "/data/k"}).header("x-amz-meta-godwit-class"), "");
+  const S3Response attributes =
+      send({"GET", "/data/k?attributes", "", {{"x-amz-object-attributes", "StorageClass"}}});
+  EXPECT_EQ(attributes.element("StorageClass"), "STANDARD_IA");
+  ASSERT_EQ(status({"PUT", "/data/copy", "", {source}}), "200");
+  EXPECT_EQ(class_of("/data/copy"), "");
+  ASSERT_EQ(status({"PUT", "/data/k", "", {source, {"x-amz-storage-class", "ONEZONE_IA"}}}), "200");
+  EXPECT_EQ(class_of("/data/k"), "ONEZONE_IA");
+
+  const std::string upload =
+      "/data/parts?uploadId=" +
+      send({"POST", "/data/parts?uploads", "", {infrequent}}).element("UploadId");
+  ASSERT_EQ(status({"POST", upload, test::completion_xml({upload_part(upload, 1, "1")})}), "200");
+  EXPECT_EQ(class_of("/data/parts"), "STANDARD_IA");
+}
+
+TEST_F(GatewayTest, reserved_metadata_is_dropped) {
+  ASSERT_EQ(status({"PUT",
+                    "/data/k",
+                    "1",
+                    {{"x-amz-meta-godwit-version", "1"},
+                     {"x-amz-meta-godwit-class", "GLACIER"},
+                     {"x-amz-meta-team", "ops"}}}),
+            "200");
+  const S3Response head = send({"HEAD", "/data/k"});
+  EXPECT_EQ(head.header("x-amz-meta-team"), "ops");
+  EXPECT_EQ(head.header("x-amz-storage-class"), "");
+}
+
+TEST_F(GatewayTest, lifecycle_rules_keep_their_minimum_transition_size) {
+  const std::string header = "x-amz-transition-default-minimum-object-size";
+  const std::string rules =
+      "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>"
+      "<Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>";
+  ASSERT_EQ(status({"PUT", "/data?lifecycle", rules, {{header, "varies_by_storage_class"}}}),
+            "200");
+  EXPECT_EQ(status({"PUT", "/data?lifecycle", rules, {{header, "1"}}}), "400 InvalidArgument");
+  EXPECT_EQ(send({"GET", "/data?lifecycle"}).header(header), "varies_by_storage_class");
+  put("/data?lifecycle", rules);
+  EXPECT_EQ(send({"GET", "/data?lifecycle"}).header(header), "all_storage_classes_128K");
+}
+
 TEST_F(GatewayTest, invalid_and_unsupported_requests_are_rejected) {
   const auto put_with = [this](const std::string& name, const std::string& value) {
     return status({"PUT", "/data/k", "x", {{name, value}}});
   };
-  EXPECT_EQ(put_with("x-amz-meta-godwit-version", "1"), "400 InvalidArgument");
+  EXPECT_EQ(put_with("x-amz-storage-class", "GLACIER"), "400 InvalidStorageClass");
   EXPECT_EQ(put_with("x-amz-meta-a", std::string(3000, 'x')), "400 MetadataTooLarge");
   EXPECT_EQ(put_with("x-amz-acl", "public-read"), "501 NotImplemented");
   EXPECT_EQ(status({"PUT", "/data/" + std::string(1024, 'k')}), "400 KeyTooLongError");
@@ -172,7 +222,9 @@ TEST_F(GatewayTest, clients_create_and_delete_buckets) {
   EXPECT_EQ(status({"DELETE", "/photos/k"}), "204");
   EXPECT_EQ(status({"DELETE", "/photos"}), "204");
   EXPECT_EQ(get("/photos"), "404 NoSuchBucket");
-  EXPECT_EQ(status({"PUT", "/Not_Valid"}), "400 InvalidBucketName");
+  for (const std::string name : {"Not_Valid", "192.168.5.4", "a..b", "a-.b", "xn--a", "a--x-s3"}) {
+    EXPECT_EQ(status({"PUT", "/" + name}), "400 InvalidBucketName") << name;
+  }
   EXPECT_EQ(status({"DELETE", "/data"}), "403 AccessDenied");
 }
 

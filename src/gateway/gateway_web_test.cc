@@ -42,6 +42,17 @@ class GatewayWebTest : public GatewayTest {
   static S3Request with_acl(const std::string& target, const std::string& acl) {
     return {"PUT", target, "", {{"x-amz-acl", acl}}};
   }
+  static S3Request from(const std::string& address, S3Request request) {
+    request.tamper = [address](http::RequestHead& head, std::string&) { head.peer = address; };
+    return request;
+  }
+  /// Replaces the public access block of "data" by one flag.
+  void block(const std::string& flag) {
+    put("/data?publicAccessBlock",
+        fmt::format(
+            "<PublicAccessBlockConfiguration><{0}>true</{0}></PublicAccessBlockConfiguration>",
+            flag));
+  }
   static std::string tagging(const std::string& name) {
     return "<Tagging><TagSet><Tag><Key>" + name +
            "</Key><Value>yes</Value></Tag></TagSet></Tagging>";
@@ -143,7 +154,8 @@ TEST_F(GatewayWebTest, cors_headers_are_on_preflights_errors_and_streamed_respon
 
 TEST_F(GatewayWebTest, only_an_owner_changes_settings_or_publishes) {
   for (const char* const key : {"writer", "tenant", "guest", ""}) {
-    for (const std::string setting : {"policy", "acl", "cors", "lifecycle", "versioning"}) {
+    for (const std::string setting : {"policy", "acl", "cors", "lifecycle", "versioning",
+                                      "publicAccessBlock", "ownershipControls"}) {
       EXPECT_EQ(as(key, {"PUT", "/data?" + setting}), denied_) << key << " " << setting;
     }
     EXPECT_EQ(as(key, with_acl("/data/own/k", "public-read")), denied_);
@@ -209,6 +221,10 @@ TEST_F(GatewayWebTest, a_policy_that_would_not_be_enforced_is_rejected_and_chang
       {"NotAction", statement("Deny", "*", "*", "*", R"(,"NotAction":"s3:*")")},
       {"Effect", statement("Deny", "*", "*", "*", R"(,"Effect":"Allow")")},
       {"IpAddress", statement("Deny", "*", "*", "*", R"(,"Condition":{"IpAddress":{}})")},
+      {"/33", statement("Deny", "*", "*", "*",
+                        R"(,"Condition":{"IpAddress":{"aws:SourceIp":"10.0.0.0/33"}})")},
+      {"true or false",
+       statement("Deny", "*", "*", "*", R"(,"Condition":{"Bool":{"aws:SecureTransport":"no"}})")},
       {"GetObjet", statement("Deny", "*", "GetObjet", "*")},
       {"PutBucketPolicy", statement("Allow", "*", "PutBucketPolicy", "*")},
       {"Resource", statement("Deny", "*", "GetObject", "data")},
@@ -220,6 +236,95 @@ TEST_F(GatewayWebTest, a_policy_that_would_not_be_enforced_is_rejected_and_chang
     EXPECT_THAT(response.element("Message"), HasSubstr(element));
   }
   EXPECT_EQ(get("/data?policy"), valid.body);
+}
+
+TEST_F(GatewayWebTest, a_policy_denies_plain_http_whatever_the_client_claims) {
+  put("/data/k", "1");
+  for (const char* const value : {"false", R"("false")"}) {
+    const std::string plain =
+        fmt::format(R"(,"Condition":{{"Bool":{{"aws:SecureTransport":{}}}}})", value);
+    ASSERT_EQ(status(policy({statement("Deny", "*", "*", "data/*", plain)})), "204");
+    EXPECT_EQ(status({"GET", "/data/k", "", {{"x-forwarded-proto", "https"}}}), denied_);
+    EXPECT_EQ(status({"PUT", "/other/k", "", {{"x-amz-copy-source", "data/k"}}}), denied_);
+    EXPECT_EQ(status(form("1")), denied_);
+  }
+}
+
+TEST_F(GatewayWebTest, a_condition_on_an_unknown_address_denies_and_never_allows) {
+  put("/data/k", "1");
+  const S3Request read{"GET", "/data/k"};
+  const S3Request proxied{"GET", "/data/k", "", {{"x-forwarded-for", "10.0.0.1"}}};
+  for (const std::string operation : {"IpAddress", "NotIpAddress"}) {
+    const std::string condition =
+        fmt::format(R"(,"Condition":{{"{}":{{"aws:SourceIp":["10.0.0.0/8"]}}}})", operation);
+    const std::string meets = operation == "IpAddress" ? "10.0.0.1" : "192.0.2.1";
+    const std::string fails = operation == "IpAddress" ? "192.0.2.1" : "10.0.0.1";
+    ASSERT_EQ(status(policy({statement("Allow", "*", "GetObject", "data/*", condition)})), "204");
+    EXPECT_EQ(as("", from(meets, read)), "200");
+    EXPECT_EQ(as("", from(fails, read)), denied_);
+    EXPECT_EQ(as("", from(meets, proxied)), denied_);
+    ASSERT_EQ(status(policy({statement("Deny", "*", "GetObject", "data/*", condition)})), "204");
+    EXPECT_EQ(status(from(meets, read)), denied_);
+    EXPECT_EQ(status(from(fails, read)), "200");
+    EXPECT_EQ(status(from(fails, proxied)), denied_);
+  }
+}
+
+TEST_F(GatewayWebTest, a_public_access_block_rejects_new_acls_or_suspends_existing_ones) {
+  ASSERT_EQ(status(with_acl("/data/k", "public-read")), "200");
+  ASSERT_EQ(status(with_acl("/data?acl", "public-read")), "200");
+  block("IgnorePublicAcls");
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+  EXPECT_EQ(as("guest", {"GET", "/data"}), denied_);
+  block("BlockPublicAcls");
+  for (const char* const target : {"/data/new", "/data/k?acl", "/data?acl"}) {
+    EXPECT_EQ(status(with_acl(target, "public-read")), denied_) << target;
+  }
+  EXPECT_EQ(as("", {"GET", "/data/k"}), "200");
+  EXPECT_EQ(as("", {"GET", "/data"}), "200");
+  plant("data", [](Fields& fields) { fields["public_access_block"] = "damaged"; });
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+}
+
+TEST_F(GatewayWebTest, a_public_access_block_rejects_or_suspends_only_a_public_policy) {
+  put("/data/k", "1");
+  const auto allow = [](const std::string& range) {
+    const std::string condition = R"(,"Condition":{"IpAddress":{"aws:SourceIp":")" + range + "\"}}";
+    return policy({statement("Allow", "*", "GetObject", "data/*", condition),
+                   statement("Deny", "*", "DeleteObject", "data/*")});
+  };
+  const S3Request read = from("10.0.0.1", {"GET", "/data/k"});
+  block("BlockPublicPolicy");
+  EXPECT_EQ(status(allow("10.0.0.0/8")), "204");
+  EXPECT_EQ(status(allow("0.0.0.0/1")), denied_);
+  EXPECT_EQ(get("/data?policy"), allow("10.0.0.0/8").body);
+  block("RestrictPublicBuckets");
+  EXPECT_EQ(as("", read), "200");
+  ASSERT_EQ(status(allow("0.0.0.0/1")), "204");
+  EXPECT_EQ(as("", read), denied_);
+  EXPECT_EQ(as("guest", read), denied_);
+  EXPECT_EQ(status({"DELETE", "/data/k"}), denied_);
+  ASSERT_EQ(status({"DELETE", "/data?publicAccessBlock"}), "204");
+  EXPECT_EQ(as("", read), "200");
+}
+
+TEST_F(GatewayWebTest, an_enforced_bucket_owner_disables_acls) {
+  const S3Request enforce{"PUT", "/data?ownershipControls",
+                          "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</"
+                          "ObjectOwnership></Rule></OwnershipControls>"};
+  ASSERT_EQ(status(with_acl("/data/k", "public-read")), "200");
+  ASSERT_EQ(status(with_acl("/data?acl", "public-read")), "200");
+  EXPECT_EQ(status(enforce), "400 InvalidBucketAclWithObjectOwnership");
+  ASSERT_EQ(status(with_acl("/data?acl", "private")), "200");
+  ASSERT_EQ(status(enforce), "200");
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+  EXPECT_EQ(status(with_acl("/data?acl", "public-read")), "400 AccessControlListNotSupported");
+  EXPECT_EQ(status(with_acl("/data/k", "bucket-owner-full-control")), "200");
+
+  const http::Headers::Field header{"x-amz-object-ownership", "BucketOwnerEnforced"};
+  EXPECT_EQ(status({"PUT", "/other", "", {header}}), "409 BucketAlreadyOwnedByYou");
+  ASSERT_EQ(status({"PUT", "/fresh", "", {header}}), "200");
+  EXPECT_EQ(status(with_acl("/fresh/k", "public-read")), "400 AccessControlListNotSupported");
 }
 
 TEST_F(GatewayWebTest, the_record_of_another_bucket_grants_nothing_and_fails_closed) {

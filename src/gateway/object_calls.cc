@@ -89,8 +89,8 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOp
   }
   if (!has_metadata) options.metadata = source.info.metadata;
   options.metadata.tags = std::move(tags);
-  options.metadata.storage_class.clear();
-  // A copy never inherits the ACL of its source.
+  // A copy never inherits the storage class or the ACL of its source.
+  GODWIT_CO_CHECK(apply_storage_class(call.request, options.metadata));
   GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
   GODWIT_CO_TRY(Attributes attributes, attributes_of_copy(call, source.info));
   options.attributes = attributes.encode();

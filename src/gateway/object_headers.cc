@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "base/text.h"
 #include "gateway/xml.h"
 #include "http/server.h"
-#include "objects/acl.h"
 #include "objects/tags.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
@@ -17,6 +17,11 @@ namespace godwit::gateway {
 namespace {
 
 constexpr Bytes kMaxMetadataSize = 2 * kKiB;
+constexpr const char* kClassMetadata = "godwit-class";
+/// The classes whose objects can be read without a restore. The first is the default.
+constexpr std::array kStorageClasses =
+    std::to_array<std::string_view>({"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA",
+                                     "INTELLIGENT_TIERING", "GLACIER_IR"});
 
 /// Removes "aws-chunked" from a Content-Encoding, because the body is stored decoded.
 std::string without_aws_chunked(std::string_view codings) {
@@ -34,9 +39,7 @@ S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
   for (const auto& [header, value] : request.headers.fields()) {
     if (!header.starts_with(s3::kUserPrefix)) continue;
     const std::string name = header.substr(s3::kUserPrefix.size());
-    if (is_reserved_metadata(name)) {
-      return refuse(kInvalidArgument, "metadata names that begin with 'godwit-' are reserved");
-    }
+    if (is_reserved_metadata(name)) continue;
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
       return refuse(kInvalidArgument, fmt::format("'{}' cannot be sent as a header", header));
     }
@@ -55,13 +58,32 @@ S3Result<Metadata> metadata_of(const Request& request) {
   for (const auto& [name, field] : s3::kFields) {
     metadata.*field = request.headers.find(name).value_or("");
   }
-  metadata.storage_class.clear();  // each store uses its own storage class
+  GODWIT_CHECK(apply_storage_class(request, metadata));
   metadata.content_encoding = without_aws_chunked(metadata.content_encoding);
   GODWIT_CHECK(add_user_metadata(request, metadata));
   GODWIT_TRY(const Query tags, parse_query(request.headers.find("x-amz-tagging").value_or("")));
   metadata.tags.insert(tags.begin(), tags.end());
   GODWIT_CHECK(check_tags(metadata.tags, kMaxObjectTags));
   return metadata;
+}
+
+S3Result<void> apply_storage_class(const Request& request, Metadata& metadata) {
+  const std::string_view name =
+      request.headers.find("x-amz-storage-class").value_or(kStorageClasses.front());
+  if (std::ranges::count(kStorageClasses, name) == 0) {
+    return refuse(
+        S3Code{400, "InvalidStorageClass"},
+        fmt::format("the storage class must be one of {}", fmt::join(kStorageClasses, ", ")));
+  }
+  metadata.storage_class.clear();
+  metadata.user.erase(kClassMetadata);
+  if (name != kStorageClasses.front()) metadata.user[kClassMetadata] = name;
+  return {};
+}
+
+std::string_view storage_class_of(const Metadata& metadata) {
+  const auto label = metadata.user.find(kClassMetadata);
+  return label == metadata.user.end() ? kStorageClasses.front() : std::string_view(label->second);
 }
 
 void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response) {
@@ -79,7 +101,8 @@ void add_object_headers(const ObjectInfo& object, const Request& request, http::
     if (!value.empty()) response.add(name, std::string(value));
   }
   for (const auto& [name, value] : metadata.user) {
-    if (name != kAclMetadata) response.add(std::string(s3::kUserPrefix) + name, value);
+    if (name == kClassMetadata) response.add("x-amz-storage-class", value);
+    if (!is_reserved_metadata(name)) response.add(std::string(s3::kUserPrefix) + name, value);
   }
   if (!metadata.tags.empty()) {
     response.add("x-amz-tagging-count", std::to_string(metadata.tags.size()));

@@ -10,8 +10,15 @@
 /// Conversion between HTTP headers and object metadata, ranges and conditions. Does no I/O.
 namespace godwit::gateway {
 
-/// Extracts a new object's metadata. Rejects user metadata over 2 KiB and reserved "godwit-" names.
+/// Extracts a new object's metadata. Drops reserved "godwit-" names, which tools pass on from
+/// godwit's own copies. Errors: MetadataTooLarge; InvalidArgument; InvalidTag; InvalidStorageClass.
 [[nodiscard]] S3Result<Metadata> metadata_of(const Request& request);
+
+/// Replaces the storage class in `metadata` by that of the request. The class is only a label: each
+/// store uses its own class. Errors: InvalidStorageClass.
+[[nodiscard]] S3Result<void> apply_storage_class(const Request& request, Metadata& metadata);
+/// Returns the label that `apply_storage_class` has set.
+[[nodiscard]] std::string_view storage_class_of(const Metadata& metadata);
 
 /// Adds the object's headers to a GET or HEAD response, applying `response-*` query overrides.
 void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response);

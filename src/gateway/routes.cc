@@ -11,6 +11,7 @@
 #include "gateway/web_calls.h"
 #include "objects/cors.h"
 #include "objects/policy.h"
+#include "objects/public_access.h"
 
 namespace godwit::gateway {
 namespace {
@@ -32,7 +33,7 @@ constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature
 constexpr std::array kRoutes = std::to_array<Route>({
     {"ListBuckets", "GET", Level::service, "", iam("ListAllMyBuckets"), list_buckets,
      "prefix max-buckets continuation-token bucket-region"},
-    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket_with_acl},
+    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket_with_access},
     {"HeadBucket", "HEAD", Level::bucket, "", {"ListBucket", Right::any}, head_bucket},
     {"DeleteBucket", "DELETE", Level::bucket, "", iam("DeleteBucket"), delete_bucket},
     {"PutBucketCors", "PUT", Level::bucket, "cors", iam("PutBucketCORS"),
@@ -47,6 +48,18 @@ constexpr std::array kRoutes = std::to_array<Route>({
      setting_call<kPolicySetting>},
     {"GetBucketPolicyStatus", "GET", Level::bucket, "policyStatus", iam("GetBucketPolicyStatus"),
      get_policy_status},
+    {"PutPublicAccessBlock", "PUT", Level::bucket, "publicAccessBlock",
+     iam("PutBucketPublicAccessBlock"), setting_call<kAccessBlockSetting>},
+    {"GetPublicAccessBlock", "GET", Level::bucket, "publicAccessBlock",
+     iam("GetBucketPublicAccessBlock"), setting_call<kAccessBlockSetting>},
+    {"DeletePublicAccessBlock", "DELETE", Level::bucket, "publicAccessBlock",
+     iam("PutBucketPublicAccessBlock"), setting_call<kAccessBlockSetting>},
+    {"PutBucketOwnershipControls", "PUT", Level::bucket, "ownershipControls",
+     iam("PutBucketOwnershipControls"), setting_call<kOwnershipSetting>},
+    {"GetBucketOwnershipControls", "GET", Level::bucket, "ownershipControls",
+     iam("GetBucketOwnershipControls"), setting_call<kOwnershipSetting>},
+    {"DeleteBucketOwnershipControls", "DELETE", Level::bucket, "ownershipControls",
+     iam("PutBucketOwnershipControls"), setting_call<kOwnershipSetting>},
     {"PutBucketAcl", "PUT", Level::bucket, "acl", iam("PutBucketAcl"), put_bucket_acl},
     {"GetBucketAcl", "GET", Level::bucket, "acl", iam("GetBucketAcl"), get_bucket_acl},
     {"PutObjectAcl", "PUT", Level::object, "acl", iam("PutObjectAcl"), put_object_acl, "versionId"},
@@ -83,9 +96,9 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"AbortMultipartUpload", "DELETE", Level::object, "uploadId", iam("AbortMultipartUpload"),
      abort_upload},
     {"GetBucketLifecycleConfiguration", "GET", Level::bucket, "lifecycle",
-     iam("GetLifecycleConfiguration"), setting_call<kLifecycle>, "withUpdatedAt"},
+     iam("GetLifecycleConfiguration"), get_lifecycle, "withUpdatedAt"},
     {"PutBucketLifecycleConfiguration", "PUT", Level::bucket, "lifecycle",
-     iam("PutLifecycleConfiguration"), setting_call<kLifecycle>},
+     iam("PutLifecycleConfiguration"), put_lifecycle},
     {"DeleteBucketLifecycle", "DELETE", Level::bucket, "lifecycle",
      iam("PutLifecycleConfiguration"), setting_call<kLifecycle>},
     {"GetBucketTagging", "GET", Level::bucket, "tagging", iam("GetBucketTagging"),
@@ -114,11 +127,9 @@ struct UnsupportedHeader {
   std::string_view allowed_values = {};  ///< values to accept anyway, separated by spaces
 };
 constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
-    {"x-amz-storage-class", "STANDARD"},
     {"x-amz-bucket-object-lock-enabled", "false False true True"},
     {"x-amz-copy-source-server-side-"},
     {"x-amz-grant-"},
-    {"x-amz-object-ownership", "BucketOwnerPreferred ObjectWriter"},  // ACLs cannot be disabled
     {"x-amz-if-match-initiated-time"},
     {"x-amz-rename-"},
     {"x-amz-server-side-encryption"},

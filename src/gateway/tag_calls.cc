@@ -10,6 +10,10 @@
 namespace godwit::gateway {
 namespace {
 
+/// Has no effect without transitions, but Terraform waits until it reads back the value it sent.
+constexpr const char* kTransitionSizeHeader = "x-amz-transition-default-minimum-object-size";
+constexpr const char* kDefaultTransitionSize = "all_storage_classes_128K";
+
 S3Task<group::ReadResult> find_tagged_version(const Call& call, Object object) {
   if (object.bucket.has_primary) object.bucket.reads.preference = ReadPreference::primary;
   const Context context = object.bucket.operation_context();
@@ -40,6 +44,28 @@ Reply put_tags(const Call& call) {
   GODWIT_CO_CHECK(co_await allow_tag_changes(call.buckets, call.request.bucket, call.id));
   GODWIT_CO_CHECK(co_await set_tags(object, version, std::move(tags)));
   co_return call.response(is_put ? 200 : 204);
+}
+
+Reply get_lifecycle(const Call& call) {
+  GODWIT_CO_TRY(http::ServerResponse response, co_await serve_setting(call, kLifecycle));
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
+  const Fields& fields = bucket.state->settings->fields;
+  const auto size = fields.find(fmt::format("{}_option", kLifecycle.field));
+  response.headers.add(kTransitionSizeHeader,
+                       size == fields.end() ? kDefaultTransitionSize : size->second);
+  co_return response;
+}
+
+Reply put_lifecycle(const Call& call) {
+  const std::string_view size =
+      call.request.headers.find(kTransitionSizeHeader).value_or(kDefaultTransitionSize);
+  if (size != kDefaultTransitionSize && size != "varies_by_storage_class") {
+    co_return refuse(kInvalidArgument, fmt::format("{} must be {} or varies_by_storage_class",
+                                                   kTransitionSizeHeader, kDefaultTransitionSize));
+  }
+  GODWIT_CO_TRY(http::ServerResponse response, co_await serve_setting(call, kLifecycle, size));
+  response.headers.add(kTransitionSizeHeader, std::string(size));
+  co_return response;
 }
 
 void add_expiration_header(const Call& call, const Object& object, WallTime written, Bytes size,

@@ -8,6 +8,7 @@
 #include "objects/acl.h"
 #include "objects/cors.h"
 #include "objects/policy.h"
+#include "objects/public_access.h"
 
 namespace godwit::gateway {
 namespace {
@@ -122,20 +123,40 @@ Reply get_object_acl(const Call& call) {
   co_return call.xml_response(acl_document(acl));
 }
 
-Reply create_bucket_with_acl(const Call& call) {
+Reply create_bucket_with_access(const Call& call) {
+  const std::string& name = call.request.bucket;
   GODWIT_CO_TRY(const Acl acl, acl_in_header(call.request));
-  if (acl == Acl::owner_only) co_return co_await create_bucket(call);
-  GODWIT_CO_CHECK(co_await call.authorize(iam("PutBucketAcl"), call.request.bucket, ""));
-  GODWIT_CO_CHECK(check_can_grant(call.config.cluster_secret));
-  // Some clients create the bucket before each upload, which must not publish an existing bucket.
+  const bool is_public = acl != Acl::owner_only;
+  const auto ownership = call.request.headers.find("x-amz-object-ownership");
+  if (!is_public && !ownership) co_return co_await create_bucket(call);
+  const bool disables_acls = ownership == kOwnerEnforced;
+  std::string controls;
+  if (ownership) {
+    GODWIT_CO_CHECK(co_await call.authorize(iam("PutBucketOwnershipControls"), name, ""));
+    GODWIT_CO_TRY(controls, ownership_document(*ownership));
+  }
+  if (is_public) {
+    GODWIT_CO_CHECK(co_await call.authorize(iam("PutBucketAcl"), name, ""));
+    GODWIT_CO_CHECK(check_can_grant(call.config.cluster_secret));
+    if (disables_acls)
+      co_return refuse(kAclConflictsWithOwnership, "BucketOwnerEnforced needs a private ACL");
+  }
+  // Some clients create the bucket before each upload, which must not change an existing bucket.
   const S3Result<Bucket> existing = co_await call.bucket();
   if (!existing && existing.error().code != kNoSuchBucket)
     co_return std::unexpected(existing.error());
-  if (existing && existing->state->settings->acl != acl) {
+  if (existing && is_public && existing->state->settings->acl != acl) {
     co_return refuse(kBucketExists, "the bucket already exists with another ACL: see PutBucketAcl");
   }
+  if (existing && disables_acls && !existing->state->settings->limits.disables_acls) {
+    co_return refuse(kBucketExists,
+                     "the bucket already exists with ACLs enabled: see PutBucketOwnershipControls");
+  }
   GODWIT_CO_TRY(http::ServerResponse response, co_await create_bucket(call));
-  if (!existing) GODWIT_CO_CHECK(co_await set_bucket_acl(call, acl));
+  if (existing) co_return response;
+  if (ownership)
+    GODWIT_CO_CHECK(co_await call.buckets.set(name, call.id, kOwnershipSetting, controls));
+  if (is_public) GODWIT_CO_CHECK(co_await set_bucket_acl(call, acl));
   co_return response;
 }
 

@@ -19,8 +19,8 @@ bool add_cors_headers(const BucketSettings* settings, const Request& request,
 [[nodiscard]] Reply get_bucket_acl(const Call& call);
 [[nodiscard]] Reply put_object_acl(const Call& call);
 [[nodiscard]] Reply get_object_acl(const Call& call);
-/// Serves CreateBucket, and applies its `x-amz-acl`.
-[[nodiscard]] Reply create_bucket_with_acl(const Call& call);
+/// Serves CreateBucket, and applies its `x-amz-acl` and `x-amz-object-ownership`.
+[[nodiscard]] Reply create_bucket_with_access(const Call& call);
 
 /// Authorizes the `x-amz-acl` of a write, and replaces the ACL in the new object's `metadata`.
 [[nodiscard]] S3Task<void> apply_requested_acl(const Call& call, const Object& object,

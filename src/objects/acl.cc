@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "objects/cluster_secret.h"
+#include "objects/public_access.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
 #include "objects/xml.h"
@@ -96,6 +97,7 @@ S3Result<std::string> normalize_acl(std::string_view name, const std::string& /*
 }
 
 S3Task<Acl> ObjectAcl::get(const group::ReadResult& read) const {
+  if (object.bucket.state->settings->ignores_acls()) co_return Acl::owner_only;
   const replica::VersionAttributes attributes = attributes_of(object, version_of(read).written);
   GODWIT_CO_TRY(Metadata latest,
                 co_await attributes.latest(replica::Attribute::acl, read.object.info.metadata));
@@ -119,6 +121,7 @@ S3Task<void> ObjectAcl::set(const group::ReadResult& read, Acl acl) const {
 }
 
 S3Task<std::string> ObjectAcl::grant(Acl acl) const {
+  GODWIT_CO_CHECK(check_public_acl(object.bucket.state->settings->limits));
   if (acl != Acl::public_read) {
     co_return refuse(kNotImplemented, "the ACL of an object must be private or public-read");
   }

@@ -41,7 +41,8 @@ struct ObjectAcl {
   /// Changes the ACL of that version, without moving data. Errors: also those of `grant`.
   [[nodiscard]] S3Task<void> set(const group::ReadResult& read, Acl acl) const;
   /// Prepares the bucket for a public object, and returns the value for `kAclMetadata`.
-  /// Errors: NotImplemented unless `acl` is public-read and the node has a cluster secret.
+  /// Errors: NotImplemented unless `acl` is public-read and the node has a cluster secret;
+  /// those of `check_public_acl`.
   [[nodiscard]] S3Task<std::string> grant(Acl acl) const;
 };
 

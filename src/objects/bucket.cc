@@ -12,6 +12,7 @@
 #include "objects/cors.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
+#include "objects/public_access.h"
 #include "replica/bucket_record.h"
 #include "store/objects.h"
 
@@ -64,6 +65,10 @@ bool BucketSettings::is_public() const {
   return acl != Acl::owner_only || (policy && policy->is_public());
 }
 
+bool BucketSettings::admits_anonymous() const {
+  return has_public_objects || acl != Acl::owner_only || (policy && policy->admits_anonymous());
+}
+
 void BucketSettings::load_access(const std::string& bucket, const std::string& cluster_secret) {
   const auto value = [&](const std::string& field) {
     return fields.contains(field) ? fields.at(field) : "";
@@ -76,10 +81,13 @@ void BucketSettings::load_access(const std::string& bucket, const std::string& c
   if (auto parsed = CorsRules::parse(value(kCorsSetting.field))) {
     cors = std::make_shared<CorsRules>(*std::move(parsed));
   }
+  limits = access_limits_in(fields);
   if (auto parsed = BucketPolicy::parse(verified(kPolicySetting.field), bucket)) {
+    if (limits.ignores_public_policy && parsed->is_public()) parsed->revoke_from_everyone();
     policy = std::make_shared<BucketPolicy>(*std::move(parsed));
   }
   is_policy_unreadable = !policy && fields.contains(kPolicySetting.field);
+  if (ignores_acls()) return;
   acl = parse_canned_acl(verified(kAclSetting.field)).value_or(Acl::owner_only);
   has_public_objects = value("has_public_objects") == "1";
 }

@@ -39,6 +39,15 @@ enum class Acl : std::uint8_t { owner_only, public_read, public_read_write };
 struct BucketPolicy;
 struct CorsRules;
 
+/// The restrictions of a bucket's public access block and ownership controls (public_access.h).
+struct AccessLimits {
+  bool blocks_public_acls = false;  ///< rejects new public ACLs
+  bool ignores_public_acls = false;
+  bool blocks_public_policy = false;   ///< rejects a new public policy
+  bool ignores_public_policy = false;  ///< a public policy allows nothing to "*"
+  bool disables_acls = false;          ///< rejects and ignores public ACLs
+};
+
 /// The parsed system record of a bucket. A bucket without a record has the default settings.
 struct BucketSettings {
   WallTime created{};  ///< 0 if unknown
@@ -50,12 +59,16 @@ struct BucketSettings {
   bool is_policy_unreadable = false;  ///< the policy is malformed or not authentic, and denies all
   Acl acl = Acl::owner_only;
   bool has_public_objects = false;  ///< some object has had a public ACL
+  AccessLimits limits = {};         ///< already applied to `policy`, `acl` and `has_public_objects`
 
-  /// Returns true if the bucket's policy or ACL allows something to everyone.
+  /// Returns true if the bucket's policy or ACL allows something to everyone, anywhere.
   [[nodiscard]] bool is_public() const;
   /// Returns false if every unsigned request can be rejected without I/O.
-  [[nodiscard]] bool admits_anonymous() const { return has_public_objects || is_public(); }
-  /// Sets `cors`, `policy` and the ACL members from `fields`, verifying those that grant access.
+  [[nodiscard]] bool admits_anonymous() const;
+  [[nodiscard]] bool ignores_acls() const {
+    return limits.ignores_public_acls || limits.disables_acls;
+  }
+  /// Sets `cors` and the members after it from `fields`, verifying those that grant access.
   void load_access(const std::string& bucket, const std::string& cluster_secret);
 
   /// Errors: corrupted.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "objects/cluster_secret.h"
+#include "objects/public_access.h"
 #include "objects/uploads.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
@@ -264,7 +265,11 @@ void Buckets::invalidate() {
 
 S3Task<void> Buckets::create(const std::string& name, const std::string& request_id,
                              replica::CreateBucket request) {
-  GODWIT_CO_CHECK(map_error(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
+  if (const Result<void> valid = check_new_bucket_name(name); !valid) {
+    // Some clients create the bucket before each upload, even if it is another tool's folder.
+    if (co_await find(name, request_id)) co_return bucket_exists(name);
+    co_return map_error(valid, Code::invalid_argument, kInvalidBucketName);
+  }
   const BucketLocation location = config_.location_of(name);
   if (location.group.empty()) {
     co_return refuse(kAccessDenied,
@@ -343,7 +348,8 @@ S3Task<void> Buckets::edit(const std::string& name, const std::string& request_i
 }
 
 S3Task<void> Buckets::set(const std::string& name, const std::string& request_id,
-                          BucketSetting setting, std::optional<std::string_view> document) {
+                          BucketSetting setting, std::optional<std::string_view> document,
+                          std::string_view option) {
   if (document && setting.needs_single_writer) {
     GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
     if (!bucket.group->local_view().has_single_writer()) {
@@ -357,15 +363,21 @@ S3Task<void> Buckets::set(const std::string& name, const std::string& request_id
     if (setting.grants_access) GODWIT_CO_CHECK(check_can_grant(config_.cluster_secret));
     GODWIT_CO_TRY(text, setting.normalize(*document, name));
   }
-  co_return co_await edit(name, request_id, [&](Fields& fields) {
+  S3Result<void> permitted;
+  const Edit replace = [&](Fields& fields) {
+    // This node's copy of the record may lack a limit that was just set in another region.
+    if (document) permitted = check_access_limits(fields, name, setting, text);
+    if (!permitted) return;
     const std::string field = setting.field;
-    fields.erase(field);
-    fields.erase(field + "_mac");
+    for (const char* const suffix : {"", "_mac", "_option"}) fields.erase(field + suffix);
     if (!document) return;
     fields[field] = text;
+    if (!option.empty()) fields[field + "_option"] = option;
     if (setting.grants_access)
       fields[field + "_mac"] = grant_mac(config_.cluster_secret, name, field, text);
-  });
+  };
+  GODWIT_CO_CHECK(co_await edit(name, request_id, replace));
+  co_return permitted;
 }
 
 S3Task<void> Buckets::set_quota(const std::string& name, const std::string& request_id,

@@ -79,9 +79,11 @@ class Buckets {
   [[nodiscard]] S3Task<void> edit(const std::string& name, const std::string& request_id,
                                   Edit change);
   /// Replaces a setting, or deletes it if `document` is nullopt. An invalid document keeps the
-  /// previous setting. Errors: NoSuchBucket; EntityTooLarge; those of `setting.normalize`.
+  /// previous setting. A non-empty `option` is stored with the document, in the field FIELD_option.
+  /// Errors: NoSuchBucket; EntityTooLarge; those of `setting.normalize` and `check_access_limits`.
   [[nodiscard]] S3Task<void> set(const std::string& name, const std::string& request_id,
-                                 BucketSetting setting, std::optional<std::string_view> document);
+                                 BucketSetting setting, std::optional<std::string_view> document,
+                                 std::string_view option = {});
   /// Changes the given limits of a bucket's quota. Errors: NoSuchBucket; InvalidArgument for a
   /// bucket with a nested prefix, whose usage the catalog does not maintain.
   [[nodiscard]] S3Task<void> set_quota(const std::string& name, const std::string& request_id,

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "store/s3/s3_buckets.h"
 
 namespace godwit::objects {
 namespace {
@@ -149,6 +150,23 @@ Result<void> check_bucket_name(std::string_view name) {
   }
   return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid bucket name", name))
                   .with_hint("use 3 to 63 lower-case letters, digits, dots and hyphens"));
+}
+
+Result<void> check_new_bucket_name(std::string_view name) {
+  GODWIT_CHECK(check_bucket_name(name));
+  const auto invalid = [&](const std::string& hint) {
+    return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid bucket name", name))
+                    .with_hint(hint));
+  };
+  if (!s3::is_bucket_name(name))
+    return invalid("put a letter or digit on both sides of each dot, and avoid an IP address");
+  for (const std::string_view prefix : {"xn--", "sthree-", "amzn-s3-demo-"}) {
+    if (name.starts_with(prefix)) return invalid(fmt::format("S3 reserves the prefix {}", prefix));
+  }
+  for (const std::string_view suffix : {"-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"}) {
+    if (name.ends_with(suffix)) return invalid(fmt::format("S3 reserves the suffix {}", suffix));
+  }
+  return {};
 }
 
 }  // namespace godwit::objects

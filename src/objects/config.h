@@ -60,6 +60,7 @@ struct Config {
   std::string keys_in = {};         ///< the group that stores the run-time access keys
   std::string cluster_secret = {};  ///< never printed; empty disables run-time access keys
   bool signature_v2 = false;        ///< accept Signature Version 2 in the Authorization header
+  std::vector<std::string> trusted_proxies = {};  ///< addresses and ranges; see `Network`
 
   /// Returns true if `group` holds buckets or access keys.
   [[nodiscard]] bool uses(const std::string& group) const;
@@ -72,6 +73,9 @@ struct Config {
 /// Validates a bucket name: 3 to 63 lower-case letters, digits, dots and hyphens, starting and
 /// ending with a letter or digit. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_bucket_name(std::string_view name);
+/// Also applies the other rules of S3, which an existing folder need not meet to be a bucket.
+/// Source: docs.aws.amazon.com, "General purpose bucket naming rules". Errors: invalid_argument.
+[[nodiscard]] Result<void> check_new_bucket_name(std::string_view name);
 /// Returns true if `bucket` matches a permission pattern of an `AccessKey`.
 [[nodiscard]] bool names_bucket(std::string_view pattern, std::string_view bucket);
 /// Validates a permission pattern. Errors: invalid_argument.

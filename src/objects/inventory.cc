@@ -5,9 +5,11 @@
 #include <algorithm>
 
 #include "objects/acl.h"
+#include "objects/cluster_secret.h"
 #include "objects/cors.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
+#include "objects/public_access.h"
 #include "objects/tags.h"
 #include "replica/bucket_record.h"
 #include "replica/stamp.h"
@@ -52,8 +54,8 @@ void add_bucket_to(Inventory& inventory, const std::string& name, const std::str
   const auto parsed = BucketSettings::parse(record);
   if (!parsed) return;
   if (parsed->quota != Quota()) settings.emplace_back("quota");
-  for (const BucketSetting& setting :
-       {kAclSetting, kCorsSetting, kLifecycle, kPolicySetting, kBucketTags}) {
+  for (const BucketSetting& setting : {kAclSetting, kCorsSetting, kLifecycle, kPolicySetting,
+                                       kBucketTags, kAccessBlockSetting, kOwnershipSetting}) {
     const char* const field = setting.field;
     const auto value = parsed->fields.find(field);
     if (value == parsed->fields.end()) continue;

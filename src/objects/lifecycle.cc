@@ -119,8 +119,9 @@ S3Result<void> read_lifecycle_actions(const XmlElement& element, LifecycleRule& 
 S3Result<LifecycleRule> parse_lifecycle_rule(const XmlElement& element) {
   for (const std::string_view name : {"Transition", "NoncurrentVersionTransition"}) {
     if (element.find(name) == nullptr) continue;
-    return refuse(kInvalidArgument,
-                  fmt::format("<{}> is not supported: godwit has only one storage class", name));
+    return refuse(
+        kInvalidArgument,
+        fmt::format("<{}> is not supported: a storage class is only a label in godwit", name));
   }
   GODWIT_CHECK(
       element.expect("ID? Status Prefix? Filter{}? Expiration{}? "

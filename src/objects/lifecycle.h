@@ -65,7 +65,7 @@ struct Lifecycle {
   std::vector<LifecycleRule> rules;
 
   /// Parses a <LifecycleConfiguration>. Errors: MalformedXML, InvalidArgument or InvalidTag, naming
-  /// the element. Transitions are invalid, because godwit has one storage class.
+  /// the element. Transitions are invalid, because a storage class is only a label.
   [[nodiscard]] static S3Result<Lifecycle> parse(std::string_view xml);
   /// Returns the earliest expiration of `subject`. As in S3, periods end at midnight UTC. Tests may
   /// pass a shorter `day`, which is not rounded.

@@ -161,9 +161,43 @@ S3Result<void> add_resources(const std::vector<std::string>& arns, const std::st
   return bad_policy("Action", "does not apply to any Resource of its statement");
 }
 
-/// Parses the operator and the key of a condition, and checks that `statement` can have it.
-S3Result<PolicyCondition> parse_condition(std::string_view operation, const std::string& key,
+S3Result<PolicyCondition> parse_transport_condition(const json& block, const std::string& key) {
+  if (!equals_ignoring_case(key, "aws:SecureTransport"))
+    return bad_policy(key, "is not a supported condition key of Bool");
+  PolicyCondition condition{.key = PolicyCondition::Key::secure_transport};
+  for (const json& value : block.at(key)) {
+    condition.values.push_back(value.is_string()    ? lower(value.get<std::string>())
+                               : value.is_boolean() ? value.dump()
+                                                    : "");
+  }
+  const auto is_boolean = [](const std::string& text) { return text == "true" || text == "false"; };
+  if (block.at(key).is_object() || condition.values.empty() ||
+      !std::ranges::all_of(condition.values, is_boolean))
+    return bad_policy(key, "must be true or false");
+  return condition;
+}
+
+S3Result<PolicyCondition> parse_address_condition(std::string_view operation, const json& block,
+                                                  const std::string& key) {
+  if (!equals_ignoring_case(key, "aws:SourceIp"))
+    return bad_policy(key, fmt::format("is not a supported condition key of {}", operation));
+  PolicyCondition condition{.key = PolicyCondition::Key::source_ip,
+                            .is_negated = operation.starts_with("Not")};
+  GODWIT_TRY(const auto values, policy_strings(block, key));
+  for (const std::string& value : values) {
+    const std::optional<Network> network = Network::parse(value);
+    if (!network) return bad_policy(value, "is not an IP address or a range such as 192.0.2.0/24");
+    condition.networks.push_back(*network);
+  }
+  return condition;
+}
+
+/// Parses the member `key` of an operator's `block`, and checks that `statement` can have it.
+S3Result<PolicyCondition> parse_condition(std::string_view operation, const json& block,
+                                          const std::string& key,
                                           const PolicyStatement& statement) {
+  if (operation == "Bool") return parse_transport_condition(block, key);
+  if (operation.ends_with("IpAddress")) return parse_address_condition(operation, block, key);
   PolicyCondition condition;
   condition.has_wildcards = operation.ends_with("Like");
   condition.is_negated = operation.contains("Not");
@@ -173,9 +207,14 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const std:
     if (condition.is_negated || statement.effect == PolicyEffect::deny) {
       return bad_policy(key, "is supported only in an Allow, with StringEquals or StringLike");
     }
+    condition.key = PolicyCondition::Key::tag;
     condition.tag = key.substr(key.find('/') + 1);
   } else if (key != "s3:prefix") {
-    return bad_policy(key, "is not a supported condition key");
+    return bad_policy(key, fmt::format("is not a supported condition key of {}", operation));
+  }
+  GODWIT_TRY(condition.values, policy_strings(block, key));
+  for (const std::string& value : condition.values) {
+    if (condition.has_wildcards) GODWIT_CHECK(check_policy_pattern(value));
   }
   const auto applies = [&](std::string_view action) {
     if (condition.tags == nullptr) return action.starts_with("ListBucket");
@@ -187,16 +226,15 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const std:
 }
 
 S3Result<void> add_conditions(const json& conditions, PolicyStatement& statement) {
-  GODWIT_CHECK(expect_members(conditions, "Condition", "",
-                              "StringEquals StringNotEquals StringLike StringNotLike"));
+  GODWIT_CHECK(expect_members(
+      conditions, "Condition", "",
+      "StringEquals StringNotEquals StringLike StringNotLike Bool IpAddress NotIpAddress"));
   for (const auto& block : conditions.items()) {
-    if (!block.value().is_object()) return bad_policy(block.key(), "must be a JSON object");
+    if (!block.value().is_object() || block.value().empty())
+      return bad_policy(block.key(), "must be a JSON object with a condition key");
     for (const auto& member : block.value().items()) {
-      GODWIT_TRY(PolicyCondition condition, parse_condition(block.key(), member.key(), statement));
-      GODWIT_TRY(condition.values, policy_strings(block.value(), member.key()));
-      for (const std::string& value : condition.values) {
-        if (condition.has_wildcards) GODWIT_CHECK(check_policy_pattern(value));
-      }
+      GODWIT_TRY(PolicyCondition condition,
+                 parse_condition(block.key(), block.value(), member.key(), statement));
       statement.conditions.push_back(std::move(condition));
     }
   }
@@ -222,6 +260,19 @@ S3Result<PolicyStatement> parse_statement(const json& object, const std::string&
 bool has_value(const PolicyCondition& condition, std::string_view value) {
   return condition.has_wildcards ? matches_any_wildcard(condition.values, value)
                                  : std::ranges::count(condition.values, value) > 0;
+}
+
+/// Returns true if `address` meets a condition on the source. An unknown address fails closed.
+bool meets_source_condition(const PolicyCondition& condition, std::string_view address,
+                            PolicyEffect effect) {
+  const std::optional<Network> source = Network::parse_address(address);
+  if (!source) return effect == PolicyEffect::deny;
+  const auto has_source = [&](const Network& network) { return network.contains(*source); };
+  return std::ranges::any_of(condition.networks, has_source) != condition.is_negated;
+}
+
+bool allows_everyone(const PolicyStatement& statement) {
+  return statement.effect == PolicyEffect::allow && statement.principals.contains("*");
 }
 
 bool is_about(const PolicyStatement& statement, std::string_view principal, Action action) {
@@ -252,20 +303,26 @@ S3Result<BucketPolicy> BucketPolicy::parse(std::string_view text, const std::str
 }
 
 PolicyEffect BucketPolicy::evaluate(std::string_view principal, Action action, std::string_view key,
-                                    const PolicyTags& tags) const {
+                                    const PolicyTags& tags, const ClientOrigin& origin) const {
   const std::string resource =
       is_object_action(action.name) ? fmt::format("{}/{}", bucket, key) : bucket;
-  const auto is_met = [&](const PolicyCondition& condition) {
-    if (condition.tags == nullptr)
+  const auto is_met = [&](const PolicyCondition& condition, PolicyEffect if_met) {
+    using enum PolicyCondition::Key;
+    if (condition.key == source_ip)
+      return meets_source_condition(condition, origin.address, if_met);
+    if (condition.key == secure_transport)
+      return has_value(condition, origin.is_secure ? "true" : "false");
+    if (condition.key == prefix)
       return (action.right == Right::list && has_value(condition, key)) != condition.is_negated;
     const Tags& known = tags.*condition.tags;
     return known.contains(condition.tag) && has_value(condition, known.at(condition.tag));
   };
   PolicyEffect effect = PolicyEffect::none;
   for (const PolicyStatement& statement : statements) {
+    const auto holds = [&](const auto& condition) { return is_met(condition, statement.effect); };
     if (is_about(statement, principal, action) &&
         matches_any_wildcard(statement.resources, resource) &&
-        std::ranges::all_of(statement.conditions, is_met)) {
+        std::ranges::all_of(statement.conditions, holds)) {
       effect = std::max(effect, statement.effect);
     }
   }
@@ -287,10 +344,24 @@ bool BucketPolicy::allows_somewhere(std::string_view principal, Action action) c
   });
 }
 
+bool BucketPolicy::admits_anonymous() const {
+  return std::ranges::any_of(statements, allows_everyone);
+}
+
 bool BucketPolicy::is_public() const {
-  return std::ranges::any_of(statements, [](const PolicyStatement& statement) {
-    return statement.effect == PolicyEffect::allow && statement.principals.contains("*");
+  const auto limits_source = [](const PolicyCondition& condition) {
+    return condition.key == PolicyCondition::Key::source_ip && !condition.is_negated &&
+           std::ranges::none_of(condition.networks, &Network::is_public);
+  };
+  return std::ranges::any_of(statements, [&](const PolicyStatement& statement) {
+    return allows_everyone(statement) && std::ranges::none_of(statement.conditions, limits_source);
   });
+}
+
+void BucketPolicy::revoke_from_everyone() {
+  for (PolicyStatement& statement : statements) {
+    if (statement.effect == PolicyEffect::allow) statement.principals.erase("*");
+  }
 }
 
 bool BucketPolicy::publishes_by_tag(std::string_view key, const Tags& tags) const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "objects/action.h"
+#include "objects/network.h"
 #include "objects/tags.h"
 
 /// Bucket policies: the subset of the IAM policy language in docs/guides/s3-web.md.
@@ -22,11 +23,21 @@ struct PolicyTags {
   Tags requested = {};
 };
 
-/// A condition on a tag, or on the prefix of a listing.
+/// How a client has reached the node that first received its request.
+struct ClientOrigin {
+  /// Unless this is an IP address, each condition on it holds in a Deny and fails in an Allow.
+  std::string address = {};
+  bool is_secure = false;  ///< the client is known to use TLS
+};
+
 struct PolicyCondition {
-  Tags PolicyTags::* tags = nullptr;  ///< null for the prefix
+  enum class Key : std::uint8_t { prefix, tag, secure_transport, source_ip };
+
+  Key key = Key::prefix;
+  Tags PolicyTags::* tags = nullptr;  ///< null unless the key is a tag
   std::string tag;
   std::vector<std::string> values;
+  std::vector<Network> networks;  ///< the values of `source_ip`
   bool has_wildcards = false;
   bool is_negated = false;
 };
@@ -50,13 +61,18 @@ struct BucketPolicy {
   /// Returns the policy's decision, in which a Deny overrides every Allow. `key` is the object, or
   /// the prefix of a listing.
   [[nodiscard]] PolicyEffect evaluate(std::string_view principal, Action action,
-                                      std::string_view key, const PolicyTags& tags = {}) const;
+                                      std::string_view key, const PolicyTags& tags = {},
+                                      const ClientOrigin& origin = {}) const;
   /// Returns true if the decision can depend on `PolicyTags::existing`.
   [[nodiscard]] bool needs_object_tags(std::string_view principal, Action action) const;
   /// Returns true if a statement allows `principal` the action on any resource.
   [[nodiscard]] bool allows_somewhere(std::string_view principal, Action action) const;
-  /// Returns true if a statement allows something to everyone.
+  /// Returns true if a statement allows something to unsigned requests, from any network.
+  [[nodiscard]] bool admits_anonymous() const;
+  /// Returns true if such a statement is not limited to small networks (see `Network::is_public`).
   [[nodiscard]] bool is_public() const;
+  /// Removes the principal "*" from every Allow.
+  void revoke_from_everyone();
   /// Returns true if one of `tags` meets a condition of a statement that allows everyone an action
   /// on the object `key`.
   [[nodiscard]] bool publishes_by_tag(std::string_view key, const Tags& tags) const;

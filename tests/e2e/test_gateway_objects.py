@@ -103,8 +103,8 @@ def test_metadata_and_tags_are_stored_and_validated(gateway):
     assert {name: head[name] for name in attributes} == attributes
     assert gateway.s3.get_object_tagging(Bucket="bucket", Key="k")["TagSet"] == [
         {"Key": "x", "Value": "1"}, {"Key": "y", "Value": "two words"}]
-    with raises_s3_error(400, "InvalidArgument"):
-        gateway.put("k", Metadata={"godwit-write": "forged"})
+    gateway.put("k", Metadata={"godwit-write": "forged", "a": "b"})
+    assert gateway.head("k")["Metadata"] == {"a": "b"}
     with raises_s3_error(400, "MetadataTooLarge"):
         gateway.put("k", Metadata={"long": "x" * 2048})
 

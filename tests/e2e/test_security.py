@@ -270,10 +270,13 @@ def test_a_service_that_miscopies_parts_gets_them_streamed(gateway, key):
 def test_names_that_a_store_could_rewrite_are_reserved_too(gateway):
     gateway.start()
     for name in ("godwit_coding", "Godwit.Coding"):
-        with raises_s3_error(400, "InvalidArgument"):
-            gateway.put("k", Metadata={name: "x"})
-        headers = {f"X-Godwit-Meta-{name}": "x"}
-        assert gateway.daemon.request("PUT", f"{GROUP}/objects/k", b"1", headers)[0] == 400
+        gateway.put("s3", Metadata={name: "dropped", "other": "kept"})
+        headers = {f"X-Godwit-Meta-{name}": "dropped", "X-Godwit-Meta-Other": "kept"}
+        assert gateway.daemon.request("PUT", f"{GROUP}/objects/api", b"1", headers)[0] == 200
+        for key in ("s3", "api"):
+            [path] = (gateway.home / "dir").rglob(key)
+            stored = b"".join(os.getxattr(path, attribute) for attribute in os.listxattr(path))
+            assert b"kept" in stored and b"dropped" not in stored
     with raises_s3_error(400, "InvalidRequest"):
         gateway.put(".godwit\\group")
     gateway.put("k", Metadata={"godwits": "2"})
