@@ -12,6 +12,7 @@ struct BucketArguments {
   std::string max_size;
   std::optional<std::uint64_t> max_objects;
   bool dry_run = false;
+  bool accepts = false;
 
   [[nodiscard]] std::string path() const { return "/api/v1/buckets/" + url_encode(name); }
 };
@@ -26,14 +27,19 @@ std::string quota_text(const ServiceJson& bucket) {
 
 void print_buckets(Session& session, const ServiceJson& buckets) {
   std::vector<std::vector<std::string>> rows{{"BUCKET", "OBJECTS", "SIZE", "QUOTA", "LOCATION"}};
+  std::string losses;
   for (const ServiceJson& bucket : buckets) {
+    for (const ServiceJson& line : list_of(bucket, "not_imported")) {
+      losses += fmt::format("NOT IMPORTED  {}: {}\n", text_of(bucket, "name"),
+                            escape_key(line.get<std::string>()));
+    }
     const bool is_counted = bucket.contains("objects");
     rows.push_back({text_of(bucket, "name"), is_counted ? count_text(bucket, "objects") : "unknown",
                     is_counted ? format_bytes(count_of(bucket, "bytes")) : "unknown",
                     quota_text(bucket),
                     text_of(bucket, "group") + ":" + text_of(bucket, "prefix")});
   }
-  print_list(session, buckets, table(rows));
+  print_list(session, buckets, table(rows) + losses);
 }
 
 /// Makes a call that returns one bucket, and prints the bucket.
@@ -70,6 +76,10 @@ Task<int> run_bucket_quota(Session& session, const BucketArguments& a) {
   co_return co_await call_for_bucket(session, a, std::move(call));
 }
 
+Task<int> run_bucket_import(Session& session, const BucketArguments& a) {
+  return call_for_bucket(session, a, {"POST", a.path() + "/import", {{"accept", a.accepts}}});
+}
+
 Task<int> run_bucket_delete(Session& session, const BucketArguments& a) {
   if (a.dry_run) co_return co_await run_bucket_info(session, a);
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
@@ -103,6 +113,10 @@ void add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
   quota->add_option("--max-size", a->max_size, "maximum total size of the objects; 0: no limit");
   quota->add_option("--max-objects", a->max_objects, "maximum number of objects; 0: no limit")
       ->check(non_negative());
+  add("import", "import a bucket's new settings and locks from an adopted S3 service",
+      run_bucket_import, "photos --accept")
+      ->add_flag("--accept", a->accepts,
+                 "import nothing, and end the warning about what was not imported");
   add("delete", "delete an empty bucket", run_bucket_delete, "photos")
       ->add_flag("-n,--dry-run", a->dry_run, "print the bucket without deleting it");
 }

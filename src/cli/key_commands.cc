@@ -5,7 +5,9 @@
 
 #include "cli/common/json_fields.h"
 #include "cli/service_command.h"
+#include "config/minio_iam.h"
 #include "store/coding/key_file.h"
+#include "world/disk.h"
 
 namespace godwit::cli {
 namespace {
@@ -16,6 +18,7 @@ struct KeyArguments {
   ServiceOptions service;
   std::string id;
   std::string pattern;
+  std::string minio_export;
   std::vector<std::string> rights;
   bool dry_run = false;
   bool discard = false;
@@ -70,7 +73,68 @@ Task<int> run_key_create(Session& session, const KeyArguments& a) {
   return add_access_key(session, a, "");
 }
 
+/// Creates a key with its rights. A key that the daemon rejects, as one that exists, is reported.
+Task<void> create_minio_key(ServiceClient& client, config::MinioKey& found,
+                            const ServiceJson& rights) {
+  const ServiceCall create{
+      "POST", "/api/v1/keys", {{"name", found.key.id}, {"secret", found.key.secret}}};
+  const Result<ServiceJson> created = co_await client.call(create);
+  if (!created && created.error().code() == Code::precondition_failed) {
+    found.is_usable = false;
+    found.warnings.assign(1, created.error().message());
+    co_return Result<void>();
+  }
+  GODWIT_CO_CHECK(created);
+  for (const char* const right : kRightNames) {
+    for (const ServiceJson& pattern : list_of(rights, right)) {
+      const ServiceCall allow{"POST",
+                              "/api/v1/keys/" + url_encode(found.key.id) + "/allow",
+                              {{"pattern", pattern}, {"rights", right}}};
+      Result<ServiceJson> allowed = co_await client.call(allow);
+      if (allowed) continue;
+      co_return fail(std::move(allowed).error().with_hint(
+          fmt::format("revoke the incomplete key '{}', and repeat the import", found.key.id)));
+    }
+  }
+  co_return Result<void>();
+}
+
+Task<int> import_minio_keys(Session& session, const KeyArguments& a) {
+  GODWIT_CO_TRY(const std::string zip,
+                read_file(session.world().disk(), session.absolute(a.minio_export), 64 * kMiB));
+  GODWIT_CO_TRY(std::vector<config::MinioKey> keys, config::parse_minio_export(zip));
+  ServiceJson results = ServiceJson::array();
+  std::vector<std::vector<std::string>> rows{{"ACCESS KEY", "RIGHTS"}};
+  std::string warnings;
+  for (config::MinioKey& found : keys) {
+    const auto& key = found.key;
+    ServiceJson result{{"name", key.id},
+                       {"read", key.read},
+                       {"write", key.write},
+                       {"delete", key.remove},
+                       {"list", key.list}};
+    if (found.is_usable && !a.dry_run) {
+      GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+      GODWIT_CO_CHECK(co_await create_minio_key(client, found, result));
+    }
+    if (found.is_usable) rows.push_back({key.id, rights_text(result)});
+    for (const std::string& warning : found.warnings) {
+      warnings += fmt::format("{:<14}{}: {}\n", found.is_usable ? "DIFFERS" : "NOT IMPORTED",
+                              escape_key(key.id), escape_key(warning));
+    }
+    result["imported"] = found.is_usable;
+    result["warnings"] = found.warnings;
+    results.push_back(std::move(result));
+  }
+  print_list(session, results,
+             table(rows) + warnings + (a.dry_run ? "Nothing was changed.\n" : ""));
+  co_return warnings.empty() ? kDone : kDifferences;
+}
+
 Task<int> run_key_import(Session& session, const KeyArguments& a) {
+  if (a.id.empty() == a.minio_export.empty())
+    co_return usage_error("give either an ID or --minio", "godwit key import ID <FILE");
+  if (a.id.empty()) co_return co_await import_minio_keys(session, a);
   std::string secret;
   std::getline(session.streams().in, secret);
   if (secret.ends_with('\r')) secret.pop_back();
@@ -162,12 +226,18 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
   const auto add = [&](const char* name, const char* help, auto runner, const char* example) {
     CLI::App& command = add_service_command(key, chosen, a, name, help, runner);
     command.add_option("ID", a->id, "the access key ID")
-        ->required(runner != run_key_create && runner != run_key_list);
+        ->required(runner != run_key_create && runner != run_key_list && runner != run_key_import);
     return command.footer(fmt::format("\nExamples:\n  godwit key {} {}", name, example));
   };
   add("create", "create an access key and print its secret", run_key_create, "app");
-  add("import", "add an existing access key, with the secret from standard input", run_key_import,
-      "app <app.secret");
+  CLI::App* const importer = add(
+      "import", "add an existing key with the secret from standard input, or MinIO's users",
+      run_key_import, "app <app.secret\n  godwit key import --minio old-iam-info.zip --dry-run");
+  CLI::Option* const minio = importer->add_option(
+      "--minio", a->minio_export,
+      "the ZIP file of mc admin cluster iam export; exits with 1 if any key differs");
+  importer->add_flag("-n,--dry-run", a->dry_run, "print the keys without adding them")
+      ->needs(minio);
   add("list", "list the access keys and their rights", run_key_list, "--json");
   add_grant_options(
       *add("allow", "add rights to an access key", run_key_allow, "app photos/2026/ --read --list"),

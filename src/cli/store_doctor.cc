@@ -5,10 +5,38 @@
 #include <algorithm>
 
 #include "cli/common/command.h"
+#include "cli/common/format.h"
+#include "daemon/setup.h"
 #include "store/coding/coding_spec.h"
 #include "store/s3/s3_probe.h"
 
 namespace godwit::cli {
+namespace {
+
+/// Prints what adopting the whole service `spec` would import, and what it would not.
+Task<int> preview_import(Session& session, StoreSpec spec) {
+  const std::string url = spec.to_url();
+  GODWIT_CO_TRY(const auto plans, co_await daemon::plan_imports(session.context(), session.client(),
+                                                                std::move(spec)));
+  std::string text;
+  ServiceJson buckets = ServiceJson::array();
+  bool is_complete = true;
+  for (const auto& plan : plans) {
+    const std::vector<std::string> imported = plan.imported();
+    text += escape_key(plan.bucket) + "\n";
+    if (!imported.empty()) text += fmt::format("  imports       {}\n", fmt::join(imported, ", "));
+    for (const std::string& line : plan.not_imported)
+      text += fmt::format("  NOT IMPORTED  {}\n", escape_key(line));
+    buckets.push_back(
+        {{"name", plan.bucket}, {"imported", imported}, {"not_imported", plan.not_imported}});
+    is_complete = is_complete && plan.not_imported.empty();
+  }
+  text += "Nothing was changed. For the users, see godwit key import --minio FILE --dry-run.\n";
+  print_result(session, {{"store", url}, {"buckets", std::move(buckets)}}, text);
+  co_return is_complete ? kDone : kDifferences;
+}
+
+}  // namespace
 
 std::optional<std::string> store_named(const Session& session, const std::string& argument) {
   if (argument.find_first_of(":/") != std::string::npos) return argument;
@@ -24,7 +52,7 @@ Task<int> run_store_doctor(Session& session, const std::string& location) {
   GODWIT_CO_CHECK(coding::take_coding(where.spec));
   where.spec.options.erase("escape_keys");
   if (where.spec.scheme == "s3" && where.spec.name == "*") {
-    co_return usage_error("doctor tests one bucket, not a whole service", "write s3://BUCKET");
+    co_return co_await preview_import(session, std::move(where.spec));
   }
   GODWIT_CO_TRY(const auto store, session.open(std::move(where.spec), Role::source));
   const auto findings = co_await s3::probe_store(session.context(), *store);

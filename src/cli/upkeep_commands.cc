@@ -194,6 +194,7 @@ Examples:
   godwit doctor
   godwit doctor backups --json
   godwit doctor 's3://photos?endpoint=https://fsn1.your-objectstorage.com'
+  godwit doctor 's3://*?endpoint=http://minio:9000'    # the dry run of a migration
   GODWIT_TOKEN=... godwit doctor --no-probe --api https://node:7070)");
 }
 

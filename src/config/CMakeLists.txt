@@ -2,7 +2,8 @@ find_package(tomlplusplus REQUIRED)
 add_subdirectory(common)
 godwit_add_library(config
   SOURCES cluster_starter.cc config.cc environment_group.cc keys.cc node_view.cc starter.cc
-          manifest.cc
+          manifest.cc minio_iam.cc
+  LINK PkgConfig::ZLIB nlohmann_json::nlohmann_json
   DEPS base world http store store_coding objects node config_common
   TESTS config_test.cc node_view_test.cc)
 if(GODWIT_TESTS)

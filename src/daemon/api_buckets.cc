@@ -9,6 +9,7 @@
 #include "http/url.h"
 #include "objects/acl.h"
 #include "objects/cors.h"
+#include "objects/import_state.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
 #include "objects/versions.h"
@@ -149,6 +150,23 @@ Task<Reply> put_object_tags(Registry& registry, const Call& call) {
   co_return Reply{.status = 204};
 }
 
+Task<Reply> change_import(Registry& registry, const Call& call) {
+  const std::string& name = call.path.at("bucket");
+  const bool accepts = call.body.contains("accept") && call.body["accept"] == true;
+  bool was_imported = false;
+  const objects::Buckets::Edit edit = [&](objects::Fields& fields) {
+    was_imported = objects::has_import(fields);
+    accepts ? objects::accept_losses(fields) : objects::request_import(fields, call.id);
+  };
+  GODWIT_CO_CHECK(to_result(co_await registry.buckets().edit(name, call.id, edit)));
+  if (!was_imported && !accepts) {
+    co_return fail(Code::precondition_failed,
+                   fmt::format("the bucket '{}' has not been imported from an S3 service", name));
+  }
+  registry.buckets().import_wanted().notify_all();
+  co_return co_await get_bucket(registry, call);
+}
+
 Task<Reply> delete_bucket(Registry& registry, const Call& call) {
   GODWIT_CO_CHECK(to_result(co_await registry.buckets().remove(call.path.at("bucket"), call.id)));
   co_return Reply{.status = 204};
@@ -253,6 +271,9 @@ std::vector<Route> bucket_routes() {
                           .help = "as in the S3 API; for acl, the name of a canned ACL"};
   const Argument key{.name = "key", .required = true, .help = "the object's key in the bucket"};
   const Argument tagging{.name = "tagging", .required = true, .help = "S3's Tagging document"};
+  const Argument accept{.name = "accept",
+                        .type = Type::boolean,
+                        .help = "true: only accept what was not imported, which ends the warning"};
   const std::vector<Argument> link = {
       {.name = "key", .required = true, .help = "the object's key in the group"},
       {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
@@ -293,6 +314,9 @@ std::vector<Route> bucket_routes() {
                        {{.name = "name", .required = true, .help = "the bucket's name"}}),
           change_route("POST", "/buckets/{bucket}/quota", on_registry<set_quota>,
                        "Changes the quota of a bucket", "Bucket", quota),
+          change_route("POST", "/buckets/{bucket}/import", on_registry<change_import>,
+                       "Starts another import of a bucket's settings from an adopted S3 service",
+                       "Bucket", {accept}),
           change_route("DELETE", "/buckets/{bucket}", on_registry<delete_bucket>,
                        "Deletes an empty bucket"),
           change_route("POST", "/groups/{group}/links", create_link,

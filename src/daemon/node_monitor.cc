@@ -88,6 +88,9 @@ asio::awaitable<void> NodeMonitor::run(Context context, S3Endpoint* s3) {
   MonoTime certificates_due = world_.mono_now() + kCertificateCheckInterval;
   do {
     co_await check_secret(s3);
+    if (s3 != nullptr) {
+      if (auto imports = co_await s3->imports()) state_.imports = *std::move(imports);
+    }
     co_await check_disks(context);
     if (world_.mono_now() >= certificates_due) {
       certificates_due = world_.mono_now() + kCertificateCheckInterval;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 
 #include "base/duration.h"
 #include "base/timestamp.h"
@@ -30,6 +31,31 @@ Attention space_problem(const DiskUse& disk) {
                                  disk.store.empty() ? "the daemon's data_dir " : "",
                                  format_bytes(disk.space.free), format_bytes(disk.space.total)),
           .todo = fmt::format("free space on the disk of {}, or enlarge the disk", disk.path)};
+}
+
+/// Names the first few buckets: "'a', 'b' and 7 more".
+std::string bucket_names(const std::vector<std::string>& buckets) {
+  constexpr std::size_t kMaxNamed = 5;
+  const std::span named(buckets.data(), std::min(buckets.size(), kMaxNamed));
+  const std::size_t more = buckets.size() - named.size();
+  return fmt::format("'{}'{}", fmt::join(named, "', '"),
+                     more == 0 ? "" : fmt::format(" and {} more", more));
+}
+
+void add_import_problems(const Imports& imports, std::vector<Attention>& problems) {
+  if (!imports.unfinished.empty()) {
+    problems.push_back(
+        {.kind = "importing",
+         .message = "the settings are still being imported for " + bucket_names(imports.unfinished),
+         .todo = "wait: a bucket accepts S3 requests only after its first import"});
+  }
+  if (imports.incomplete.empty()) return;
+  problems.push_back(
+      {.kind = "not_imported",
+       .message = "not everything was imported from the S3 service for " +
+                  bucket_names(imports.incomplete),
+       .todo =
+           "read the details in godwit bucket list; then godwit bucket import BUCKET --accept"});
 }
 
 }  // namespace
@@ -72,6 +98,7 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
     }
     problems.push_back(space_problem(disk));
   }
+  if (node.imports.group == group.name) add_import_problems(node.imports, problems);
   return problems;
 }
 

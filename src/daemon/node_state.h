@@ -27,6 +27,13 @@ struct DiskUse {
   DiskSpace space = {};
 };
 
+/// The buckets of an adopted S3 service that need attention.
+struct Imports {
+  std::string group = {};
+  std::vector<std::string> unfinished = {};  ///< known only on the node that has the service
+  std::vector<std::string> incomplete = {};  ///< have losses that no operator has accepted
+};
+
 /// The state of the certificates, the disks and the cluster secret on which the groups depend.
 struct NodeState {
   std::vector<CertificateExpiry> certificates = {};
@@ -37,10 +44,12 @@ struct NodeState {
   std::uint64_t unreadable_records = 0;
   /// By group: a store of each node whose cluster secret does not match this node's.
   std::map<std::string, std::vector<std::string>> other_secrets = {};
+  Imports imports = {};
 };
 
 /// Returns the node's problems that affect a group. Kinds: "certificate_expired",
-/// "certificate_expiring", "secret_of_records", "secret_of_node", "low_space".
+/// "certificate_expiring", "secret_of_records", "secret_of_node", "low_space", "importing",
+/// "not_imported".
 [[nodiscard]] std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& group);
 
 }  // namespace godwit::daemon

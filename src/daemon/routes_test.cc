@@ -18,6 +18,7 @@ struct InvalidValue {
 /// listed here or in kFree.
 const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"access_key", {"nobody", 404}},
+                                                      {"accept", {"x", 400}},
                                                       {"action", {"x", 400}},
                                                       {"bucket", {"nothing", 404}},
                                                       {"enabled", {"x", 400}},
@@ -292,6 +293,7 @@ class ResponsesTest : public ServiceTest {
     const std::string grant = R"({"pattern": "photos", "rights": "read,list"})";
     succeed("POST", "/api/v1/buckets", R"({"name": "photos"})");
     succeed("POST", "/api/v1/buckets/photos/quota", R"({"max_objects": 5})");
+    succeed("POST", "/api/v1/buckets/photos/import", R"({"accept": true})");
     succeed("POST", "/api/v1/keys", R"({"name": "app"})");
     succeed("POST", "/api/v1/keys/app/allow", grant);
     succeed("PUT", kGroup + "/objects/photos/k", "1");

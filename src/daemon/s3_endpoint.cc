@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "daemon/attention.h"
+#include "objects/import_state.h"
+#include "store/coding/coding_spec.h"
 
 namespace godwit::daemon {
 namespace {
@@ -46,13 +48,25 @@ std::function<bool()> readiness_check(const objects::Config& config, const Group
   };
 }
 
+std::optional<AdoptedService> adopted_service(const objects::Config& config, const Groups& groups) {
+  const auto group = groups.all().find(config.new_buckets_in);
+  if (group == groups.all().end() || !group->second.host) return std::nullopt;
+  const ReplicationConfig& settings = *group->second.config;
+  Result<StoreSpec> spec = parse_store_url(settings.primary.url, "/");
+  const bool is_service = spec && spec->scheme == "s3" && spec->name == s3::kAllBuckets;
+  if (!is_service || !coding::take_coding(*spec)) return std::nullopt;
+  spec->secrets = settings.primary.secrets;
+  return AdoptedService{*std::move(spec), settings.ca_file};
+}
+
 }  // namespace
 
 S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
                        AccessLog& access_log)
     : engine_(kMaxCalls, loop_of(config.gateway, groups)),
       gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
-               log) {
+               log),
+      adopted_(adopted_service(config.gateway, groups)) {
   gateway_->set_readiness(readiness_check(config.gateway, groups));
   gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
 }
@@ -66,6 +80,9 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
                                     .key_file = config.key_file};
   const auto start = [&]() -> Result<http::Endpoint> {
     GODWIT_CHECK(gateway_->listen(options));
+    if (adopted_) {
+      importer_.emplace(engine_.world(), gateway_->registry(), adopted_->spec, adopted_->ca_file);
+    }
     return gateway_->server().endpoint();
   };
   GODWIT_CO_TRY(const http::Endpoint bound, co_await engine_.call(node::deferred(start)));
@@ -92,6 +109,24 @@ Task<gateway::RequestMetrics> S3Endpoint::metrics() {
       node::deferred([this] { return Result<gateway::RequestMetrics>(gateway_->metrics()); }));
 }
 
+Task<Imports> S3Endpoint::imports() {
+  return engine_.call(node::deferred([this] {
+    objects::Registry& registry = gateway_->registry();
+    imports_.group = registry.config().new_buckets_in;
+    if (importer_) {
+      imports_.unfinished.assign(importer_->unfinished().begin(), importer_->unfinished().end());
+    }
+    const std::uint64_t generation = registry.buckets().generation();
+    if (std::exchange(imports_generation_, generation) != generation) {
+      imports_.incomplete.clear();
+      for (const auto& [name, fields] : registry.buckets().records()) {
+        if (objects::has_unaccepted_losses(fields)) imports_.incomplete.push_back(name);
+      }
+    }
+    return Result<Imports>(imports_);
+  }));
+}
+
 Task<void> S3Endpoint::renew_certificate(const http::TlsOptions& own) {
   return engine_.call(
       node::deferred([this, &own] { return gateway_->server().renew_certificate(own); }));
@@ -106,7 +141,9 @@ asio::awaitable<void> S3Endpoint::close(Duration grace) {
 /// gateway's thread.
 Task<void> S3Endpoint::stop_gateway(Duration grace) {
   co_await gateway_->stop(grace);
+  if (importer_) co_await importer_->join();
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(engine_.world())));
+  importer_.reset();
   gateway_.reset();
   co_return Result<void>();
 }

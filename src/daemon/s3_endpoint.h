@@ -5,10 +5,18 @@
 #include "config/config.h"
 #include "daemon/common/access_log.h"
 #include "daemon/groups.h"
+#include "daemon/node_state.h"
+#include "gateway/bucket_importer.h"
 #include "gateway/gateway.h"
 #include "node/engine.h"
 
 namespace godwit::daemon {
+
+/// An `s3://*` store of this node that is the configured primary of the group `new_buckets_in`.
+struct AdoptedService {
+  StoreSpec spec;
+  std::string ca_file;
+};
 
 /// Runs the S3 gateway (src/gateway) on the event loop of the groups that have buckets.
 /// Use only on the main event loop.
@@ -36,6 +44,7 @@ class S3Endpoint {
   /// See `objects::Registry::set_cluster_secret`.
   [[nodiscard]] Task<void> set_cluster_secret(const std::string& secrets);
   [[nodiscard]] Task<gateway::RequestMetrics> metrics();
+  [[nodiscard]] Task<Imports> imports();
   /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);
   /// Stops the gateway, giving in-flight requests `grace` to finish. Await this before
@@ -48,6 +57,10 @@ class S3Endpoint {
   node::Engine engine_;
   http::Endpoint address_;
   std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the gateway's thread
+  std::optional<AdoptedService> adopted_;
+  std::optional<gateway::BucketImporter> importer_;  ///< like `gateway_`; present with `adopted_`
+  Imports imports_;                                  ///< used on the gateway's thread
+  std::uint64_t imports_generation_ = 0;             ///< of the bucket records in `imports_`
 };
 
 }  // namespace godwit::daemon

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "config/starter.h"
+#include "gateway/import_plan.h"
 #include "objects/inventory.h"
 
 // Prepares the config and the `data_dir` of `godwit serve`, `init` and `recover`. All calls block.
@@ -47,5 +48,8 @@ struct Recovery {
 
 /// Reads a cluster secret from a file. Errors: invalid_argument; disk errors.
 [[nodiscard]] Result<std::string> read_cluster_secret(const std::string& path);
+
+/// The dry run of adopting an S3 service.
+using gateway::plan_imports;
 
 }  // namespace godwit::daemon

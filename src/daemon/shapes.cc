@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/integer.h"
+#include "objects/import_state.h"
 #include "objects/registry.h"
 #include "objects/restore.h"
 #include "repair/locations.h"
@@ -69,7 +70,9 @@ Shape shape_of(const BucketInfo& bucket) {
            {"objects", only_if(bucket.usage.has_value(), usage.objects), "absent if unknown"},
            {"bytes", only_if(bucket.usage.has_value(), usage.bytes)},
            {"max_objects", settings.quota.max_objects, "0: no limit"},
-           {"max_bytes", settings.quota.max_bytes, "0: no limit"}}};
+           {"max_bytes", settings.quota.max_bytes, "0: no limit"},
+           {"not_imported", not_imported_of(settings.fields),
+            "what was not carried over from an adopted S3 service"}}};
 }
 
 Shape shape_of(const KeyInfo& info, const std::string& new_secret) {

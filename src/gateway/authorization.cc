@@ -129,7 +129,7 @@ bool expires_by_tag(const Call& call, const Tags& tags) {
 
 S3Task<void> Call::authorize(Action action, const std::string& bucket_name,
                              std::string_view key) const {
-  GODWIT_CO_TRY(const auto current, co_await buckets.settings(bucket_name));
+  GODWIT_CO_TRY(const auto current, co_await buckets.settings_in_force(bucket_name, id));
   const Attempt attempt{signer, origin, current.get(), action, bucket_name, key};
   co_return attempt.check();
 }

@@ -246,6 +246,8 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
   record.object = visitor.upload ? visitor.upload->form().field("key") : request.key;
   if (!logged_in) co_return refuse(kSlowDown, logged_in.error().message());
   GODWIT_CO_CHECK(settings);  // the unknown settings may hold a Deny
+  GODWIT_CO_TRY(visitor.settings,
+                co_await registry_.buckets().settings_in_force(request.bucket, record.request_id));
   co_return S3Result<void>();
 }
 

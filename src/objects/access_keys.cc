@@ -211,16 +211,21 @@ Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {
   });
 }
 
+Result<void> check_credentials(const std::string& id, const std::string& secret) {
+  if (!is_valid_id(id)) {
+    return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid key ID", id))
+                    .with_hint("use up to 128 letters, digits and the characters -_.@"));
+  }
+  if (secret.size() < kMinSecretLength || secret.size() > kMaxCredentialLength) {
+    return fail(Code::invalid_argument, "the secret must have 16 to 128 characters");
+  }
+  return {};
+}
+
 Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
   const AccessKey key{.id = id.empty() ? "GW" + new_secret(world_, 9) : id,
                       .secret = secret.empty() ? new_secret(world_) : secret};
-  if (!is_valid_id(key.id)) {
-    co_return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid key ID", id))
-                       .with_hint("use up to 128 letters, digits and the characters -_.@"));
-  }
-  if (key.secret.size() < kMinSecretLength || key.secret.size() > kMaxCredentialLength) {
-    co_return fail(Code::invalid_argument, "the secret must have 16 to 128 characters");
-  }
+  GODWIT_CO_CHECK(check_credentials(key.id, key.secret));
   GODWIT_CO_CHECK(co_await update(key.id, [&](std::optional<std::string>& record) -> Result<void> {
     if (record) {
       return fail(Code::precondition_failed, fmt::format("the access key '{}' already exists", id));

@@ -25,6 +25,9 @@ struct Grant {
   std::vector<Right> rights;
 };
 
+/// Validates the ID and the secret of a new key. Errors: invalid_argument.
+[[nodiscard]] Result<void> check_credentials(const std::string& id, const std::string& secret);
+
 /// The S3 access keys: those in the config, and those created at run time.
 ///
 /// A run-time key is a system record of the group `keys_in`. The whole record is encrypted and

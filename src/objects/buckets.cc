@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "objects/cluster_secret.h"
+#include "objects/import_state.h"
 #include "objects/public_access.h"
 #include "objects/uploads.h"
 #include "objects/uploads_table.h"
@@ -185,6 +186,19 @@ S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings(const std::strin
   if (!records.values().contains(name)) co_return nullptr;
   GODWIT_CO_TRY(const auto state, current_state(name, records));
   co_return state->settings;
+}
+
+S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings_in_force(
+    const std::string& name, const std::string& request_id) {
+  GODWIT_CO_TRY(const auto known, co_await settings(name));
+  if (!requires_imports_ || config_.buckets.contains(name)) co_return known;
+  if (known && !lacks_import(known->fields)) co_return known;
+  const S3Result<Bucket> found = co_await find(name, request_id);
+  if (!found && found.error().code == kNoSuchBucket) co_return nullptr;
+  GODWIT_CO_CHECK(found);
+  if (!lacks_import(found->state->settings->fields)) co_return found->state->settings;
+  import_wanted_.notify_all();
+  co_return refuse(kUnavailable, "the bucket's settings are being imported: see godwit status");
 }
 
 S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {

@@ -44,6 +44,14 @@ class Buckets {
   /// Returns this node's copy of a bucket's settings, or null if the bucket has no record or its
   /// group is not open. Waits for the first copy, and does no other I/O.
   [[nodiscard]] S3Task<std::shared_ptr<const BucketSettings>> settings(const std::string& name);
+  /// Like `settings`, for authorizing a request. Errors: also 503 while the bucket lacks the import
+  /// that `require_imports` demands, because its protections are unknown.
+  [[nodiscard]] S3Task<std::shared_ptr<const BucketSettings>> settings_in_force(
+      const std::string& name, const std::string& request_id);
+  /// Declares that the buckets which godwit has not created have settings to import.
+  void require_imports() { requires_imports_ = true; }
+  /// Returns the condition that is notified when a bucket turns out to need an import.
+  [[nodiscard]] ConditionVariable& import_wanted() { return import_wanted_; }
   /// Returns true if the bucket is configured, or if `find` has found it. Does no I/O.
   [[nodiscard]] bool is_known(const std::string& name) const;
   /// Returns true if the bucket is known, and the primary has not reported its deletion since.
@@ -106,6 +114,8 @@ class Buckets {
   const Groups& groups_;
   std::map<std::string, RecordFolder> records_;                 ///< by group
   std::map<std::string, std::shared_ptr<BucketState>> states_;  ///< of the buckets that were found
+  bool requires_imports_ = false;
+  ConditionVariable import_wanted_;
 };
 
 }  // namespace godwit::objects

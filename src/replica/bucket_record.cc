@@ -43,7 +43,8 @@ bool has_settings(std::string_view record) {
   std::map<std::string, std::string> fields = unpacker.pairs();
   if (!unpacker.is_complete()) return true;
   // godwit itself writes these fields.
-  for (const char* const own : {"created", kIncarnationField, "has_public_objects", "tag_changes"})
+  for (const char* const own : {"created", kIncarnationField, "has_public_objects", "tag_changes",
+                                "import", "import_losses", "import_accepted"})
     fields.erase(own);
   // A limit of 0 is no limit.
   return std::ranges::any_of(fields, [](const auto& field) { return field.second != "0"; });

@@ -3,7 +3,7 @@ godwit_add_library(store_s3
           s3_metadata_service.cc s3_multipart.cc s3_profile.cc s3_route.cc s3_in_doubt.cc
           s3_buckets.cc s3_service.cc s3_service_listing.cc s3_store.cc s3_xml.cc
           s3_xml_reader.cc s3_adapter.cc s3_dialect.cc s3_fit.cc s3_probe.cc s3_probe_object.cc
-          s3_roles.cc s3_snapshot.cc
+          s3_roles.cc s3_settings.cc s3_snapshot.cc
   DEPS store store_escaping http
   LINK nlohmann_json::nlohmann_json
   TESTS s3_test.cc s3_chunked_body_test.cc s3_client_test.cc s3_connections_test.cc s3_credentials_test.cc

@@ -1,0 +1,193 @@
+#include "gateway/bucket_importer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "gateway/version_xml.h"
+#include "objects/import_state.h"
+#include "world/for_each.h"
+
+namespace godwit::gateway {
+namespace {
+
+/// How often to look for new buckets. A request for such a bucket starts its import at once.
+constexpr Duration kImportScanInterval = std::chrono::minutes(1);
+constexpr Duration kFirstImportRetry = std::chrono::milliseconds(250);
+constexpr Duration kMaxImportRetry = std::chrono::seconds(30);
+constexpr std::size_t kConcurrentImports = 8;
+constexpr std::size_t kConcurrentLockImports = 16;
+const std::string kImportRequestId = "import";
+
+http::ClientOptions options_with_ca(const std::string& ca_file) {
+  http::ClientOptions options;
+  options.tls.ca_file = ca_file;
+  return options;
+}
+
+/// Adds the protections of `wanted` that the bucket lacks.
+Task<void> import_versioning(const Bucket& bucket, const VersioningPolicy& wanted) {
+  if (wanted.state == Versioning::off) co_return Result<void>();
+  GODWIT_CO_TRY(const VersioningPolicy current, co_await versioning_of(bucket));
+  if (current.has_lock) co_return Result<void>();
+  if (current.state == Versioning::off || wanted.has_lock)
+    GODWIT_CO_CHECK(to_result(co_await set_versioning(bucket, wanted.state)));
+  if (!wanted.has_lock) co_return Result<void>();
+  co_return to_result(co_await enable_object_lock(bucket, wanted.retention));
+}
+
+/// Changes a lock, unless the version is gone or has a stronger lock already.
+Task<void> strengthen_lock(const Bucket& bucket, std::string key, replica::SetLock change) {
+  const Context context = bucket.operation_context();
+  const WriteOptions options;
+  const Result<Receipt> set = co_await bucket.apply(context, key, std::move(change), options);
+  if (set || set.error().code() == Code::precondition_failed ||
+      set.error().code() == Code::not_found) {
+    co_return Result<void>();
+  }
+  co_return std::unexpected(set.error());
+}
+
+}  // namespace
+
+BucketImporter::BucketImporter(World& world, Registry& registry, StoreSpec service,
+                               const std::string& ca_file)
+    : world_(world),
+      buckets_(registry.buckets()),
+      group_(registry.groups().at(registry.config().new_buckets_in)),
+      client_(http::make_client(world, options_with_ca(ca_file))),
+      service_(world, *client_, std::move(service)),
+      tasks_(world.executor()) {
+  buckets_.require_imports();
+  tasks_.spawn(run());
+}
+
+asio::awaitable<void> BucketImporter::join() {
+  co_await tasks_.join();
+  std::ignore = co_await client_->close();  // only closes sockets
+}
+
+asio::awaitable<void> BucketImporter::run() {
+  const Context& context = group_.context;
+  do {
+    const Result<void> started = co_await start_imports();
+    if (group_.failures != nullptr)
+      group_.failures->record({"find buckets to import", ""}, started);
+    if (!started) continue;
+    const MonoTime next = world_.mono_now() + kImportScanInterval;
+    if (!co_await buckets_.import_wanted().wait(context, next)) break;
+  } while (co_await context.sleep(kFirstImportRetry));
+}
+
+Task<void> BucketImporter::start_imports() {
+  GODWIT_CO_TRY(const auto all, to_result(co_await buckets_.all(kImportRequestId)));
+  for (const BucketInfo& bucket : all) {
+    if (bucket.is_configured || !wants_import(bucket.settings.fields)) continue;
+    if (unfinished_.insert(bucket.name).second) tasks_.spawn(import_until_done(bucket.name));
+  }
+  co_return Result<void>();
+}
+
+asio::awaitable<void> BucketImporter::import_until_done(std::string name) {
+  const Context& context = group_.context;
+  const auto has_room = [this] { return running_ < kConcurrentImports; };
+  std::string locked_until;
+  for (Duration pause = kFirstImportRetry; co_await attempt_ended_.wait_until(context, has_room);
+       pause = std::min(2 * pause, kMaxImportRetry)) {
+    ++running_;
+    const Result<void> imported = co_await import_bucket(name, locked_until);
+    --running_;
+    attempt_ended_.notify_all();
+    if (group_.failures != nullptr)
+      group_.failures->record({fmt::format("import the settings of '{}'", name), ""}, imported);
+    if (imported || !co_await context.sleep(pause)) break;
+  }
+  unfinished_.erase(name);
+}
+
+/// Makes one attempt. `locked_until` is the last key whose lock an earlier attempt has imported.
+Task<void> BucketImporter::import_bucket(const std::string& name, std::string& locked_until) {
+  S3Result<Bucket> found = co_await buckets_.find(name, kImportRequestId);
+  if (!found && found.error().code == kNoSuchBucket) co_return Result<void>();
+  GODWIT_CO_TRY(Bucket bucket, to_result(std::move(found)));
+  bucket.reads = group_.latest_reads();
+  const Fields before = bucket.state->settings->fields;
+  if (!wants_import(before)) co_return Result<void>();
+
+  GODWIT_CO_TRY(ImportPlan plan, co_await plan_import(group_.context, service_, name));
+  // Lifecycle rules start at once, so the versions must be protected first.
+  GODWIT_CO_CHECK(co_await import_versioning(bucket, plan.versioning));
+  if (plan.versioning.has_lock) GODWIT_CO_CHECK(co_await import_locks(bucket, locked_until));
+  for (const ImportPlan::Setting& setting : plan.settings)
+    GODWIT_CO_CHECK(co_await import_setting(bucket, setting, plan.not_imported));
+  const bool has_policy =
+      std::ranges::any_of(plan.settings, [](const auto& each) { return each.kind.grants_access; });
+  const Buckets::Edit finish = [&](Fields& fields) {
+    // An earlier import may have closed the bucket for a reason that is gone.
+    if (!has_policy && fields.contains("policy") && fields["policy"].contains(kClosingStatement)) {
+      fields.erase("policy");
+      fields.erase("policy_mac");
+    }
+    finish_import(fields, before, plan.not_imported);
+  };
+  co_return to_result(co_await buckets_.edit(name, kImportRequestId, finish));
+}
+
+Task<void> BucketImporter::import_locks(const Bucket& bucket, std::string& locked_until) {
+  for (bool has_more = true; has_more;) {
+    const PageQuery query{.after = locked_until};
+    GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, query));
+    const auto import_one = [&](std::size_t i) { return import_lock(bucket, page.entries[i]); };
+    GODWIT_CO_CHECK(
+        co_await for_each_index(world_, page.entries.size(), kConcurrentLockImports, import_one));
+    if (!page.entries.empty()) locked_until = page.entries.back().object.key;
+    has_more = page.is_truncated;
+  }
+  co_return Result<void>();
+}
+
+/// Copies the retention and the legal hold of a current object that godwit has not written.
+Task<void> BucketImporter::import_lock(const Bucket& bucket, const VersionEntry& entry) {
+  if (!entry.is_latest || entry.version.is_marker || entry.version.id != kNullVersion)
+    co_return Result<void>();
+  const Context& context = group_.context;
+  const std::string& key = entry.object.key;
+  // A HEAD would omit the lock without an error if the credentials may not read locks.
+  GODWIT_CO_TRY(const auto retention_xml,
+                co_await service_.read(context, bucket.name, "retention", key));
+  GODWIT_CO_TRY(const auto hold_xml,
+                co_await service_.read(context, bucket.name, "legal-hold", key));
+  if (retention_xml) {
+    GODWIT_CO_TRY(const Retention retention, to_result(parse_retention(*retention_xml)));
+    const replica::SetLock change{.version = entry.exact_id, .retention = retention};
+    if (retention.mode != RetentionMode::none && retention.until > world_.wall_now())
+      GODWIT_CO_CHECK(co_await strengthen_lock(bucket, bucket.prefix + key, change));
+  }
+  if (!hold_xml || s3::find_text(*hold_xml, "Status") != "ON") co_return Result<void>();
+  const replica::SetLock hold{.version = entry.exact_id, .legal_hold = true};
+  co_return co_await strengthen_lock(bucket, bucket.prefix + key, hold);
+}
+
+/// Adds a setting that the bucket lacks. Reports a setting that differs or that the group rejects.
+Task<void> BucketImporter::import_setting(const Bucket& bucket, const ImportPlan::Setting& setting,
+                                          std::vector<std::string>& not_imported) {
+  const char* const field = setting.kind.field;
+  const Fields& fields = bucket.state->settings->fields;
+  const auto own = fields.find(field);
+  if (own != fields.end() && !own->second.contains(kClosingStatement)) {
+    if (own->second != setting.document)
+      not_imported.push_back(fmt::format("{}: godwit keeps its own setting, which differs", field));
+    co_return Result<void>();
+  }
+  S3Result<void> set =
+      co_await buckets_.set(bucket.name, kImportRequestId, setting.kind, setting.document);
+  const bool is_rejected =
+      !set && (set.error().code.status < 500 || set.error().code == kNotImplemented);
+  if (!is_rejected || setting.is_protection) co_return to_result(std::move(set));
+  not_imported.push_back(fmt::format("{}: {}", field, set.error().message));
+  co_return Result<void>();
+}
+
+}  // namespace godwit::gateway

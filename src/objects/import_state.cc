@@ -1,0 +1,61 @@
+#include "objects/import_state.h"
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "replica/bucket_record.h"
+
+namespace godwit::objects {
+namespace {
+
+/// Holds `kImportDone`, or the ID of the request for another import.
+constexpr const char* kImportField = "import";
+constexpr std::string_view kImportDone = "done";
+constexpr const char* kLossesField = "import_losses";
+constexpr const char* kAcceptedField = "import_accepted";
+
+std::string import_field(const Fields& fields, const char* name) {
+  const auto found = fields.find(name);
+  return found == fields.end() ? "" : found->second;
+}
+
+}  // namespace
+
+bool has_import(const Fields& fields) { return fields.contains(kImportField); }
+
+bool lacks_import(const Fields& fields) {
+  return !has_import(fields) && import_field(fields, replica::kIncarnationField).empty();
+}
+
+bool wants_import(const Fields& fields) {
+  return has_import(fields) ? fields.at(kImportField) != kImportDone : lacks_import(fields);
+}
+
+void request_import(Fields& fields, const std::string& request_id) {
+  if (has_import(fields)) fields[kImportField] = "request " + request_id;
+}
+
+void finish_import(Fields& fields, const Fields& before,
+                   const std::vector<std::string>& not_imported) {
+  if (import_field(fields, kImportField) == import_field(before, kImportField))
+    fields[kImportField] = kImportDone;
+  fields.erase(kAcceptedField);
+  fields.erase(kLossesField);
+  if (!not_imported.empty()) fields[kLossesField] = fmt::to_string(fmt::join(not_imported, "\n"));
+}
+
+std::vector<std::string> not_imported_of(const Fields& fields) {
+  const std::string text = import_field(fields, kLossesField);
+  const std::vector<std::string_view> lines = split(text, '\n');
+  return {lines.begin(), lines.end()};
+}
+
+bool has_unaccepted_losses(const Fields& fields) {
+  return fields.contains(kLossesField) && !fields.contains(kAcceptedField);
+}
+
+void accept_losses(Fields& fields) {
+  if (fields.contains(kLossesField)) fields[kAcceptedField] = "yes";
+}
+
+}  // namespace godwit::objects

@@ -1,0 +1,96 @@
+#include "store/s3/s3_settings.h"
+
+#include <utility>
+
+#include "store/escaping/escaping_store.h"
+#include "store/s3/s3_errors.h"
+
+namespace godwit::s3 {
+namespace {
+
+constexpr int kMaxCountedPages = 100;
+constexpr Duration kSettingTimeout = std::chrono::minutes(1);
+
+Task<std::string> get_text(const Context& context, Client& client, Call& call) {
+  const Context limited = context.with_timeout(kSettingTimeout);
+  co_return co_await client.send_for_text(limited, call);
+}
+
+bool means_no_setting(const Error& error) {
+  if (is_missing_bucket(error)) return error.message().starts_with("NoSuchBucketPolicy");
+  // MinIO reports an object without a lock with the status 400.
+  return error.code() == Code::not_found || error.code() == Code::unsupported ||
+         error.message().starts_with("NoSuchObjectLockConfiguration");
+}
+
+}  // namespace
+
+SettingsReader::SettingsReader(World& world, http::Transport& transport, StoreSpec spec)
+    : world_(world), transport_(transport), spec_(std::move(spec)) {
+  spec_.options.erase(escaping::kEscapeKeys);
+}
+
+Result<Client*> SettingsReader::client_for(const std::string& bucket) {
+  if (const auto known = clients_.find(bucket); known != clients_.end()) return &known->second;
+  StoreSpec spec = spec_;
+  if (!bucket.empty()) spec.name = bucket;
+  GODWIT_TRY(Config config, read_config(world_, spec));
+  if (bucket.empty()) {
+    config.bucket.clear();
+    config.addressing = Addressing::path;
+  }
+  return &clients_.try_emplace(bucket, world_, transport_, std::move(config), spec).first->second;
+}
+
+Task<std::vector<std::string>> SettingsReader::buckets(const Context& context) {
+  GODWIT_CO_TRY(Client* const client, client_for(""));
+  Call call{.operation = "list buckets"};
+  GODWIT_CO_TRY(const std::string xml, co_await get_text(context, *client, call));
+  GODWIT_CO_TRY(const auto listed, parse_bucket_list(xml));
+  std::vector<std::string> names;
+  for (const auto& [name, created] : listed) {
+    if (name != client->config().system_bucket) names.push_back(name);
+  }
+  co_return names;
+}
+
+Task<std::optional<std::string>> SettingsReader::read(const Context& context, std::string bucket,
+                                                      std::string subresource, std::string key) {
+  GODWIT_CO_TRY(Client* const client, client_for(bucket));
+  Call call{.operation = subresource.c_str(), .query = subresource + "="};
+  if (!key.empty()) {
+    call.key = &key;
+    if (!client->check_key(call)) co_return std::nullopt;  // the service cannot hold this key
+  }
+  Result<std::string> text = co_await get_text(context, *client, call);
+  if (!text && means_no_setting(text.error())) co_return std::nullopt;
+  GODWIT_CO_CHECK(text);
+  // Some services ignore an unknown subresource, and list the bucket.
+  if (text->empty() || root_name(*text) == "ListBucketResult") co_return std::nullopt;
+  co_return *std::move(text);
+}
+
+Task<VersionCounts> SettingsReader::count_versions(const Context& context, std::string bucket) {
+  GODWIT_CO_TRY(Client* const client, client_for(bucket));
+  VersionCounts counts;
+  std::string position;
+  std::string previous_key;
+  for (int pages = 0; pages < kMaxCountedPages; ++pages) {
+    Call call{.operation = "list versions", .query = "versions=&encoding-type=url" + position};
+    GODWIT_CO_TRY(const std::string xml, co_await get_text(context, *client, call));
+    const std::optional<VersionsPage> page = parse_versions_page(xml);
+    if (!page) co_return fail(Code::corrupted, "the service's listing of versions is invalid");
+    for (const ListedVersion& version : page->versions) {
+      const bool is_latest = std::exchange(previous_key, version.entry.key) != version.entry.key;
+      if (version.is_delete_marker) continue;
+      if (!is_latest) ++counts.older;
+      if (is_latest && version.id != "null") ++counts.current;
+    }
+    position = page->continuation;
+    if (position.empty()) co_return counts;
+  }
+  counts.is_partial = true;
+  co_return counts;
+}
+
+}  // namespace godwit::s3
