@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/utf8.h"
+#include "group/request_channel.h"
 #include "objects/versions.h"
 #include "replica/replica_core.h"
 #include "replica/version_attributes.h"
@@ -112,6 +113,12 @@ Task<Tags> tags_of(const Object& object, const group::ReadResult& read) {
 }
 
 Task<Tags> local_tags_of(const Object& object, const group::ReadResult& read) {
+  // A target's copy of the record can be old or uncommitted, which only `max_staleness` allows.
+  const group::RequestChannel* const channel = object.bucket.group->requests();
+  if (channel != nullptr && !object.bucket.group->local_view().is_writer() &&
+      !channel->has_local_store(group::RequestKind::read)) {
+    co_return co_await tags_of(object, read);
+  }
   const Context context = object.bucket.operation_context();
   const std::string key = tag_record_key(object, version_of(read).written);
   const auto records = co_await object.bucket.group->local_view().records(context, key);

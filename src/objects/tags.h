@@ -32,8 +32,8 @@ inline constexpr BucketSetting kBucketTags{"tagging", {404, "NoSuchTagSet"}, nor
 
 /// Returns the latest tags of the version that a read of `object` returned.
 [[nodiscard]] Task<Tags> tags_of(const Object& object, const group::ReadResult& read);
-/// Like `tags_of`, but saves a round trip to the primary by reading this node's catalog, which can
-/// lag in an async or semi_sync group.
+/// Like `tags_of`, but reads this node's catalog if this node has the primary, or is within
+/// `max_staleness`.
 [[nodiscard]] Task<Tags> local_tags_of(const Object& object, const group::ReadResult& read);
 /// Replaces the tags of the version that a read of `object` returned. Moves no object data.
 /// REQUIRES: `allow_tag_changes` has succeeded for the bucket.

@@ -42,8 +42,8 @@ class LocalReads {
   [[nodiscard]] Member* leased_store() const;
   /// Returns this node's store if the store is a target within `max_staleness`, and otherwise null.
   [[nodiscard]] Member* recent_store() const;
-  /// Returns the store's versions of `key`, or nullopt if a version may be uncommitted. Call
-  /// after the read. Errors: catalog errors.
+  /// Returns the store's versions of `key`, or nullopt if a version may be uncommitted. The
+  /// read must then return one of these versions. Errors: catalog errors.
   [[nodiscard]] Task<NewestRecord> confirm_key(const Member& store, const std::string& key) const;
   /// Returns true if all of the store's changes in `range` are known to be committed. Call after
   /// the listing. Errors: catalog errors.

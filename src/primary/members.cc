@@ -15,6 +15,8 @@ namespace {
 constexpr Duration kBusyMembersInterval = std::chrono::milliseconds(50);
 constexpr Duration kIdleMembersInterval = std::chrono::milliseconds(500);
 constexpr Duration kRecordTimeout = std::chrono::seconds(3);
+/// Less than the silence that even a manual failover waits for.
+constexpr Duration kMaxSilenceForLeases = std::chrono::milliseconds(750);
 /// Lower limit of `max_failover_lag`, where it limits an absence or a round of catching up.
 constexpr Duration kMinLagLimit = std::chrono::seconds(10);
 
@@ -193,14 +195,19 @@ bool Members::is_required(const GroupState& state, const std::string& store) con
 }
 
 bool Members::grant_read_lease(const std::string& store) {
+  const MonoTime now = node_.world.mono_now();
   const bool is_settled = local_primary() != nullptr && node_.role.is_verified() &&
                           !progress_.is_in_doubt && !progress_.is_recording;
   if (!is_settled || !is_required(state_, store) || !takeover_.unmerged().empty()) return false;
   // Writes would have to wait for the lease of a store that is about to be dropped.
   if (is_lost(store) || lease_.node_of(store).is_stopping) return false;
+  // A store that has gone silent may be about to take over, and would not know of the lease.
+  const auto is_silent = [&](const std::string& target) {
+    return now - lease_.node_of(target).clock.arrival > kMaxSilenceForLeases;
+  };
+  if (std::ranges::any_of(in_sync(state_), is_silent)) return false;
   // Commits of old changes do not require a store in initial sync.
   if (!replicas_.peer(store)->has_synced()) return false;
-  const MonoTime now = node_.world.mono_now();
   ReadLease& lease = progress_.read_leases[store];
   // A write can time out before the lease expires. The next write must not wait all over again.
   if (lease.is_revoked && now < lease.until + kReadLeasePeriod) return false;
@@ -217,6 +224,12 @@ Duration Members::revoke_read_leases(const GroupState& next) {
     if (is_required(next, store)) continue;
     lease.is_revoked = true;
     left = std::max(left, lease.until - now);
+  }
+  if (replicas_.options().mode == Mode::async || replicas_.options().remote.empty()) return left;
+  // A store that has not answered this process may hold a lease of the previous one.
+  for (const std::string& store : without(in_sync(state_), in_sync(next))) {
+    if (replicas_.peer(store) == nullptr || !lease_.node_of(store).knows_epoch)
+      left = std::max(left, node_.role.since() + kReadLeasePeriod - now);
   }
   return left;
 }

@@ -415,6 +415,7 @@ class MultiNodeLease final : public PrimaryLease {
 
   /// Returns true if no target can hold a read lease of an earlier epoch or process.
   bool have_read_leases_ended() const {
+    if (replicas_.options().mode == Mode::async) return true;
     if (world_.mono_now() >= role_.since() + kReadLeasePeriod) return true;
     return std::ranges::all_of(role_.state().members, [this](const MemberState& member) {
       if (!member.is_in_sync() || member.name == own_.name()) return true;

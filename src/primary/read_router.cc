@@ -11,13 +11,15 @@
 namespace godwit::primary {
 namespace {
 
+/// How long a read waits for a store when another store can serve the read too.
+constexpr Duration kUnresponsive = std::chrono::seconds(1);
+
 std::unexpected<Error> no_target() {
   return fail(Error(Code::unavailable, "no target can serve the read now").with(Retry::later));
 }
 
 /// Returns how long to wait for one store before also querying the next.
 Duration hedge_delay(ReadPreference preference, const std::vector<Member*>& order) {
-  constexpr Duration kUnresponsive = std::chrono::seconds(1);
   constexpr Duration kMaxDelay = std::chrono::milliseconds(100);
   constexpr Duration kMinDelay = std::chrono::milliseconds(2);
   if (preference != ReadPreference::any) return kUnresponsive;
@@ -42,6 +44,29 @@ void keep_cancellable(std::unique_ptr<Body>& body, CancelSource cancel) {
     std::unique_ptr<Body> inner;
   };
   if (body) body = std::make_unique<Owner>(std::move(body), std::move(cancel));
+}
+
+asio::awaitable<void> cancel_when_slow(World& world, CancelSource& read, CancelToken ended) {
+  if (co_await world.sleep_until(world.mono_now() + kUnresponsive, std::move(ended))) read.cancel();
+}
+
+/// Reads from `store`, and gives up if the store does not respond in time. A deadline would also
+/// limit the download of the body.
+template <class T, class Local>
+Task<T> read_unless_slow(const Context& context, Member& store, const Local& local) {
+  CancelSource cancel(context.cancel());
+  CancelSource ended;
+  TaskGroup timer(context.world().executor());
+  timer.spawn(cancel_when_slow(context.world(), cancel, ended.token()));
+  const Context call = context.with_cancel(cancel.token());
+  Result<T> result = co_await local(call, store);
+  ended.cancel();
+  co_await timer.join();
+  if (cancel.token().cancelled()) co_return fail(Code::timed_out, "the store is too slow");
+  if constexpr (std::is_same_v<T, group::ReadResult>) {
+    if (result) keep_cancellable(result->object.body, std::move(cancel));
+  }
+  co_return result;
 }
 
 /// Returns the primary's versions of `key`, or nullopt if its catalog may not match its store.
@@ -170,13 +195,15 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
   }
   const auto own_store = [&] { return local_store(group::RequestKind::download, key, options); };
   if (Member* const store = own_store()) {
-    Result<T> result = co_await local(context, *store);
     const Result<NewestRecord> committed = co_await local_reads_.confirm_key(*store, key);
-    const bool is_confirmed = committed && *committed && is_wanted(result, **committed);
-    if (is_final(result) && is_confirmed && own_store() == store) {
-      node_.world.mark(local_reads_.leased_store() ? "a target reads under its lease"
-                                                   : "a target reads within max_staleness");
-      co_return result;
+    if (committed && *committed) {
+      Result<T> result = co_await read_unless_slow<T>(context, *store, local);
+      const bool has_state = result || replica::is_not_found(result);
+      if (has_state && is_wanted(result, **committed) && own_store() == store) {
+        node_.world.mark(local_reads_.leased_store() ? "a target reads under its lease"
+                                                     : "a target reads within max_staleness");
+        co_return result;
+      }
     }
   }
   const ReadPreference preference = options.preference.value_or(default_preference_);

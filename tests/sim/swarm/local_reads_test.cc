@@ -10,6 +10,8 @@ using testing::Values;
 
 constexpr Duration kBound = 5s;
 constexpr Duration kRoundTrip = 100ms;
+constexpr const char* kTagging =
+    "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>";
 
 class StaleReads : public ScriptedTest {
  protected:
@@ -184,6 +186,21 @@ TEST_P(LeasedReads, are_not_extended_by_a_freeze) {
   set_reachable("b", false);
   expect_no_stale_read();
   EXPECT_NE(read_at("b"), "old");
+}
+
+TEST_P(LeasedReads, go_to_the_primary_if_the_store_hangs) {
+  cluster_.set_stalled("b", true);
+  const MonoTime sent = world_.mono_now();
+  EXPECT_EQ(send({Verb::get, "docs", "k"}, "b").status, Status::ok);
+  EXPECT_LT(world_.mono_now() - sent, 1500ms);
+  cluster_.set_stalled("b", false);
+}
+
+TEST_P(LeasedReads, take_changed_tags_from_the_primary) {
+  ASSERT_EQ(send_unjudged({.method = "PUT", .target = "/docs/k?tagging", .body = kTagging}).status,
+            200U);
+  settle();
+  EXPECT_GE(time_for("b", {"GET", "/docs/k"}), kRoundTrip);
 }
 
 class SpareTargets : public LeasedReads {};
