@@ -31,6 +31,15 @@ bool expects_object(const catalog::Entry& entry) {
   return !entry.record.versions.empty() && entry.stored.gap != catalog::Gap::skipped;
 }
 
+/// Returns true if `offer` adds nothing to the row `own`, and its sender has yet to receive the
+/// row's version. The change feed then notifies the sender, so the key can keep its position. A new
+/// position would count as uncommitted, and delay the key's next read or versioned write.
+bool is_outdated_echo(const catalog::Record& offer, const catalog::Record& own,
+                      const catalog::VersionVector& clock) {
+  return own.versions.size() == 1 && own.hidden.empty() &&
+         !offer.context.covers(own.versions.front().dot) && seen(own, clock).covers(offer.context);
+}
+
 /// Records `offer` without touching the store. REQUIRES: the store has no object for the key.
 Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& changes,
                           const catalog::FeedEntry& offer) {
@@ -124,7 +133,9 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       if (is_settled && skippable.contains(offer.key) && !expects_object(old)) {
         GODWIT_CHECK(take_skipped(tables, changes, offer));
       } else if (is_settled && !needs_store) {
-        GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
+        const bool is_echo = is_primary && core_.roles.has_primary &&
+                             is_outdated_echo(offer.record, old.record, tables.self().clock);
+        if (!is_echo) GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
         remaining.push_back(std::move(offer));
       }

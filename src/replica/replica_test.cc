@@ -203,7 +203,7 @@ class ReplicaTest : public testing::Test {
   Context context_{world_};
   kv::SimEngine engine_{[this] { return world_.random(); }};
   HybridClock clock_{std::chrono::minutes(1), {}};
-  const Roles roles_ = {};
+  Roles roles_;
   FailureLog failures_{world_, null_log()};
   Duration late_write_window_ = {};
   bool is_emptied_ = false;  ///< empties the next store that is checked
@@ -328,6 +328,17 @@ TEST_F(ReplicaTest, a_copy_whose_result_failed_to_commit_is_resolved_before_the_
   stop(b_);
   start(b_);
   EXPECT_EQ(b_.replica->uncommitted_writes(), 0U);
+}
+
+TEST_F(ReplicaTest, a_peer_s_outdated_change_leaves_an_overwritten_key_at_its_feed_position) {
+  put_everywhere("k", "1");
+  const catalog::FeedEntry echo = run(b_.replica->read_key(context_, "k")).value();
+  put(a_, "k", "2");
+  const catalog::FeedEntry current = run(a_.replica->read_key(context_, "k")).value();
+  roles_.has_primary = true;
+  roles_.primary = a_.name;
+  EXPECT_TRUE(run(a_.replica->applier().apply_metadata_only(context_, {echo}))->empty());
+  EXPECT_EQ(run(a_.replica->read_key(context_, "k"))->position, current.position);
 }
 
 TEST_F(ReplicaTest, only_a_later_epoch_keeps_a_former_primary_s_version_out_of_the_history) {
