@@ -286,7 +286,8 @@ Result<std::map<std::string, WallTime>> parse_bucket_list(std::string_view xml) 
       WallTime created{};
       const auto take = [&](std::string_view name, std::string_view raw) {
         if (name == "Name") return read_text(raw, bucket);
-        return name != "CreationDate" || read_time(raw, created);
+        // MinIO reports the year 1 for a bucket that began as a plain directory.
+        return name != "CreationDate" || raw.starts_with("0001-") || read_time(raw, created);
       };
       if (!read_children(reader, take) || bucket.empty()) return false;
       buckets[bucket] = created;
