@@ -8,6 +8,7 @@
 
 #include "gateway/version_xml.h"
 #include "objects/import_state.h"
+#include "objects/lifecycle.h"
 #include "world/for_each.h"
 
 namespace godwit::gateway {
@@ -17,6 +18,8 @@ namespace {
 constexpr Duration kImportScanInterval = std::chrono::minutes(1);
 constexpr Duration kFirstImportRetry = std::chrono::milliseconds(250);
 constexpr Duration kMaxImportRetry = std::chrono::seconds(30);
+/// Missing permissions last until an operator acts, and the service may bill each attempt.
+constexpr Duration kMaxDeniedImportRetry = std::chrono::minutes(15);
 constexpr std::size_t kConcurrentImports = 8;
 constexpr std::size_t kConcurrentLockImports = 16;
 const std::string kImportRequestId = "import";
@@ -71,14 +74,16 @@ asio::awaitable<void> BucketImporter::join() {
 
 asio::awaitable<void> BucketImporter::run() {
   const Context& context = group_.context;
+  Duration pause = kFirstImportRetry;
   do {
     const Result<void> started = co_await start_imports();
     if (group_.failures != nullptr)
       group_.failures->record({"find buckets to import", ""}, started);
+    pause = started ? kFirstImportRetry : std::min(pause * 3 / 2, kMaxImportRetry);
     if (!started) continue;
     const MonoTime next = world_.mono_now() + kImportScanInterval;
     if (!co_await buckets_.import_wanted().wait(context, next)) break;
-  } while (co_await context.sleep(kFirstImportRetry));
+  } while (co_await context.sleep(pause));
 }
 
 Task<void> BucketImporter::start_imports() {
@@ -94,8 +99,7 @@ asio::awaitable<void> BucketImporter::import_until_done(std::string name) {
   const Context& context = group_.context;
   const auto has_room = [this] { return running_ < kConcurrentImports; };
   std::string locked_until;
-  for (Duration pause = kFirstImportRetry; co_await attempt_ended_.wait_until(context, has_room);
-       pause = std::min(2 * pause, kMaxImportRetry)) {
+  for (Duration pause = kFirstImportRetry; co_await attempt_ended_.wait_until(context, has_room);) {
     ++running_;
     const Result<void> imported = co_await import_bucket(name, locked_until);
     --running_;
@@ -103,6 +107,8 @@ asio::awaitable<void> BucketImporter::import_until_done(std::string name) {
     if (group_.failures != nullptr)
       group_.failures->record({fmt::format("import the settings of '{}'", name), ""}, imported);
     if (imported || !co_await context.sleep(pause)) break;
+    const bool is_denied = imported.error().code() == Code::permission_denied;
+    pause = std::min(2 * pause, is_denied ? kMaxDeniedImportRetry : kMaxImportRetry);
   }
   unfinished_.erase(name);
 }
@@ -122,14 +128,7 @@ Task<void> BucketImporter::import_bucket(const std::string& name, std::string& l
   if (plan.versioning.has_lock) GODWIT_CO_CHECK(co_await import_locks(bucket, locked_until));
   for (const ImportPlan::Setting& setting : plan.settings)
     GODWIT_CO_CHECK(co_await import_setting(bucket, setting, plan.not_imported));
-  const bool has_policy =
-      std::ranges::any_of(plan.settings, [](const auto& each) { return each.kind.grants_access; });
   const Buckets::Edit finish = [&](Fields& fields) {
-    // An earlier import may have closed the bucket for a reason that is gone.
-    if (!has_policy && fields.contains("policy") && fields["policy"].contains(kClosingStatement)) {
-      fields.erase("policy");
-      fields.erase("policy_mac");
-    }
     finish_import(fields, before, plan.not_imported);
   };
   co_return to_result(co_await buckets_.edit(name, kImportRequestId, finish));
@@ -176,9 +175,15 @@ Task<void> BucketImporter::import_setting(const Bucket& bucket, const ImportPlan
   const char* const field = setting.kind.field;
   const Fields& fields = bucket.state->settings->fields;
   const auto own = fields.find(field);
-  if (own != fields.end() && !own->second.contains(kClosingStatement)) {
+  if (own != fields.end()) {
     if (own->second != setting.document)
       not_imported.push_back(fmt::format("{}: godwit keeps its own setting, which differs", field));
+    co_return Result<void>();
+  }
+  // An owner may have deleted the setting, and must not find the bucket public or expiring again.
+  const bool may_open = setting.kind.grants_access && !setting.document.contains(kClosingStatement);
+  if (has_import(fields) && (may_open || std::string_view(field) == kLifecycle.field)) {
+    not_imported.push_back(fmt::format("{}: only the first import adds this setting", field));
     co_return Result<void>();
   }
   S3Result<void> set =

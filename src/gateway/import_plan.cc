@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "gateway/version_xml.h"
 #include "objects/cors.h"
 #include "objects/lifecycle.h"
@@ -151,7 +152,11 @@ class ImportPlanner {
     const bool is_public = policy && policy->is_public();
     const Role role = text && may_deny(*text) ? Role::protection : Role::convenience;
     GODWIT_CO_TRY(const auto block, co_await read("publicAccessBlock"));
-    if (is_public && unreadable_.contains("publicAccessBlock")) {
+    // The two settings are written one after the other, and the bucket must not be public between.
+    const bool may_be_blocked =
+        unreadable_.contains("publicAccessBlock") ||
+        (block && equals_ignoring_case(s3::find_text(*block, "RestrictPublicBuckets"), "true"));
+    if (is_public && may_be_blocked) {
       omit("policy", "the policy is public, but the service may block public access", role);
     } else if (text) {
       add(kPolicySetting, *text, role);

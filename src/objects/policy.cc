@@ -271,6 +271,9 @@ bool meets_source_condition(const PolicyCondition& condition, std::string_view a
   return std::ranges::any_of(condition.networks, has_source) != condition.is_negated;
 }
 
+/// Replaces "*" while a public access block applies, which an owner can lift. Matches no key's ID.
+constexpr const char* kBlockedEveryone = "(everyone)";
+
 bool allows_everyone(const PolicyStatement& statement) {
   return statement.effect == PolicyEffect::allow && statement.principals.contains("*");
 }
@@ -360,7 +363,8 @@ bool BucketPolicy::is_public() const {
 
 void BucketPolicy::revoke_from_everyone() {
   for (PolicyStatement& statement : statements) {
-    if (statement.effect == PolicyEffect::allow) statement.principals.erase("*");
+    if (statement.effect == PolicyEffect::allow && statement.principals.erase("*") > 0)
+      statement.principals.insert(kBlockedEveryone);
   }
 }
 
@@ -372,7 +376,8 @@ bool BucketPolicy::publishes_by_tag(std::string_view key, const Tags& tags) cons
   };
   // Only an Allow can have a condition on a tag.
   return std::ranges::any_of(statements, [&](const PolicyStatement& statement) {
-    return statement.principals.contains("*") &&
+    return (statement.principals.contains("*") ||
+            statement.principals.contains(kBlockedEveryone)) &&
            matches_any_wildcard(statement.resources, resource) &&
            std::ranges::any_of(statement.conditions, is_met);
   });

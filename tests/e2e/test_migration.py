@@ -129,6 +129,11 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     when_served(s3.list_objects_v2, Bucket="restricted")
     assert not s3.get_bucket_policy_status(Bucket="public")["PolicyStatus"]["IsPublic"]
 
+    # Nor does another import make the bucket public again.
+    daemon.cli("bucket", "import", "public")
+    eventually(lambda: "only the first import" in losses(daemon, "public"))
+    assert not s3.get_bucket_policy_status(Bucket="public")["PolicyStatus"]["IsPublic"]
+
     # The current object survives a delete at the other site too.
     s3.delete_object(Bucket="versioned", Key="k")
     daemon.wait_settled()
