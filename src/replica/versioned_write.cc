@@ -163,7 +163,6 @@ Task<Label> VersionedWrite::begin_version(HybridTime time) {
         fmt::format("the key is {} bytes too long to have versions", size - kLongestKey));
   }
 
-  if (next.is_null) GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   if (!current_) co_return next;
   const Label replaced = Label::of(*current_);
   const std::string copy_key = version_key(key_, replaced.id);
@@ -214,6 +213,7 @@ Task<Written> VersionedWrite::execute() {
     GODWIT_CO_CHECK(co_await rewrite(again->version));
   } else if (const auto* const after = std::get_if<Tidy>(&operation)) {
     GODWIT_CO_CHECK(co_await tidy(after->deleted));
+    GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   } else if (is_any<Settle>(operation)) {
     GODWIT_CO_CHECK(co_await settle(time));
   } else {
@@ -224,18 +224,17 @@ Task<Written> VersionedWrite::execute() {
 
 Task<Written> VersionedWrite::delete_current(HybridTime time) {
   if (policy_.state != Versioning::off) co_return co_await add_marker(time);
+  GODWIT_CO_CHECK(co_await replica_.history.keep_current(context_, held_, time));
+  GODWIT_CO_TRY(Written written, co_await remove_key(time));
   // The bucket may have versioning by the time that a former primary returns with an object.
   if (!request_.options.bucket.empty()) GODWIT_CO_CHECK(co_await remove_unseen_nulls());
-  GODWIT_CO_CHECK(co_await replica_.history.keep_current(context_, held_, time));
-  co_return co_await remove_key(time);
+  co_return written;
 }
 
 Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, HybridTime time) {
   GODWIT_CO_TRY(const std::optional<Label> version, co_await find_version(request.version));
   if (version && is_current(*version) && policy_.state == Versioning::off)
     co_return co_await delete_current(time);
-  if (request.version == kNullVersion && policy_.state != Versioning::off)
-    GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   if (version) {
     GODWIT_CO_CHECK(co_await remove_version(*version, request));
   } else {
@@ -248,6 +247,8 @@ Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, Hybri
       GODWIT_CO_CHECK(co_await remove(version_key(key_, request.version)));
     }
   }
+  if (request.version == kNullVersion && policy_.state != Versioning::off)
+    GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   co_return unchanged_key(time, version);
 }
 
@@ -296,12 +297,16 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
   co_return co_await remove(attribute_key(Attribute::lock, key_, version.written()));
 }
 
+/// Defeats the null versions that only a former primary holds. They may have been acknowledged, so
+/// call this only after the operation that replaces them has taken effect.
 Task<void> VersionedWrite::remove_unseen_nulls() {
   // A null version in a bucket with object lock may be locked.
   if (!request_.may_miss_versions || policy_.has_lock) co_return Result<void>();
   std::string tombstone = version_key(key_, kAnyNullVersion);
   if (tombstone.size() > kLongestKey) co_return Result<void>();  // the key can have no history
-  co_return co_await remove(std::move(tombstone));
+  Result<void> removed = co_await remove(std::move(tombstone));
+  if (!removed) co_return fail(std::move(removed).error().with(Outcome::unknown));
+  co_return removed;
 }
 
 /// Deletes the null versions and markers that the null version or marker `id` has replaced.

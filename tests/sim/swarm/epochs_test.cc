@@ -642,6 +642,22 @@ INSTANTIATE_TEST_SUITE_P(, HiddenNullVersion,
                                 Variant{Mode::async, 2, kOneNode, "Suspended"}),
                          PrintToStringParamName());
 
+TEST_P(HiddenNullVersion, survives_a_put_that_fails_at_the_new_primary) {
+  put("old");
+  settle();
+  isolate_targets();
+  put("hidden");
+  fail_over();
+  // The checksum of a streamed body fails only after the write has begun.
+  const test::S3Request damaged{.method = "PUT",
+                                .target = "/docs/k",
+                                .body = std::string(transfer::kMaxBufferedBody + 1, 'x'),
+                                .headers = {{"content-md5", "1B2M2Y8AsgTpgAmY7PhCfg=="}}};
+  EXPECT_EQ(send_unjudged(damaged).status, 400U);
+  bring_back();
+  EXPECT_EQ(read(), "hidden");
+}
+
 TEST_P(HiddenNullVersion, does_not_return_after_the_new_primary_has_deleted_the_null_version) {
   settle();
   isolate_targets();
