@@ -144,6 +144,8 @@ Task<void> Members::drop(const Context& context, const StoreNames& targets) {
 }
 
 Task<void> Members::drop_all(const Context& context) {
+  // A deposed primary finds no target to drop, but its successor lacks the write.
+  if (lease_.locate_primary().local == nullptr) co_return fail(primary_changed());
   // Name every target, because more of them can enter the set before `drop` has its lock.
   StoreNames targets;
   bool is_needed = false;
