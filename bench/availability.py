@@ -24,7 +24,7 @@ from support.daemon import GROUP, Daemon  # noqa: E402
 from support.etcd import Etcd  # noqa: E402
 from support.fake_s3 import CREDENTIALS, FakeS3, RateLimit, hold_until, refuse  # noqa: E402
 from support.regions import GROUP as REGIONS_GROUP  # noqa: E402
-from support.regions import Regions  # noqa: E402
+from support.regions import Regions, reroute  # noqa: E402
 from support.relay import Relay  # noqa: E402
 from support.sick_disk import SickDisk  # noqa: E402
 
@@ -59,12 +59,12 @@ class Lab:
     def with_regions(self):
         """Starts three daemons and etcd. The client uses the daemon of the primary, sgp1."""
         def through_relays(region):
-            def replace(match):
-                relay = self.stack.enter_context(Relay(int(match[1]), round_trip=ROUND_TRIP))
-                if "sgp1" in (region, self.regions.region_at(int(match[1]))):
+            def url_for(port):
+                relay = self.stack.enter_context(Relay(port, round_trip=ROUND_TRIP))
+                if "sgp1" in (region, self.regions.region_at(port)):
                     self.links_of_primary.append(relay)
-                return f'node = "{relay.endpoint}"'
-            return lambda config: re.sub(r'node = "http://127.0.0.1:(\d+)"', replace, config)
+                return relay.endpoint
+            return lambda config: reroute(config, url_for)
 
         def make_daemon(name):
             daemon = self.stack.enter_context(Daemon(self.binary, self.home, name))

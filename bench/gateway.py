@@ -217,7 +217,7 @@ def godwit(urls, mode="async"):
     home, (api, port) = tempfile.mkdtemp(dir=LAB), free_ports(2)
     config = f'[node]\ndata_dir = "{home}/data"\n[api]\nlisten = "127.0.0.1:{api}"\n'
     config += "".join(f'[stores.s{i}]\nurl = "{url.format(home=home)}"\n' for i, url in enumerate(urls))
-    targets = ", ".join(f'{{ store = "s{i}", sync_timeout_seconds = 240 }}' for i in range(1, len(urls)))
+    targets = ", ".join(f'{{ store = "s{i}", sync_timeout = "4m" }}' for i in range(1, len(urls)))
     config += (f'[groups.g]\nprimary = "s0"\ntargets = [{targets}]\nmode = "{mode}"\n'
                # RGW shares the cores and may stall for seconds, which must not trigger a failover.
                'failover_check_timeout = "20s"\nfailover_detection_window = "30s"\n'

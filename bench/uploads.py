@@ -12,7 +12,6 @@ import contextlib
 import hashlib
 import os
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
@@ -24,7 +23,7 @@ from support.daemon import Daemon  # noqa: E402
 from support.etcd import Etcd  # noqa: E402
 from support.gateway import KEY, KEY_SECTION, MIB, SECRET, client_of  # noqa: E402
 from support.ports import release_ports, reserve_port  # noqa: E402
-from support.regions import GROUP, REGIONS, Regions  # noqa: E402
+from support.regions import GROUP, REGIONS, Regions, reroute  # noqa: E402
 from support.relay import Relay  # noqa: E402
 from support.wait import eventually  # noqa: E402
 
@@ -54,12 +53,12 @@ class Cluster(contextlib.ExitStack):
             self.regions.extra[region] = (f'[s3]\nlisten = "{address}"\n{KEY_SECTION}'
                                           '[s3.buckets.bucket]\ngroup = "documents"\n')
 
-        def add_relay(match):
-            self.relays.append(self.enter_context(Relay(match[1], **link)))
-            return f'node = "{self.relays[-1].endpoint}"'
+        def add_relay(port):
+            self.relays.append(self.enter_context(Relay(port, **link)))
+            return self.relays[-1].endpoint
 
         def edit(config):
-            return re.sub('node = "(.*?)"', add_relay, config) if link else config
+            return reroute(config, add_relay) if link else config
 
         self.regions.start(etcd, group='mode = "semi_sync"\n', edit=lambda _: edit)
 

@@ -71,10 +71,10 @@ struct ReplicaTarget {
   /// Maximum wait for this target's acknowledgement while the target receives no data.
   Duration sync_timeout = std::chrono::seconds(30);
   /// After this many failed attempts a write becomes a dead letter (godwit/review.h) and is retried
-  /// after `longest_retry_delay`, which doubles up to a day. Attempts in an outage do not count.
+  /// after `max_retry_delay`, which doubles up to a day. Attempts in an outage do not count.
   std::uint32_t max_retry_attempts = 8;
   Duration retry_delay = std::chrono::seconds(1);  ///< doubles with each attempt
-  Duration longest_retry_delay = std::chrono::seconds(60);
+  Duration max_retry_delay = std::chrono::seconds(60);
   /// Maximum number of concurrent copies from each other store, 1 to 768. Below this limit, the
   /// number adapts to the link and the stores.
   std::size_t workers = 768;

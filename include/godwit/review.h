@@ -19,7 +19,7 @@ enum class ReviewKind : std::uint8_t {
   conflict,
   /// A store rejects a write: it cannot hold the key, or `max_retry_attempts` attempts failed.
   dead_letter,
-  /// The object was deleted externally from one store after `Detection::most_removals` was
+  /// The object was deleted externally from one store after `Detection::max_deletes_per_hour` was
   /// exceeded. The other stores still hold the object.
   removal
 };

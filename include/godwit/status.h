@@ -182,7 +182,7 @@ struct GroupStatus {
   std::uint64_t conflicts = 0;  ///< archived losers of conflicts; counts up to 1000 per store
   std::uint64_t removals_held = 0;
   /// Objects that another program is still writing to the primary. They are imported when they stop
-  /// changing, or after `Detection::longest_settle`.
+  /// changing, or after `Detection::max_settle`.
   std::uint64_t being_written = 0;
   std::uint64_t writes_degraded = 0;          ///< writes accepted with too few target acks
   std::optional<Refusal> refusal;             ///< set until a put succeeds again

@@ -135,7 +135,7 @@ struct FailoverConfig {
   Duration detection_window = std::chrono::milliseconds(1500);
   // Rate limits for automatic failover. Manual failovers count toward them but are never blocked.
   Duration cooldown = std::chrono::minutes(5);  ///< minimum time between failovers
-  std::uint32_t most_per_day = 5;               ///< maximum failovers per UTC day
+  std::uint32_t max_per_day = 5;                ///< maximum failovers per UTC day
   /// A target is promoted automatically only if the oldest change that it lacks was made at most
   /// this long before the primary's last change.
   Duration max_lag = std::chrono::seconds(60);
@@ -149,16 +149,16 @@ struct Detection {
   /// object is restored.
   bool others_write = false;
   /// Applies external deletes to all stores, instead of keeping or restoring the object.
-  bool propagate_removals = false;
+  bool propagate_deletes = false;
   /// Rate limit for propagated deletes: this many in a burst, and this many more per hour. Further
   /// deletes await review (ReviewKind::removal), so that emptying one store by mistake does not
   /// empty the others.
-  std::uint64_t most_removals = 1000;
+  std::uint64_t max_deletes_per_hour = 1000;
   /// An object modified less than this long ago is imported later, because it may be incomplete.
   Duration settle{};
   /// The maximum delay that `settle` can cause. An object that keeps changing is imported this long
   /// after it was first seen.
-  Duration longest_settle = std::chrono::minutes(5);
+  Duration max_settle = std::chrono::minutes(5);
 };
 
 /// The result of checking a key for an external change.
@@ -168,7 +168,7 @@ enum class ExternalChange : std::uint8_t {
   written,    ///< an external write was imported
   removed,    ///< an external delete was imported
   kept,       ///< deleted externally at this store; the other stores keep their copies
-  held        ///< the delete awaits review; see Detection::most_removals
+  held        ///< the delete awaits review; see Detection::max_deletes_per_hour
 };
 
 /// Returns the name used in logs and JSON, such as "own_write".

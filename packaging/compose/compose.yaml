@@ -16,7 +16,7 @@ x-godwit: &godwit
 x-node: &node
   <<: *godwit
   restart: unless-stopped
-  stop_grace_period: 60s # longer than `drain`
+  stop_grace_period: 60s # longer than `drain_timeout`
   networks: [default, etcd]
   depends_on:
     init: { condition: service_completed_successfully }

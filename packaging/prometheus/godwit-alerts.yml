@@ -196,7 +196,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }}: external removals exceeded `most_removals`; {{ $value }} removals need review"
+          summary: "{{ $labels.group }}: external removals exceeded `max_deletes_per_hour`; {{ $value }} removals need review"
           action: >-
             The other stores still have these objects. `godwit review --group {{ $labels.group }} --kind removal` lists
             them; `restore` puts them back, `drop` removes them everywhere.

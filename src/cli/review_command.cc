@@ -169,7 +169,7 @@ conflict     A version lost a conflict. It is kept for `conflict_retention`, or 
              the `manual` policy. restore: write the version again and archive the current version.
              drop: delete the version permanently.
 dead_letter  A store keeps rejecting a write. retry: try the write again now.
-removal      An external tool removed more than `most_removals` objects from one store. The other
+removal      An external tool removed more than `max_deletes_per_hour` objects from one store. The other
              stores keep the object. restore: copy it back. drop: remove it from all stores.
 
 Each daemon lists only the stores that it serves.

@@ -31,7 +31,7 @@ Result<void> HybridClock::observe(HybridTime remote, WallTime now) {
             Code::precondition_failed,
             fmt::format("a remote timestamp is {} ahead of the local clock; at most {} is accepted",
                         format_duration(remote.wall() - now), format_duration(max_drift_)))
-            .with_hint("synchronize the clocks of both machines, or raise max_clock_drift"));
+            .with_hint("synchronize the clocks of both machines"));
   }
   last_ = remote;
   return {};

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <toml++/toml.h>
 #include <algorithm>
+#include <limits>
 #include <ranges>
 
 #include "base/suggest.h"
@@ -24,6 +25,32 @@ template <class T, class Less>
 std::vector<std::string> names_of(const std::map<std::string, T, Less>& by_name) {
   const auto names = std::views::keys(by_name);
   return {names.begin(), names.end()};
+}
+
+/// Returns `port` plus a group's `nodes_port_offset`.
+Result<std::uint16_t> shifted(std::uint16_t port, std::uint32_t offset) {
+  const std::uint32_t limit = std::numeric_limits<std::uint16_t>::max() - port;
+  if (offset <= limit) return static_cast<std::uint16_t>(port + offset);
+  return fail(Code::invalid_argument,
+              fmt::format("'nodes_port_offset' must be from 0 to {}", limit));
+}
+
+/// Returns the URL at which the other nodes of a group reach `node`.
+Result<std::string> peer_url(const NodeEntry& node, std::uint32_t port_offset) {
+  GODWIT_TRY(http::Url url, http::parse_url(node.url));
+  GODWIT_TRY(url.endpoint.port, shifted(url.endpoint.port, port_offset));
+  return url.endpoint.to_string() + (url.target == "/" ? "" : url.target);
+}
+
+/// Returns the address on which `node` listens for the other nodes of a group.
+Result<std::string> peer_listen_address(const NodeEntry& node, std::uint32_t port_offset) {
+  GODWIT_TRY(const http::Url url, http::parse_url(node.url));
+  ListenAt at = listen_for(url.endpoint.host, url.endpoint.port);
+  if (!node.listen.empty()) {
+    GODWIT_TRY(at, parse_listen(node.listen));
+  }
+  GODWIT_TRY(at.port, shifted(at.port, port_offset));
+  return at.to_string();
 }
 
 /// Reads one file. Every error names the file, the line and the key.
@@ -52,24 +79,23 @@ class Reader : private TableReader {
   Result<void> read_named(const toml::node* tables, const std::string& path, ReadMember read_one) {
     return for_each_table(tables, path, std::bind_front(read_one, this));
   }
-  Result<void> read_target(const toml::node& node, const std::string& group,
-                           ReplicationConfig& into);
-  Result<void> read_replica(const toml::node& node, const std::string& group,
-                            ReplicationConfig& into);
-  Result<void> read_primary(const toml::table& table, GroupDraft& draft);
-  Result<void> read_coordinator(const toml::table& table, GroupDraft& draft);
-  /// Calls `read` for each table in the array `key`, if present.
-  Result<void> read_stores(const toml::table& table, const char* key,
-                           const std::function<Result<void>(const toml::node&)>& read) const;
+  Result<void> read_members(const toml::table& table, GroupDraft& draft);
+  Result<void> read_targets(const toml::node& targets, GroupDraft& draft);
+  Result<void> read_node_link(const toml::table& table, GroupDraft& draft) const;
+  Result<void> read_coordinator(const toml::table& table, GroupDraft& draft) const;
   Result<void> read_detection(const toml::table& table, GroupDraft& draft) const;
-  /// Looks up [stores.`name`], to which the key `key` of `table` refers.
-  Result<StoreSpec*> find_store(const std::string& name, const toml::table& table, const char* key);
-  Result<void> apply_compression(StoreSpec& store, const TargetDraft& draft,
-                                 const toml::node& node) const;
+  /// Checks that [stores.`name`] exists. The key `key` of `table` refers to that store.
+  Result<void> check_store(const std::string& name, const toml::table& table,
+                           const char* key) const;
+  /// Fills in the location of `member`, a StoreConfig or a ReplicaTarget that has only its name.
+  template <class Member>
+  Result<void> locate(Member& member, const toml::table& table, const char* key,
+                      std::uint32_t port_offset) const;
 
   const std::string& working_directory_;
   Config& config_;
   std::map<std::string, NodeEntry> nodes_;
+  std::map<std::string, std::string> node_of_store_;
 };
 
 Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
@@ -83,9 +109,8 @@ Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
 
 Result<std::map<std::string, NodeEntry>> Reader::read_nodes(const toml::table& root) {
   GODWIT_CHECK(read_named(root.get("nodes"), "nodes", &Reader::read_node));
-  // A reload compares the settings that are derived from these tables, not the tables themselves.
-  std::erase_if(config_.settings,
-                [](const auto& entry) { return entry.first.starts_with("nodes."); });
+  // A reload must ignore the overrides of other nodes, and sees those of this node in their effect.
+  std::erase_if(config_.settings, [](const auto& entry) { return !entry.first.ends_with(".url"); });
   return nodes_;
 }
 
@@ -100,6 +125,18 @@ Result<void> Reader::read_node(const std::string& name, const toml::node& node) 
 Result<void> Reader::read_store(const std::string& name, const toml::node& node) {
   StoreDraft draft;
   GODWIT_CHECK(read_table(node, store_keys(), "stores." + name, draft));
+  const std::string& default_region = draft.node.empty() ? name : draft.node;
+  config_.regions[name] = draft.region.empty() ? default_region : draft.region;
+  if (!draft.node.empty()) {
+    if (!nodes_.contains(draft.node)) {
+      return error_at(*node.as_table()->get("node"),
+                      fmt::format("'node': there is no [nodes.{}]", draft.node),
+                      nodes_.empty() ? "add that table, or remove the key"
+                                     : suggest(draft.node, names_of(nodes_)));
+    }
+    node_of_store_[name] = draft.node;
+    if (draft.node != config_.node.name) return {};
+  }
   if (draft.url.empty()) {
     return error_at(node, fmt::format("[stores.{}] has no url", name), "add url = \"s3://BUCKET\"");
   }
@@ -121,94 +158,87 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
   return {};
 }
 
-Result<StoreSpec*> Reader::find_store(const std::string& name, const toml::table& table,
-                                      const char* key) {
-  const auto found = config_.stores.find(name);
-  if (found != config_.stores.end()) return &found->second;
+Result<void> Reader::check_store(const std::string& name, const toml::table& table,
+                                 const char* key) const {
+  if (config_.regions.contains(name)) return {};
   const toml::node& node = table.contains(key) ? *table.get(key) : table;
   if (name.empty())
     return error_at(node, fmt::format("'{}' is missing", key), fmt::format("{} = \"STORE\"", key));
   return error_at(node, fmt::format("'{}': there is no [stores.{}]", key, name),
-                  suggest(name, names_of(config_.stores)));
+                  suggest(name, names_of(config_.regions)));
 }
 
-/// Returns the name used in errors and reloads, such as "groups.G.targets.NAME".
-std::string path_of_store(const toml::node& node, const std::string& group,
-                          const std::string& list) {
-  const toml::table* table = node.as_table();
-  std::string name;
-  if (table != nullptr) name = (*table)["name"].value_or((*table)["store"].value_or(std::string()));
-  return fmt::format("groups.{}.{}{}{}", group, list, name.empty() ? "" : ".", name);
-}
-
-/// Copies a target's `compression` to its [stores.NAME] entry, so that every reader decompresses.
-Result<void> Reader::apply_compression(StoreSpec& store, const TargetDraft& draft,
-                                       const toml::node& node) const {
-  if (draft.compression.empty()) return {};
-  std::string& option = store.options["compression"];
-  if (!option.empty() && option != draft.compression) {
-    return error_at(
-        node, fmt::format("'compression': [stores.{}] already sets '{}'", draft.store, option),
-        "set compression in one place only");
+template <class Member>
+Result<void> Reader::locate(Member& member, const toml::table& table, const char* key,
+                            std::uint32_t port_offset) const {
+  GODWIT_CHECK(check_store(member.name, table, key));
+  if (!nodes_.empty() && !node_of_store_.contains(member.name)) {
+    return error_at(*table.get(key), fmt::format("[stores.{}] has no 'node'", member.name),
+                    "with [nodes], each store of a group names the node that serves it");
   }
-  option = draft.compression;
-  StoreSpec copy = store;
-  const auto coding = coding::take_coding(copy);
-  if (!coding) return error_at_key(*node.as_table(), coding.error());
-  return {};
-}
-
-Result<void> Reader::read_target(const toml::node& node, const std::string& group,
-                                 ReplicationConfig& into) {
-  TargetDraft draft;
-  GODWIT_CHECK(read_table(node, target_keys(), path_of_store(node, group, kTargets), draft));
-  if (!draft.target.node.empty() && draft.store.empty()) {
-    if (draft.target.name.empty())
-      return error_at(node, "a target with a 'node' needs a 'name'",
-                      "use the name of the store on that node");
-    if (draft.target.region.empty()) draft.target.region = draft.target.name;
-    into.targets.push_back(std::move(draft.target));
+  member.region = config_.regions.at(member.name);
+  if (const auto local = config_.stores.find(member.name); local != config_.stores.end()) {
+    member.url = local->second.to_url();
+    member.secrets = local->second.secrets;
     return {};
   }
-  GODWIT_TRY(StoreSpec * spec, find_store(draft.store, *node.as_table(), "store"));
-  GODWIT_CHECK(apply_compression(*spec, draft, node));
-  ReplicaTarget& target = draft.target;
-  if (target.name.empty()) target.name = draft.store;
-  if (target.region.empty()) target.region = draft.store;
-  target.url = spec->to_url();
-  target.secrets = spec->secrets;
-  into.targets.push_back(std::move(target));
+  const auto url = peer_url(nodes_.at(node_of_store_.at(member.name)), port_offset);
+  if (!url) return error_at_key(table, url.error());
+  member.node = *url;
   return {};
 }
 
-Result<void> Reader::read_replica(const toml::node& node, const std::string& group,
-                                  ReplicationConfig& into) {
-  ReplicaDraft draft;
-  GODWIT_CHECK(read_table(node, replica_keys(), path_of_store(node, group, kReplicas), draft));
-  StoreConfig replica{.name = draft.name.empty() ? draft.store : draft.name,
-                      .region = draft.region,
-                      .node = draft.node};
-  if (draft.node.empty() || !draft.store.empty()) {
-    GODWIT_TRY(const StoreSpec* spec, find_store(draft.store, *node.as_table(), "store"));
-    replica.url = spec->to_url();
-    replica.secrets = spec->secrets;
-  }
-  if (replica.region.empty()) replica.region = replica.name;
-  into.replicas.push_back(std::move(replica));
-  return {};
-}
-
-Result<void> Reader::read_stores(const toml::table& table, const char* key,
-                                 const std::function<Result<void>(const toml::node&)>& read) const {
-  const toml::node* stores = table.get(key);
-  if (stores == nullptr) return {};
-  const toml::array* array = stores->as_array();
-  const auto is_table = [](const toml::node& store) { return store.is_table(); };
+Result<void> Reader::read_targets(const toml::node& targets, GroupDraft& draft) {
+  const toml::array* array = targets.as_array();
+  const auto is_table = [](const toml::node& target) { return target.is_table(); };
   if (array == nullptr || !std::ranges::all_of(*array, is_table)) {
-    return error_at(*stores, fmt::format("'{}' must be an array of tables", key),
-                    "[{ store = \"NAME\" }]");
+    return error_at(targets, "'targets' must be an array of tables", "[{ store = \"NAME\" }]");
   }
-  for (const toml::node& store : *array) GODWIT_CHECK(read(store));
+  for (const toml::node& node : *array) {
+    const toml::table& table = *node.as_table();
+    const std::string store = table["store"].value_or(std::string());
+    const std::string path =
+        fmt::format("groups.{}.targets{}{}", draft.config.name, store.empty() ? "" : ".", store);
+    ReplicaTarget& target = draft.config.targets.emplace_back();
+    GODWIT_CHECK(read_table(node, target_keys(), path, target));
+    target.max_retry_delay = std::max(target.max_retry_delay, target.retry_delay);
+    GODWIT_CHECK(locate(target, table, "store", draft.port_offset));
+  }
+  return {};
+}
+
+Result<void> Reader::read_members(const toml::table& table, GroupDraft& draft) {
+  ReplicationConfig& group = draft.config;
+  // Read `primary` even if the topology has none, so that `validate` can reject the setting.
+  if (group.topology == Topology::primary_replica || !draft.primary.empty()) {
+    group.primary.name = draft.primary;
+    GODWIT_CHECK(locate(group.primary, table, "primary", draft.port_offset));
+  }
+  if (const toml::node* targets = table.get(kTargets)) GODWIT_CHECK(read_targets(*targets, draft));
+  for (const std::string& store : draft.replicas) {
+    group.replicas.push_back({.name = store});
+    GODWIT_CHECK(locate(group.replicas.back(), table, "replicas", draft.port_offset));
+  }
+  return {};
+}
+
+/// With [nodes], fills in this node's default region, and where it listens for the other nodes.
+Result<void> Reader::read_node_link(const toml::table& table, GroupDraft& draft) const {
+  if (nodes_.empty()) return {};
+  ReplicationConfig& group = draft.config;
+  const auto offer_region = [&group](const auto& store) {
+    if (group.region.empty() && !store.url.empty()) group.region = store.region;
+  };
+  offer_region(group.primary);
+  std::ranges::for_each(group.targets, offer_region);
+  std::ranges::for_each(group.replicas, offer_region);
+  if (group.remote_stores().empty()) return {};
+  const NodeEntry& own = nodes_.at(config_.node.name);
+  const auto listen = peer_listen_address(own, draft.port_offset);
+  if (!listen) return error_at_key(table, listen.error());
+  group.nodes.listen = *listen;
+  if (!own.listen.empty())
+    config_.settings[fmt::format("nodes.{}.listen", config_.node.name)] = own.listen;
   return {};
 }
 
@@ -221,17 +251,10 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   group.region = config_.node.region;
   group.data_dir = fmt::format("{}/{}", config_.node.data_dir, name);
   group.ca_file = config_.node.ca_file;
-  group.slow_call = config_.log.slow;
+  group.slow_call = config_.log.slow_threshold;
   group.sheds_overload = true;
-  GODWIT_CHECK(read_stores(
-      table, kTargets, [&](const toml::node& target) { return read_target(target, name, group); }));
-  GODWIT_CHECK(read_stores(table, kReplicas, [&](const toml::node& replica) {
-    return read_replica(replica, name, group);
-  }));
-  // Read `primary` even if the topology has none, so that `validate` can reject the setting.
-  const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty() ||
-                           !draft.primary_node.empty();
-  if (has_primary) GODWIT_CHECK(read_primary(table, draft));
+  GODWIT_CHECK(read_members(table, draft));
+  GODWIT_CHECK(read_node_link(table, draft));
   GODWIT_CHECK(read_coordinator(table, draft));
   GODWIT_CHECK(read_detection(table, draft));
   auto valid = group.validate();
@@ -240,7 +263,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
     const std::string& listen = other.nodes.listen;
     if (listen.empty() || listen.ends_with(":0") || listen != group.nodes.listen) continue;
     return error_at(node, fmt::format("the group '{}' also listens on {}", other.name, listen),
-                    "give each group its own nodes_port_offset or nodes_listen");
+                    "give each group its own nodes_port_offset");
   }
   if (!draft.event_webhook.empty()) {
     const auto url = http::parse_url(draft.event_webhook);
@@ -252,31 +275,19 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   return {};
 }
 
-Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
-  ReplicationConfig& group = draft.config;
-  group.primary = {.name = draft.primary,
-                   .region = draft.primary_region.empty() ? draft.primary : draft.primary_region,
-                   .node = draft.primary_node};
-  const bool has_remote_stores = !group.remote_stores().empty();
-  if (!draft.primary_node.empty() && !draft.primary.empty()) return {};
-  if (has_remote_stores && !draft.primary.empty() && !config_.stores.contains(draft.primary)) {
-    return error_at(*table.get("primary"),
-                    fmt::format("'primary': there is no [stores.{}]", draft.primary),
-                    "if another node serves it, add primary_node = \"URL\"");
-  }
-  GODWIT_TRY(const StoreSpec* spec, find_store(draft.primary, table, "primary"));
-  group.primary.url = spec->to_url();
-  group.primary.secrets = spec->secrets;
-  return {};
-}
-
-Result<void> Reader::read_coordinator(const toml::table& table, GroupDraft& draft) {
+Result<void> Reader::read_coordinator(const toml::table& table, GroupDraft& draft) const {
   StoreConfig& witness = draft.config.coordinator;
   witness.url = draft.coordinator;
   if (draft.coordinator.empty() || is_store_url(draft.coordinator)) return {};
-  GODWIT_TRY(const StoreSpec* spec, find_store(draft.coordinator, table, "coordinator"));
-  witness.url = spec->to_url();
-  witness.secrets = spec->secrets;
+  GODWIT_CHECK(check_store(draft.coordinator, table, "coordinator"));
+  if (node_of_store_.contains(draft.coordinator)) {
+    return error_at(*table.get("coordinator"),
+                    fmt::format("'coordinator': [stores.{}] has a 'node'", draft.coordinator),
+                    "remove that key, because every node calls the witness itself");
+  }
+  const StoreSpec& spec = config_.stores.at(draft.coordinator);
+  witness.url = spec.to_url();
+  witness.secrets = spec.secrets;
   return {};
 }
 
@@ -306,7 +317,7 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
   if (writes_to_directory) detect.settle = std::chrono::seconds(1);
   group.detection.settle = detect.settle;
   if (detect.scan_interval > Duration::zero()) {
-    group.detection.longest_settle = std::min(group.detection.longest_settle, detect.scan_interval);
+    group.detection.max_settle = std::min(group.detection.max_settle, detect.scan_interval);
   }
   return {};
 }
@@ -474,8 +485,7 @@ std::vector<SectionInfo> config_sections() {
           info_of("log", log_keys()),
           info_of("stores.NAME", store_keys()),
           info_of("groups.NAME", group_keys()),
-          info_of("groups.NAME.targets", target_keys()),
-          info_of("groups.NAME.replicas", replica_keys())};
+          info_of("groups.NAME.targets", target_keys())};
 }
 
 Result<Config> parse_config(World& world, const std::string& text, const std::string& file,
@@ -495,7 +505,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
     return fail(Error(Code::invalid_argument, fmt::format("{}: there is no [nodes.{}]", file, own))
                     .with_hint(suggest(own, names_of(nodes))));
   }
-  if (!nodes.empty()) GODWIT_CHECK(reduce_to_node(root, nodes, own));
+  if (!nodes.empty()) reduce_to_node(root, own, nodes.at(own));
   if (!own.empty()) config.node.name = own;
   GODWIT_CHECK(reader.read(root, overrides));
   if (!config.node.data_dir.starts_with('/')) {
@@ -526,9 +536,9 @@ std::vector<std::string> ineffective_keys(const Config& config, const Replicatio
   std::vector<std::string> ineffective;
   const std::string path = fmt::format("groups.{}.", group.name);
   for (const char* const key :
-       {"on_insufficient_acks", "read_preference", "enable_failover", "failover_check_interval",
-        "failover_check_timeout", "failover_detection_window", "failover_cooldown",
-        "failover_most_per_day", "max_failover_lag", "max_staleness"}) {
+       {"on_insufficient_acks", "read_preference", "enable_failover", "failover_check_timeout",
+        "failover_detection_window", "failover_cooldown", "max_failovers_per_day",
+        "max_failover_lag", "max_staleness"}) {
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }
   return ineffective;

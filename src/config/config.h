@@ -20,9 +20,8 @@ struct NodeConfig {
   std::string region;
   std::string data_dir = "/var/lib/godwit";
   std::string ca_file;
-  std::string cluster_secret;                 ///< never printed
-  Duration drain = std::chrono::seconds(20);  ///< time for targets to catch up at exit
-  std::size_t event_loops = 0;                ///< 0: one per CPU
+  std::string cluster_secret;                         ///< never printed
+  Duration drain_timeout = std::chrono::seconds(20);  ///< time for targets to catch up at exit
 };
 
 /// [s3]: the endpoint for S3 clients.
@@ -56,7 +55,8 @@ struct Config : CommonConfig {
   /// The names in [nodes], if none was chosen. The config is then that of the first valid node.
   std::vector<std::string> unchosen_nodes;
   std::optional<S3Config> s3;
-  std::map<std::string, StoreSpec> stores;
+  std::map<std::string, StoreSpec> stores;            ///< without the stores of other nodes
+  std::map<std::string, std::string> regions;         ///< by store
   std::vector<ReplicationConfig> groups;              ///< validated and sorted by name
   std::map<std::string, DetectConfig> detect;         ///< by group
   std::map<std::string, std::string> event_webhooks;  ///< URL by group; never printed

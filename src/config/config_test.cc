@@ -39,8 +39,8 @@ TEST(ServiceConfig, errors_name_file_line_and_nearest_key) {
   EXPECT_TRUE(says(message("[stores.a]\nurl = \"s3:\"\n"), "f.toml:"));
   EXPECT_TRUE(says(message("x = = y"), "f.toml:1"));
   EXPECT_TRUE(says(message("[api]\nlisten = [1]\n"), "f.toml:2: 'listen' cannot be"));
-  EXPECT_TRUE(says(message("[node]\ndrain = \"soon\"\n"), "f.toml:2: 'drain': "));
-  EXPECT_TRUE(says(message("[node]\ndrain = 5\n"), "duration in quotes"));
+  EXPECT_TRUE(says(message("[node]\ndrain_timeout = \"soon\"\n"), "f.toml:2: 'drain_timeout': "));
+  EXPECT_TRUE(says(message("[node]\ndrain_timeout = 5\n"), "duration in quotes"));
   EXPECT_TRUE(says(message("[api]\nmax_connections = -1\n"), "f.toml:2: 'max_connections'"));
   EXPECT_TRUE(says(message("[log]\nlevel = \"wraning\"\n"), "did you mean 'warning'?"));
   EXPECT_TRUE(says(message("groups = 1\n"), "f.toml:1: 'groups' must be a table"));
@@ -71,29 +71,6 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
   EXPECT_EQ(message(bucket + key + "all = \"photos/2026/\"\n"), "fine");
   EXPECT_TRUE(says(message("[s3.buckets.Photos]\n"), "not a valid bucket name"));
   EXPECT_TRUE(says(message("keys = 1\n" + bucket), "'s3.keys' must be a table"));
-}
-
-TEST(ServiceConfig, a_primary_with_nodes_needs_one_store_here_and_a_port) {
-  FakeWorld world;
-  const auto message = [&world](const std::string& group) {
-    return message_of(world, kTwoStores + ("[groups.g]\n" + group));
-  };
-  const std::string listen = "nodes_listen = \"127.0.0.1:7071\"\n";
-  const std::string here = "primary = \"sgp1\"\n";
-  const std::string own = "targets = [{ store = \"nyc3\" }]\n";
-  const std::string far = "{ name = \"fra1\", node = \"http://f:7071\" }]\n";
-  EXPECT_EQ(message(listen + here + "targets = [" + far), "fine");
-  EXPECT_EQ(message(listen + own + "primary = \"fra1\"\nprimary_node = \"http://f\"\n"), "fine");
-  EXPECT_TRUE(says(message(here + "targets = [" + far), "nodes.listen is missing"));
-  EXPECT_TRUE(says(message(listen + here + "targets = [{ store = \"nyc3\" }, " + far),
-                   "this node serves 2 stores (in a group with a primary, each node serves one"));
-  const std::string same_node = "{ name = \"lon1\", node = \"http://f:7071\" }, ";
-  EXPECT_TRUE(says(message(listen + here + "targets = [" + same_node + far),
-                   "each store needs its own node"));
-  EXPECT_TRUE(says(message(listen + "primary = \"x\"\ntargets = [" + far), "add primary_node"));
-  EXPECT_TRUE(says(message(here + "targets = [{ node = \"http://f\" }]\n"), "needs a 'name'"));
-  EXPECT_TRUE(says(message(here + own + "etcd = [\"http://e\"]\n"), "a primary and several nodes"));
-  EXPECT_TRUE(says(message(listen + here + "etcd = [\"e\"]\ntargets = [" + far), "etcd: "));
 }
 
 TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_itself) {
@@ -219,21 +196,20 @@ TEST(ServiceConfig, invalid_daemon_settings_are_reported_with_their_line) {
 
 TEST(ServiceConfig, coding_options_of_a_store_are_added_to_its_url) {
   FakeWorld world;
-  const std::string store = "[stores.a]\nurl = \"s3://bucket\"\n";
+  const std::string store = "[stores.a]\nurl = \"s3://bucket?compression_level=12\"\n";
   const auto config = parse_config(world,
                                    store +
-                                       "compression = \"zstd\"\ncompression_level = 9\n"
-                                       "compression_min_size = \"1MiB\"\n"
+                                       "compression = \"zstd\"\n"
                                        "encryption_key_file = \"/etc/godwit/keys\"\n",
                                    "f");
   ASSERT_TRUE(config) << config.error().to_string();
   EXPECT_EQ(config->stores.at("a").to_url(),
-            "s3://bucket?compression=zstd&compression_level=9&compression_min_size=1MiB&"
+            "s3://bucket?compression=zstd&compression_level=12&"
             "encryption_key_file=/etc/godwit/keys");
   EXPECT_TRUE(
       says(message_of(world, store + "compression = \"zst\"\n"), "f.toml:3: 'compression'"));
-  EXPECT_TRUE(says(message_of(world, store + "compression = \"gzip\"\ncompression_level = 12\n"),
-                   "f.toml:4: 'compression_level': '12' is not a level of gzip (1 to 9)"));
+  EXPECT_TRUE(says(message_of(world, store + "compression = \"gzip\"\n"),
+                   "'compression_level': '12' is not a level of gzip (1 to 9)"));
 }
 
 TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
@@ -244,10 +220,10 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
           "[groups.backups]\nprimary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 1\n"
           "max_staleness = \"unbounded\"\n"
           "read_preference = \"nearest\"\nconflict_resolution = \"manual\"\n"
-          "max_replication_lag_ms = 2500\nlag_alert = \"5m\"\nenable_failover = false\n"
-          "failover_cooldown = \"10m\"\nhealth_check_interval_seconds = 0.5\n"
-          "targets = [{ store = \"nyc3\", region = \"us\", priority = 3, workers = 2, "
-          "sync_timeout_seconds = 7, max_retry_attempts = 4 }]\n",
+          "max_replication_lag = \"2500ms\"\nlag_alert = \"5m\"\nenable_failover = false\n"
+          "failover_cooldown = \"10m\"\nhealth_check_interval = \"500ms\"\n"
+          "targets = [{ store = \"nyc3\", priority = 3, workers = 2, "
+          "sync_timeout = \"7s\", max_retry_attempts = 4 }]\n",
       "f");
   ASSERT_TRUE(config) << config.error().to_string();
   ASSERT_EQ(config->groups.size(), 1U);
@@ -271,7 +247,7 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   ASSERT_EQ(group.targets.size(), 1U);
   const ReplicaTarget& target = group.targets[0];
   EXPECT_EQ(target.name, "nyc3");
-  EXPECT_EQ(target.region, "us");
+  EXPECT_EQ(target.region, "nyc3");
   EXPECT_EQ(target.url, "file:///b");
   EXPECT_EQ(target.priority, 3);
   EXPECT_EQ(target.workers, 2U);
@@ -301,7 +277,10 @@ TEST(ServiceConfig, group_errors_are_reported_with_their_line) {
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 3\n"
                            "targets = [{ store = \"nyc3\" }]\n"),
                    "f.toml:13: min_sync_replicas"));
-  EXPECT_TRUE(says(message("primary = \"sgp1\"\nmax_clock_drift = \"-1s\"\n"), "f.toml:12: "));
+  EXPECT_TRUE(says(message("topology = \"paxos\"\n"), "'paxos' is not an allowed value"));
+  EXPECT_TRUE(
+      says(message("primary = \"sgp1\"\netcd = [\"http://e\"]\n"), "a primary and several nodes"));
+  EXPECT_TRUE(says(message("primary = \"sgp1\"\nlate_write_window = \"-1s\"\n"), "f.toml:12: "));
 }
 
 TEST(ServiceConfig, a_group_sets_the_retention_of_versions_and_conflicts) {
@@ -321,56 +300,34 @@ TEST(ServiceConfig, changes_are_detected_at_each_store_of_this_node_that_may_tak
   const std::string head =
       std::string(kTwoStores) + "[groups.g]\ndetect_changes = \"inotify, webhook\"\n";
   const auto several = parse_config(
-      world,
-      head +
-          "topology = \"multi_primary\"\nreplicas = [{ store = \"sgp1\" }, { store = \"nyc3\" }]\n",
-      "f");
+      world, head + "topology = \"multi_primary\"\nreplicas = [\"sgp1\", \"nyc3\"]\n", "f");
   ASSERT_TRUE(several) << several.error().to_string();
   EXPECT_EQ(several->detect.at("g").places.size(), 2U);
   EXPECT_EQ(several->detect.at("g").primary, "");
   EXPECT_TRUE(several->groups[0].detection.others_write);
   EXPECT_EQ(several->groups[0].detection.settle, 1s);
   const std::string target = "targets = [{ store = \"nyc3\" }]\n";
-  const auto far = parse_config(
-      world,
-      head + target +
-          "primary = \"fra1\"\nprimary_node = \"http://f\"\nnodes_listen = \"127.0.0.1:7071\"\n",
-      "f");
-  ASSERT_TRUE(far) << far.error().to_string();
-  EXPECT_TRUE(far->detect.at("g").places.contains("nyc3")) << "nyc3 may become the primary";
+
   EXPECT_TRUE(says(message_of(world, head + target + "primary = \"sgp1\"\n"),
                    "inotify works only for directory stores"));
 }
 
-TEST(ServiceConfig, a_group_may_name_its_topology_and_a_target_the_compression_of_its_store) {
+TEST(ServiceConfig, deletes_by_other_tools_are_replicated_only_with_a_limit) {
   FakeWorld world;
-  const std::string stores =
-      "[stores.sgp1]\nurl = \"s3://backups-sgp1?endpoint=https://sgp1.example.com&region=sgp1\"\n"
-      "[stores.nyc3]\nurl = \"s3://backups-nyc3?endpoint=https://nyc3.example.com&region=nyc3\"\n";
-  const std::string group =
-      "[groups.backups]\ntopology = \"primary_replica\"\nprimary = \"sgp1\"\n"
-      "mode = \"semi_sync\"\nmin_sync_replicas = 1\nread_preference = \"nearest\"\n"
-      "conflict_resolution = \"last_write_wins\"\nmax_replication_lag_ms = 5000\n"
-      "targets = [{ name = \"nyc3\", store = \"nyc3\", region = \"nyc3\", priority = 1, "
-      "compression = \"zstd\" }]\n";
-  const auto config = parse_config(world, stores + group, "f");
-  ASSERT_TRUE(config) << config.error().to_string();
-  EXPECT_TRUE(says(config->groups.at(0).targets.at(0).url, "compression=zstd"));
-  EXPECT_EQ(config->stores.at("nyc3").options.at("compression"), "zstd")
-      << "also applies to `nyc3:`";
-  EXPECT_TRUE(says(message_of(world, stores + "compression = \"gzip\"\n" + group),
-                   "'compression': [stores.nyc3] already sets 'gzip'"));
-  EXPECT_TRUE(says(message_of(world, stores + "[groups.g]\ntopology = \"paxos\"\n"),
-                   "'paxos' is not an allowed value"));
+  const std::string group = std::string(kTwoStores) + "[groups.g]\nprimary = \"sgp1\"\n";
+  EXPECT_FALSE(parse_config(world, group, "f").value().groups[0].detection.propagate_deletes);
+  const Config config = parse_config(world, group + "max_deletes_per_hour = 0", "f").value();
+  EXPECT_TRUE(config.groups[0].detection.propagate_deletes);
+  EXPECT_EQ(config.groups[0].detection.max_deletes_per_hour, 0U);
 }
 
 TEST(ServiceConfig, a_group_of_several_primaries_names_its_replicas_alone) {
   FakeWorld world;
   const std::string stores =
-      "[stores.sgp1]\nurl = \"file:///sgp1\"\n[stores.nyc3]\nurl = \"file:///nyc3\"\n"
+      "[stores.sgp1]\nurl = \"file:///sgp1\"\n[stores.nyc3]\nurl = \"file:///nyc3\"\nregion = "
+      "\"us\"\n"
       "[groups.g]\ntopology = \"multi_primary\"\n";
-  const std::string replicas =
-      "replicas = [{ store = \"sgp1\" }, { store = \"nyc3\", region = \"us\" }]\n";
+  const std::string replicas = "replicas = [\"sgp1\", \"nyc3\"]\n";
   const auto config = parse_config(world, stores + replicas, "f");
   ASSERT_TRUE(config) << config.error().to_string();
   const ReplicationConfig& group = config->groups.at(0);
@@ -381,7 +338,7 @@ TEST(ServiceConfig, a_group_of_several_primaries_names_its_replicas_alone) {
   EXPECT_TRUE(says(message_of(world, stores), "replicas"));
   EXPECT_TRUE(says(message_of(world, stores + replicas + "primary = \"sgp1\"\n"),
                    "no `primary` and no `targets`"));
-  EXPECT_TRUE(says(message_of(world, stores + "replicas = [{ store = \"sgp2\" }]\n"), "'sgp1'"));
+  EXPECT_TRUE(says(message_of(world, stores + "replicas = [\"sgp2\"]\n"), "'sgp1'"));
 }
 
 TEST(ServiceConfig, flags_override_the_file_which_overrides_the_environment) {
@@ -414,10 +371,10 @@ TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
   world.write("token", "the-old-token-of-the-api");
   world.variables["GODWIT_API_READ_TOKEN"] = "file:" + world.path("token");
   const Overrides flags = {{"api.operate_token", "file:" + world.path("token")},
-                           {"log.slow", "1s"}};
-  const auto before = parse_config(world, "[log]\nslow = \"2s\"\n", "f", flags);
+                           {"log.slow_threshold", "1s"}};
+  const auto before = parse_config(world, "[log]\nslow_threshold = \"2s\"\n", "f", flags);
   ASSERT_TRUE(before) << before.error().to_string();
-  EXPECT_EQ(before->settings.at("log.slow"), "1s");
+  EXPECT_EQ(before->settings.at("log.slow_threshold"), "1s");
   world.write("token", "the-new-token-of-the-api");
   const auto after = parse_config(world, "", "f", flags);
   ASSERT_TRUE(after);
@@ -449,6 +406,19 @@ TEST(ServiceConfig, every_documented_key_is_parsed_and_has_its_documented_defaul
       EXPECT_EQ(message_of(world, section.name == "s3" ? text + rest_of_s3 : text), "fine") << text;
     }
   }
+}
+
+TEST(ServiceConfig, the_keys_are_few_and_have_no_unit_in_their_names) {
+  std::size_t count = 0;
+  for (const SectionInfo& section : config_sections()) {
+    count += section.keys.size();
+    for (const KeyInfo& key : section.keys) {
+      for (const char* const unit : {"_ms", "_seconds", "_bytes", "_days"}) {
+        EXPECT_FALSE(key.name.ends_with(unit)) << key.name;
+      }
+    }
+  }
+  EXPECT_LE(count, 110U);
 }
 
 TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {

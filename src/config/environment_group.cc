@@ -94,6 +94,7 @@ Result<void> add_group_of_environment(World& world, Config& config) {
   GODWIT_TRY(const EnvironmentStore primary, store_from_environment(world, "PRIMARY"));
   GODWIT_TRY(const EnvironmentStore secondary, store_from_environment(world, "SECONDARY"));
   config.stores = {{"primary", primary.spec}, {"secondary", secondary.spec}};
+  config.regions = {{"primary", primary.region}, {"secondary", secondary.region}};
   ReplicationConfig group;
   group.name = "backups";
   group.data_dir = fmt::format("{}/{}", config.node.data_dir, group.name);

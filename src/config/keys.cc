@@ -9,20 +9,13 @@
 
 #include "base/suggest.h"
 #include "base/text.h"
+#include "clock/version.h"
 #include "http/transport.h"
 #include "objects/network.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::config {
 namespace {
-
-/// Defines a key that `reduce_to_node` consumes. The parser sees the key only without [nodes].
-template <class T>
-Key<T> shared_config_key(KeyInfo info) {
-  return {std::move(info), [](T& /*into*/, const Value& /*given*/) -> Result<void> {
-            return fail(Code::invalid_argument, "requires [nodes.NAME] tables");
-          }};
-}
 
 Result<void> check_node_entry(const NodeEntry& node) {
   if (!node.url.empty()) GODWIT_CHECK(http::parse_url(node.url));
@@ -31,6 +24,8 @@ Result<void> check_node_entry(const NodeEntry& node) {
   }
   return {};
 }
+
+Result<void> check_store_region(const StoreDraft& store) { return check_region(store.region); }
 
 Result<void> check_data_dir(const NodeConfig& node) {
   if (!node.data_dir.empty()) return {};
@@ -60,21 +55,17 @@ Result<void> check_metrics_alias(const ApiConfig& api) {
           .with_hint("letters, digits and _, such as genesis_replication_"));
 }
 
-/// Defines a config key for a compression or encryption option, validated later with the URL.
-Key<StoreDraft> coding_key(const OptionInfo& option) {
+/// Defines a key for the URL option `name` of store/coding, which is validated later with the URL.
+Key<StoreDraft> coding_key(const std::string& name) {
+  const OptionInfo option = *std::ranges::find(coding::coding_options(), name, &OptionInfo::name);
   Key<StoreDraft> result{
-      .info = {
-          .name = option.name, .values = "text", .fallback = option.fallback, .help = option.help}};
+      .info = {.name = name, .values = "text", .fallback = option.fallback, .help = option.help}};
   if (!option.choices.empty()) {
     result.info.fallback = option.choices.front();
     result.info.values = fmt::format("`{}`", fmt::join(option.choices, "`, `"));
   }
-  result.parse = [name = option.name](StoreDraft& into, const Value& given) -> Result<void> {
-    const auto* number = std::get_if<std::int64_t>(&given.any);
-    std::string& text = into.coding[name];
-    if (number == nullptr) return read_value(given, text);
-    text = std::to_string(*number);
-    return {};
+  result.parse = [name](StoreDraft& into, const Value& given) {
+    return read_value(given, into.coding[name]);
   };
   return result;
 }
@@ -93,12 +84,8 @@ Keys<GroupDraft> make_quorum_keys() {
 Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
   Keys<T> keys = {
-      key("nodes_listen", GODWIT_FIELD(config.nodes.listen),
-          "ADDRESS:PORT on which other nodes connect to follow this node's stores (default with "
-          "[nodes]: the node's `listen`)"),
-      shared_config_key<T>(
-          {"nodes_port_offset", "number", "0",
-           "with [nodes]: added to each node's port, because each group needs a port of its own"})};
+      key("nodes_port_offset", GODWIT_FIELD(port_offset),
+          "added to the port of each node, because each group needs a port of its own")};
   add_login_secret(keys, "nodes_token", GODWIT_FIELD(config.nodes.token),
                    "the token that all nodes of the group share");
   keys.push_back(
@@ -144,11 +131,12 @@ Keys<GroupDraft> make_write_keys() {
   return {
       key("primary", GODWIT_FIELD(primary),
           "required for `primary_replica`: the store in `[stores]` that is the initial primary"),
-      key("primary_node", GODWIT_FIELD(primary_node),
-          "URL of the node that serves the primary, if remote, such as "
-          "`http://sgp1.example.com:7071`"),
-      key("primary_region", GODWIT_FIELD(primary_region),
-          "region of the primary (default: the store's name)"),
+      {.info = {.name = kTargets,
+                .values = "array of tables",
+                .help = "the stores that receive all writes; see the target keys below"}},
+      key("replicas", GODWIT_FIELD(replicas),
+          "all stores of a `multi_primary` or `leaderless` group, instead of `primary` and "
+          "`targets`"),
       key("mode", GODWIT_FIELD(config.mode),
           "which replicas must hold a write before it is acknowledged: all targets, "
           "`min_sync_replicas` targets, or only the primary"),
@@ -182,55 +170,34 @@ Keys<GroupDraft> make_conflict_keys() {
               "`30d`; 0: not kept")};
 }
 
-/// Keys for health checks, lag and clock tolerances.
+/// Keys for lag, health checks, timeouts and scrubs.
 Keys<GroupDraft> make_health_keys() {
   using T = GroupDraft;
-  using std::chrono::milliseconds;
-  using std::chrono::seconds;
   return {
-      unit_key("max_replication_lag_ms", milliseconds(1), GODWIT_FIELD(config.max_replication_lag),
-               "a target whose replication lag exceeds this limit serves no reads"),
-      key("queue_alert", GODWIT_FIELD(config.alerts.queue),
-          "an alert event is emitted when more writes than this are queued for a target; can be "
-          "reloaded"),
-      key("max_clock_drift", GODWIT_FIELD(config.max_clock_drift),
-          "how far another node's timestamp may be ahead of the local clock before it is rejected"),
-      unit_key("health_check_interval_seconds", seconds(1),
-               GODWIT_FIELD(config.health_check_interval),
-               "interval between health checks of each store"),
+      key("max_replication_lag", GODWIT_FIELD(config.max_replication_lag),
+          "a target whose replication lag exceeds this limit serves no reads"),
+      {{"lag_alert", "duration", "",
+        "an alert event is emitted when a target's replication lag exceeds this limit (default: "
+        "`max_replication_lag`); can be reloaded"},
+       [](T& into, const Value& given) {
+         return read_value(given, into.config.alerts.lag.emplace());
+       }},
+      key("health_check_interval", GODWIT_FIELD(config.health_check_interval),
+          "interval between health checks of each store"),
       key("health_check_timeout", GODWIT_FIELD(config.health_check_timeout),
           "timeout of a health check"),
       key("late_write_window", GODWIT_FIELD(config.late_write_window),
           "how long godwit assumes that a store may still apply a write whose response was lost; "
-          "the key's current version has a safety copy meanwhile")};
-}
-
-/// Keys for the timeout and the number of pending operations on a group, and for the lag alert.
-Keys<GroupDraft> make_limit_keys() {
-  using T = GroupDraft;
-  Keys<T> keys = {
+          "the key's current version has a safety copy meanwhile"),
       key("call_timeout", GODWIT_FIELD(config.call_timeout),
           "default timeout of an operation on the group, such as a read or a write"),
-      key("max_pending_calls", GODWIT_FIELD(config.max_pending_calls),
-          "maximum number of operations in flight on the group; further operations are rejected")};
-  Key<T> lag{.info = {.name = "lag_alert",
-                      .values = "duration",
-                      .help = "an alert event is emitted when a target's replication lag exceeds "
-                              "this limit (default: `max_replication_lag_ms`); can be reloaded"}};
-  lag.parse = [](T& into, const Value& given) {
-    return read_value(given, into.config.alerts.lag.emplace());
-  };
-  keys.push_back(std::move(lag));
-  Key<T> scrub{.info = {.name = "scrub_interval",
-                        .values = "duration",
-                        .help = "time between two scrubs, which read all objects of a store and "
-                                "repair the damaged ones; 0: never (default: `30d` for directories "
-                                "and RocksDB, and never for services, which may bill reads)"}};
-  scrub.parse = [](T& into, const Value& given) {
-    return read_value(given, into.config.scrub_interval.emplace());
-  };
-  keys.push_back(std::move(scrub));
-  return keys;
+      {{"scrub_interval", "duration", "",
+        "time between two scrubs, which read all objects of a store and repair the damaged ones; "
+        "0: never (default: `30d` for directories and RocksDB, and never for services, which may "
+        "bill reads)"},
+       [](T& into, const Value& given) {
+         return read_value(given, into.config.scrub_interval.emplace());
+       }}};
 }
 
 /// Parses a list such as "webhook, scan, inotify".
@@ -272,12 +239,14 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
       "interval between scans for external changes. If 0, the interval is 15 minutes when "
       "`detect_changes` includes `scan`, and periodic scans are otherwise off. A file that never "
       "stops changing is replicated after this interval or 5 minutes, whichever is shorter"));
-  keys.push_back(key("propagate_removals", GODWIT_FIELD(config.detection.propagate_removals),
-                     "if another tool deletes an object from a store that accepts writes, delete "
-                     "the object from the other stores too"));
-  keys.push_back(key("most_removals", GODWIT_FIELD(config.detection.most_removals),
-                     "maximum number of deletions by other tools that are replicated per hour; "
-                     "further deletions wait for approval in `godwit review`"));
+  keys.push_back(
+      {{"max_deletes_per_hour", "number", "",
+        "replicates the deletes of other tools, up to this number per hour; further deletes wait "
+        "for approval in `godwit review` (default: such deletes are not replicated)"},
+       [](T& into, const Value& given) {
+         into.config.detection.propagate_deletes = true;
+         return read_value(given, into.config.detection.max_deletes_per_hour);
+       }});
   add_login_secret(keys, "hook_secret", GODWIT_FIELD(detect.hook_secret),
                    "the secret that authenticates webhook senders");
   add_secret(keys, "event_webhook", GODWIT_FIELD(event_webhook),
@@ -288,9 +257,7 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   using T = GroupDraft;
   keys.push_back(key("enable_failover", GODWIT_FIELD(config.failover.automatic),
                      "fail over automatically when the primary is unreachable"));
-  keys.push_back(key("failover_check_interval", GODWIT_FIELD(config.failover.check_interval),
-                     "interval between health checks of the primary; checks run four times as "
-                     "often during writes or after a failure"));
+
   keys.push_back(key("failover_check_timeout", GODWIT_FIELD(config.failover.check_timeout),
                      "a slower primary is degraded; also the timeout of a heartbeat, and if above "
                      "5s, the silence before a failover; must exceed one round trip"));
@@ -300,20 +267,11 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
           "store gets at least 5s"));
   keys.push_back(key("failover_cooldown", GODWIT_FIELD(config.failover.cooldown),
                      "minimum time between automatic failovers"));
-  keys.push_back(key("failover_most_per_day", GODWIT_FIELD(config.failover.most_per_day),
+  keys.push_back(key("max_failovers_per_day", GODWIT_FIELD(config.failover.max_per_day),
                      "maximum number of automatic failovers per UTC day"));
   keys.push_back(
       key("max_failover_lag", GODWIT_FIELD(config.failover.max_lag),
           "a target that lacks a longer period of changes is not promoted automatically"));
-  keys.push_back(
-      {.info = {.name = kTargets,
-                .values = "array of tables",
-                .help = "the stores that receive all writes; see the target keys below"}});
-  keys.push_back(
-      {.info = {.name = kReplicas,
-                .values = "array of tables",
-                .help = "all stores of a `multi_primary` or `leaderless` group, each with `store`, "
-                        "`name` and `region`; replaces `primary` and `targets`"}});
 }
 
 }  // namespace
@@ -328,15 +286,13 @@ Keys<NodeConfig> node_keys() {
           "node name, used in logs; also set by `--node` and `GODWIT_NODE`. With [nodes], selects "
           "this node and replaces `{node}` in all strings"),
       key("region", GODWIT_FIELD(region),
-          "region of this node, for `read_preference = \"nearest\"`"),
+          "region of this node, for `read_preference = \"nearest\"` (default with [nodes]: the "
+          "region of the node's store)"),
       with_check(data_dir, check_data_dir),
       key("ca_file", GODWIT_FIELD(ca_file),
           "PEM file of additional CA certificates, for https to stores and other nodes"),
-      key("drain", GODWIT_FIELD(drain),
-          "maximum time that a shutdown waits for transfers to end and targets to catch up"),
-      key("event_loops", GODWIT_FIELD(event_loops),
-          "event loop threads shared by all groups, excluding threads for blocking calls; 0: "
-          "one per CPU")};
+      key("drain_timeout", GODWIT_FIELD(drain_timeout),
+          "maximum time that a shutdown waits for transfers to end and targets to catch up")};
   add_login_secret(keys, "cluster_secret", GODWIT_FIELD(cluster_secret),
                    "the secret, identical on all nodes, that encrypts run-time access keys; "
                    "during a rotation, one secret per line, of which the first encrypts");
@@ -352,7 +308,7 @@ Keys<NodeEntry> node_entry_keys() {
       key("listen", GODWIT_FIELD(listen),
           "ADDRESS:PORT for the other nodes (default: the port of `url` on all addresses, or on "
           "its host if that is loopback)"),
-      key("region", GODWIT_FIELD(region), "region of the node and its stores (default: NAME)"),
+
       key("data_dir", GODWIT_FIELD(data_dir), "overrides `data_dir` of [node]"),
       key("api_listen", GODWIT_FIELD(api_listen), "overrides `listen` of [api]"),
       key("s3_listen", GODWIT_FIELD(s3_listen), "overrides `listen` of [s3]")};
@@ -365,8 +321,7 @@ Keys<ApiConfig> api_keys() {
   Keys<T> keys = common_api_keys();
   keys.push_back(
       size_key("max_body", GODWIT_FIELD(max_body), "maximum size of an uploaded object"));
-  keys.push_back(key("request_timeout", GODWIT_FIELD(request_timeout),
-                     "default timeout of object and list requests"));
+
   const auto alias =
       key("metrics_alias", GODWIT_FIELD(metrics_alias),
           "name prefix, such as `genesis_replication_`, under which `/metrics` also exports each "
@@ -405,10 +360,8 @@ Keys<S3Config> s3_keys() {
       key("upload_expiry", GODWIT_FIELD(upload_expiry),
           "incomplete multipart uploads of S3 clients are aborted at this age; 0: never")};
   add_certificate(keys);
-  keys.push_back(
-      {.info = {.name = kAccessKeys, .values = "tables", .help = "one table per access key id"}});
-  keys.push_back(
-      {.info = {.name = kBuckets, .values = "tables", .help = "one table per bucket name"}});
+  keys.push_back({.info = {.name = kAccessKeys}});
+  keys.push_back({.info = {.name = kBuckets}});
   return keys;
 }
 
@@ -440,12 +393,16 @@ Keys<objects::BucketLocation> bucket_keys() {
 
 Keys<StoreDraft> store_keys() {
   using T = StoreDraft;
+  const auto region = key("region", GODWIT_FIELD(region),
+                          "where the store is, for `nearest` reads and for `status` (default: the "
+                          "name of its node, or else NAME)");
   Keys<T> keys = {
       key("url", GODWIT_FIELD(url),
           "required; any [store URL](stores.md); paths are relative to the working directory"),
-      shared_config_key<T>(
-          {"node", "text", "",
-           "with [nodes]: the node that serves the store; only that node reads the other keys"})};
+      key("node", GODWIT_FIELD(node),
+          "the node in [nodes] that serves the store; only that node reads the URL and the "
+          "secrets"),
+      with_check(region, check_store_region)};
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };
@@ -467,7 +424,8 @@ Keys<StoreDraft> store_keys() {
   add_reloadable_secret("account_key", "the account key for `azure:` stores");
   add_reloadable_secret("sas_token", "the shared access signature for `azure:` stores");
   secret("password", "the password for `postgres:` and `redis:` stores");
-  for (const OptionInfo& option : coding::coding_options()) keys.push_back(coding_key(option));
+  keys.push_back(coding_key("compression"));
+  keys.push_back(coding_key("encryption_key_file"));
   return keys;
 }
 
@@ -478,7 +436,7 @@ Keys<GroupDraft> group_keys() {
           "whether one store accepts writes and the others follow, or all stores accept writes; "
           "with `leaderless`, each write and read needs a quorum")};
   for (const auto make : {make_write_keys, make_quorum_keys, make_node_link_keys,
-                          make_conflict_keys, make_health_keys, make_limit_keys}) {
+                          make_conflict_keys, make_health_keys}) {
     append(keys, make());
   }
   add_detection_keys(keys);
@@ -486,46 +444,25 @@ Keys<GroupDraft> group_keys() {
   return keys;
 }
 
-Keys<TargetDraft> target_keys() {
-  using T = TargetDraft;
-  using std::chrono::seconds;
-  return {key("name", GODWIT_FIELD(target.name), "unique in the group (default: the store's name)"),
-          key("store", GODWIT_FIELD(store), "name of a store in `[stores]`"),
-          key("node", GODWIT_FIELD(target.node),
-              "instead of `store`: URL of the node that serves the target; requires `name`"),
-          key("region", GODWIT_FIELD(target.region),
-              "region of the target (default: the store's name)"),
-          key("compression", GODWIT_FIELD(compression),
-              "alternative to `compression` in the store's `[stores.NAME]` table"),
-          key("priority", GODWIT_FIELD(target.priority),
+Keys<ReplicaTarget> target_keys() {
+  using T = ReplicaTarget;
+  return {key("store", GODWIT_FIELD(name), "required; the name of a store in `[stores]`"),
+          key("priority", GODWIT_FIELD(priority),
               "order in which targets are chosen as the new primary in a failover, lowest first"),
-          key("is_read_replica", GODWIT_FIELD(target.is_read_replica),
+          key("is_read_replica", GODWIT_FIELD(is_read_replica),
               "never promoted, and not counted for `min_sync_replicas`"),
-          unit_key("sync_timeout_seconds", seconds(1), GODWIT_FIELD(target.sync_timeout),
-                   "how long a write waits for this target while no data arrives there"),
-          key("max_retry_attempts", GODWIT_FIELD(target.max_retry_attempts),
+          key("sync_timeout", GODWIT_FIELD(sync_timeout),
+              "how long a write waits for this target while no data arrives there"),
+          key("max_retry_attempts", GODWIT_FIELD(max_retry_attempts),
               "failed attempts to copy a write to this target before the write is reported as a "
-              "dead letter; the delay then doubles from `longest_retry_delay` up to a day"),
-          unit_key("retry_delay_seconds", seconds(1), GODWIT_FIELD(target.retry_delay),
-                   "delay before the first retry; doubles with each attempt"),
-          key("longest_retry_delay", GODWIT_FIELD(target.longest_retry_delay),
-              "maximum delay between attempts until the write is a dead letter"),
-          key("workers", GODWIT_FIELD(target.workers),
+              "dead letter; the delay then doubles from a minute up to a day"),
+          key("retry_delay", GODWIT_FIELD(retry_delay),
+              "delay before the first retry; doubles with each attempt, up to a minute"),
+          key("workers", GODWIT_FIELD(workers),
               "limit for the adaptive number of concurrent copies, 1 to 768; can be reloaded"),
-          key("bandwidth", GODWIT_FIELD(target.bandwidth),
+          key("bandwidth", GODWIT_FIELD(bandwidth),
               "maximum bytes per second copied to this target: `10MiB`, `off`, or a timetable in "
               "UTC such as `08:00,1MiB 19:00,off`; can be reloaded")};
-}
-
-Keys<ReplicaDraft> replica_keys() {
-  using T = ReplicaDraft;
-  return {
-      key("store", GODWIT_FIELD(store), "name of a store in `[stores]`"),
-      key("node", GODWIT_FIELD(node),
-          "instead of `store`: URL of the serving node, such as `http://nyc3.example.com:7071`"),
-      key("name", GODWIT_FIELD(name),
-          "unique in the group, and the same on all nodes (default: the store's name)"),
-      key("region", GODWIT_FIELD(region), "region of the replica (default: its name)")};
 }
 
 }  // namespace godwit::config

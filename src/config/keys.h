@@ -14,7 +14,6 @@ namespace godwit::config {
 struct NodeEntry {
   std::string url;
   std::string listen;
-  std::string region;
   std::string data_dir;
   std::string api_listen;
   std::string s3_listen;
@@ -23,34 +22,21 @@ struct NodeEntry {
 /// A [stores.NAME] table before its URL is parsed.
 struct StoreDraft {
   std::string url;
+  std::string node;
+  std::string region;
   std::map<std::string, std::string> secrets;
   std::map<std::string, std::string> coding;  ///< URL options that were given as separate keys
 };
 
-/// A target in [groups.NAME], before its store name is resolved.
-struct TargetDraft {
-  ReplicaTarget target;
-  std::string store;
-  std::string compression;  ///< applied to the store; empty keeps the [stores.NAME] setting
-};
-
-/// A replica in a [groups.NAME] that has no primary.
-struct ReplicaDraft {
-  std::string store;
-  std::string name;
-  std::string region;
-  std::string node;
-};
-
-/// A [groups.NAME] table before its primary's name is resolved.
+/// A [groups.NAME] table before the names of its stores are resolved.
 struct GroupDraft {
   ReplicationConfig config;
   DetectConfig detect;
   std::string event_webhook;
   std::string primary;
-  std::string primary_region;
-  std::string primary_node;
+  std::vector<std::string> replicas;
   std::string coordinator;
+  std::uint32_t port_offset = 0;
 };
 
 /// A [s3.keys.ID] table before `all` is added to each right.
@@ -67,13 +53,10 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();
-[[nodiscard]] Keys<TargetDraft> target_keys();
-[[nodiscard]] Keys<ReplicaDraft> replica_keys();
+[[nodiscard]] Keys<ReplicaTarget> target_keys();
 
-// Keys of a group that list its stores.
+// The keys that hold nested tables.
 inline constexpr const char* kTargets = "targets";
-inline constexpr const char* kReplicas = "replicas";
-// Keys of [s3] that hold nested tables.
 inline constexpr const char* kAccessKeys = "keys";
 inline constexpr const char* kBuckets = "buckets";
 

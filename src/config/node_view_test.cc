@@ -1,3 +1,4 @@
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "config/cluster_starter.h"
@@ -10,11 +11,11 @@ const std::string kSharedConfig = R"([node]
 data_dir = "/data/{node}"
 [nodes]
 a = { url = "http://a.example:7071" }
-b = { url = "http://127.0.0.2:8071", region = "eu", api_listen = "127.0.0.2:1" }
+b = { url = "http://127.0.0.2:8071", api_listen = "127.0.0.2:1" }
 c = { url = "http://c.example:7071" }
 [stores]
 one = { node = "a", url = "s3://one", secret_key = "env:ONLY_ON_A" }
-two = { node = "b", url = "/srv/{node}" }
+two = { node = "b", region = "eu-{node}", url = "/srv/{node}" }
 [groups.g]
 primary = "one"
 targets = [{ store = "two" }]
@@ -39,6 +40,8 @@ TEST_F(SharedConfig, each_node_gets_its_own_view_without_the_secrets_of_others) 
   const Config b = parse("b").value();
   EXPECT_EQ(b.node.data_dir, "/data/b");
   EXPECT_EQ(b.api.listen, "127.0.0.2:1");
+  EXPECT_EQ(b.groups.at(0).region, "eu-b");
+  EXPECT_EQ(b.groups.at(0).primary.region, "a");
   EXPECT_EQ(b.groups.at(0).primary.node, "http://a.example:7071");
   EXPECT_EQ(b.groups.at(0).nodes.listen, "127.0.0.2:8071");
   EXPECT_TRUE(b.groups.at(0).targets.at(0).url.starts_with("file:///srv/b"));
@@ -48,7 +51,7 @@ TEST_F(SharedConfig, each_node_gets_its_own_view_without_the_secrets_of_others) 
   const Config a = parse("a", kSharedConfig + "nodes_port_offset = 2\n").value();
   EXPECT_EQ(a.groups.at(0).nodes.listen, "0.0.0.0:7073");
   EXPECT_EQ(a.groups.at(0).targets.at(0).node, "http://127.0.0.2:8073");
-  EXPECT_EQ(a.groups.at(0).targets.at(0).region, "eu");
+  EXPECT_EQ(a.groups.at(0).targets.at(0).region, "eu-b");
 }
 
 TEST_F(SharedConfig, the_flag_wins_over_the_variable_and_the_default_is_the_first_valid_node) {
@@ -64,13 +67,49 @@ TEST_F(SharedConfig, errors_name_the_line_and_the_key) {
   expect_error("[nodes.a]\nurl = \"http://a\"\n", "there is no [nodes.b]");
   expect_error("[nodes.b]\n", "f.toml:1: [nodes.b] has no url");
   expect_error("[nodes.b]\napi_listen = \"x\"\n", "f.toml:2: 'api_listen'");
-  expect_error("[stores.s]\nnode = \"b\"\n", "requires [nodes.NAME]");
+  expect_error("[stores.s]\nnode = \"b\"\n", "there is no [nodes.b]");
+  expect_error("[stores.s]\nregion = \"Up North\"\n", "f.toml:2: 'region'");
   expect_error(kSharedConfig + "[stores.s]\nnode = \"d\"\n", "f.toml:15: 'node': there is no");
-  expect_error(kSharedConfig + "[groups.h]\nprimary = \"x\"\n", "no [stores.x] with a 'node'");
-  expect_error(kSharedConfig + "primary_node = \"http://a\"\n", "conflicts with [nodes]");
+  expect_error(kSharedConfig + "[groups.h]\nprimary = \"x\"\n", "there is no [stores.x]");
+  expect_error(kSharedConfig + "[stores.x]\nurl = \"/x\"\n[groups.h]\nprimary = \"x\"\n",
+               "f.toml:17: [stores.x] has no 'node'");
+  expect_error(kSharedConfig + "etcd = [\"e\"]\n", "etcd: ");
   expect_error(kSharedConfig + "nodes_port_offset = 60000\n", "'nodes_port_offset' must be");
   expect_error(kSharedConfig + "[groups.h]\nprimary = \"one\"\ntargets = [{ store = \"two\" }]\n",
                "the group 'g' also listens");
+}
+
+TEST_F(SharedConfig, each_node_serves_one_store_of_a_group_with_a_primary) {
+  const auto with_third_store_at = [](const std::string& node) {
+    return kSharedConfig + fmt::format(R"([stores.three]
+node = "{}"
+url = "/three"
+[groups.h]
+primary = "one"
+targets = [{{ store = "two" }}, {{ store = "three" }}]
+)",
+                                       node);
+  };
+  expect_error(with_third_store_at("b"), "this node serves 2 stores");
+  expect_error(with_third_store_at("a"), "each store needs its own node");
+}
+
+TEST_F(SharedConfig, replicas_are_found_at_their_nodes) {
+  const Config b = parse("b", kSharedConfig + R"([groups.h]
+topology = "multi_primary"
+replicas = ["one", "two"]
+nodes_port_offset = 1
+)")
+                       .value();
+  const ReplicationConfig& group = b.groups.at(1);
+  EXPECT_EQ(group.replicas.at(0).node, "http://a.example:7072");
+  EXPECT_TRUE(group.replicas.at(1).url.starts_with("file:///srv/b"));
+  EXPECT_EQ(group.nodes.listen, "127.0.0.2:8072");
+}
+
+TEST_F(SharedConfig, changes_are_detected_at_a_target_that_may_become_the_primary) {
+  const Config b = parse("b", kSharedConfig + "detect_changes = \"inotify\"\n").value();
+  EXPECT_TRUE(b.detect.at("g").places.contains("two"));
 }
 
 TEST_F(SharedConfig, init_separates_the_ports_and_stores_of_nodes_on_one_host) {
@@ -111,6 +150,7 @@ TEST_F(SharedConfig, a_witness_is_a_plain_bucket_and_replaces_etcd) {
     expect_error(key + toml_string(url), "a witness takes no options");
   }
   expect_error(key + "\"w\"", "there is no [stores.w]");
+  expect_error(key + "\"two\"", "[stores.two] has a 'node'");
   expect_error(key + "\"s3://w\"\netcd = [\"http://e\"]", "not both");
   expect_error("stores.s.url = \"/s\"\ngroups.g = { primary = \"s\", coordinator = \"s3://w\" }",
                "a primary and several nodes");

@@ -18,11 +18,12 @@ namespace godwit::daemon {
 namespace {
 
 constexpr std::uint64_t kMaxListed = 1000;
+constexpr Duration kDefaultRequestTimeout = std::chrono::minutes(1);
 constexpr std::string_view kMetaPrefix = "x-godwit-meta-";
 
 Result<Duration> timeout_of(const Call& call) {
   GODWIT_TRY(const auto timeout, duration_argument("timeout", call.argument("timeout")));
-  return timeout.value_or(call.service.config().api.request_timeout);
+  return timeout.value_or(kDefaultRequestTimeout);
 }
 
 Result<ReadOptions> read_options(const Call& call) {
@@ -268,7 +269,8 @@ Task<Reply> get_object(Call& call) {
   auto opened = co_await group->host->call(find_object, call, options, requested, stop.get_token());
   until_open = {};
   if (!opened && call.exchange.abandoned().cancelled()) {
-    co_return fail(Code::timed_out, "no store responded within api.request_timeout");
+    co_return fail(Error(Code::timed_out, "no store responded in time")
+                       .with_hint("add ?timeout=5m to wait longer"));
   }
   GODWIT_CO_TRY(FoundObject found, std::move(opened));
   const Head& head = found.object.head;

@@ -103,14 +103,18 @@ std::optional<ReplicaTarget> entry_of(const config::Config& on_disk, const std::
   return *target;
 }
 
-/// Builds the new target from its config `entry`, with the request's fields as overrides.
-ReplicaTarget target_of(const Call& call, const StoreSpec& store,
-                        const std::optional<ReplicaTarget>& entry) {
-  const std::string name = field(call, "store");
-  ReplicaTarget target = entry.value_or(
-      ReplicaTarget{.name = name, .url = store.to_url(), .region = name, .secrets = store.secrets});
-  if (const std::string given = field(call, "name"); !given.empty()) target.name = given;
-  if (const std::string given = field(call, "region"); !given.empty()) target.region = given;
+/// Returns `target` with the name and the location of [stores.`name`].
+ReplicaTarget at_store(ReplicaTarget target, const config::Config& on_disk, const std::string& name,
+                       const StoreSpec& store) {
+  target.name = name;
+  target.region = on_disk.regions.contains(name) ? on_disk.regions.at(name) : name;
+  target.url = store.to_url();
+  target.secrets = store.secrets;
+  return target;
+}
+
+/// Returns `target` with the request's fields as overrides.
+ReplicaTarget with_fields_of(const Call& call, ReplicaTarget target) {
   if (call.body.contains("priority")) target.priority = call.body["priority"].get<int>();
   if (call.body.contains("is_read_replica")) {
     target.is_read_replica = call.body["is_read_replica"].get<bool>();
@@ -123,7 +127,8 @@ Task<Reply> add_target(Call& call) {
   GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
   GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk, field(call, "store")));
   const auto entry = entry_of(on_disk, group->config->name, store.to_url());
-  GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, target_of(call, store, entry)));
+  const ReplicaTarget target = entry.value_or(at_store({}, on_disk, field(call, "store"), store));
+  GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, with_fields_of(call, target)));
   std::string note = "initial sync started; godwit status shows the progress";
   if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
   co_return Reply{.status = 201, .body = {{"note", std::move(note)}}};
@@ -136,10 +141,8 @@ Result<ReplicaTarget> successor_of(const Call& call, const ReplicationConfig& ru
   const std::string name = field(call, "with");
   GODWIT_TRY(const StoreSpec store, store_of(call, on_disk, name));
   const auto configured = std::ranges::find(running.targets, old, &ReplicaTarget::name);
-  ReplicaTarget target = configured == running.targets.end() ? ReplicaTarget() : *configured;
-  target.name = target.region = name;
-  target.url = store.to_url();
-  target.secrets = store.secrets;
+  const ReplicaTarget target = at_store(
+      configured == running.targets.end() ? ReplicaTarget() : *configured, on_disk, name, store);
   return entry_of(on_disk, running.name, target.url).value_or(target);
 }
 
@@ -217,8 +220,7 @@ std::vector<Route> target_routes() {
        .response = "Added",
        .input = Input::json,
        .fields = {{.name = "store", .required = true, .help = "a name from [stores] in the config"},
-                  {.name = "name", .help = "unique in the group"},
-                  {.name = "region", .help = "the target's region"},
+
                   {.name = "priority", .type = Type::count, .help = "failover order, lowest first"},
                   {.name = "is_read_replica",
                    .type = Type::boolean,

@@ -190,7 +190,7 @@ TEST_F(ApiTest, targets_can_be_removed_and_added) {
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 1U);
   EXPECT_TRUE(
       is_error(ask("POST", kGroup + "/targets", R"({"store": "d"})"), 400, "invalid_argument"));
-  const Response added = ask("POST", kGroup + "/targets", R"({"store": "c", "region": "there"})");
+  const Response added = ask("POST", kGroup + "/targets", R"({"store": "c"})");
   EXPECT_EQ(added.status, 201U) << added.body;
   EXPECT_TRUE(settled());
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
@@ -475,8 +475,9 @@ asio::awaitable<void> wait_for_close(node::Host& host) {
 }
 
 TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
-  group = "max_pending_calls = 1\n";
-  open();
+  config::Config config = read_config().value();
+  config.groups.at(0).max_pending_calls = 1;
+  ASSERT_TRUE(try_open(std::move(config)));
   // Sampling for the console's charts would use up `max_pending_calls`, so let it finish first.
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));

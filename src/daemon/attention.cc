@@ -230,10 +230,11 @@ std::vector<Attention> review_problems(const GroupStatus& status, const Replicat
   if (status.removals_held > 0) {
     problems.push_back(
         {.kind = "removals_held",
-         .message = fmt::format("{} on hold: external clients removed more than {} in an hour, "
-                                "or a store may have been emptied or restored",
-                                count_of(status.removals_held, "removal is", "removals are"),
-                                count_of(config.detection.most_removals, "object", "objects")),
+         .message =
+             fmt::format("{} on hold: external clients removed more than {} in an hour, "
+                         "or a store may have been emptied or restored",
+                         count_of(status.removals_held, "removal is", "removals are"),
+                         count_of(config.detection.max_deletes_per_hour, "object", "objects")),
          .todo = fmt::format("godwit review --kind removal --group {}; then `review drop` if the "
                              "removals were intended, otherwise `review restore`",
                              config.name)});

@@ -67,7 +67,7 @@ class ChangeDetectorTest : public ServiceTest {
 };
 
 TEST_F(ChangeDetectorTest, a_file_written_directly_to_the_primary_is_replicated) {
-  group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
+  group = "detect_changes = \"inotify\"\nmax_deletes_per_hour = 1000\n";
   open();
   ASSERT_TRUE(settled());
   write("a/dir/k", "theirs");
@@ -81,7 +81,7 @@ TEST_F(ChangeDetectorTest, a_file_written_directly_to_the_primary_is_replicated)
 
 TEST_F(ChangeDetectorTest, every_directory_is_watched_in_a_multi_primary_group) {
   topology = "multi_primary";
-  group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
+  group = "detect_changes = \"inotify\"\nmax_deletes_per_hour = 1000\n";
   open();
   // The initial scans may find these two files; only inotify can find the later ones.
   write("a/one", "at a");
@@ -106,7 +106,7 @@ TEST_F(ChangeDetectorTest, an_external_removal_from_one_of_several_primaries_is_
 }
 
 TEST_F(ChangeDetectorTest, a_directory_move_is_replicated) {
-  group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
+  group = "detect_changes = \"inotify\"\nmax_deletes_per_hour = 1000\n";
   open();
   write("a/old/sub/k", "theirs");
   ASSERT_TRUE(becomes("b/old/sub/k", "theirs"));
@@ -218,7 +218,7 @@ TEST_F(ChangeDetectorTest, a_change_reported_before_it_is_visible_is_rechecked) 
 }
 
 TEST_F(ChangeDetectorTest, a_missing_key_reported_as_written_is_not_a_removal) {
-  group = "propagate_removals = true\n";
+  group = "max_deletes_per_hour = 1000\n";
   open();
   for (const char* key : {"k", "l"}) {
     ASSERT_EQ(ask("PUT", std::string("/api/v1/groups/g/objects/") + key, "old").status, 200U);

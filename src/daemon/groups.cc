@@ -122,8 +122,7 @@ asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup
 Result<void> Groups::prepare(const config::Config& config) {
   GODWIT_CHECK(check_places(config.groups, config.node.data_dir));
   data_dir_ = config.node.data_dir;
-  const std::size_t limit = config.node.event_loops;
-  const std::size_t max_loops = limit > 0 ? limit : RealThread::hardware_threads();
+  const std::size_t max_loops = RealThread::hardware_threads();
   std::vector<std::shared_ptr<EventLoop>> loops(max_loops);
   std::size_t turn = config.s3 ? 1 : 0;
   for (const ReplicationConfig& configured : config.groups) {

@@ -61,7 +61,7 @@ const std::vector<GroupMetric>& group_metrics() {
       {"godwit_conflicts", Kind::gauge, "Archived versions that lost a conflict and await review.",
        [](G g) { return double(g.status.conflicts); }},
       {"godwit_removals_held", Kind::gauge,
-       "External removals above most_removals that await review.",
+       "External removals above max_deletes_per_hour that await review.",
        [](G g) { return double(g.status.removals_held); }},
       {"godwit_in_doubt_writes", Kind::gauge,
        "Keys that a write whose response was lost can still change.",

@@ -8,7 +8,7 @@ namespace {
 class RateLimitOfService : public ServiceTest {};
 
 TEST_F(RateLimitOfService, excess_calls_are_refused_until_the_budget_refills) {
-  api = "rate_limit = 2\nrate_burst = 4\n";
+  api = "rate_limit = 2\n";
   open();
   const std::string path = "/api/v1/groups/g";
   Response got;
@@ -29,7 +29,7 @@ TEST_F(RateLimitOfService, excess_calls_are_refused_until_the_budget_refills) {
 TEST_F(RateLimitOfService, each_token_has_its_own_reloadable_limit) {
   api =
       "read_token = \"the-reading-token\"\noperate_token = \"the-operate-token\"\nrate_limit = "
-      "1\nrate_burst = 1\n";
+      "1\n";
   open();
   const std::string path = "/api/v1/role";
   token = "the-reading-token";

@@ -92,14 +92,18 @@ asio::awaitable<ReloadReport> Reload::run() {
   apply_common();
   co_await apply_s3();
   co_await apply_cluster_secret();
-  running_.config.node.drain = new_config_.node.drain;
-  mark_applied("node.drain");
+  running_.config.node.drain_timeout = new_config_.node.drain_timeout;
+  mark_applied("node.drain_timeout");
   apply_credential_files();
-  apply_new_stores();
+  apply_definitions("nodes.");
+  apply_definitions("stores.");
+  running_.config.stores.insert(new_config_.stores.begin(), new_config_.stores.end());
   for (const ReplicationConfig& group : new_config_.groups) {
     co_await apply_group(group);
   }
-  drop_old_stores();
+  // Groups that still use a deleted store are unaffected.
+  std::erase_if(running_.config.stores,
+                [this](const auto& store) { return !new_config_.stores.contains(store.first); });
   co_return finish();
 }
 
@@ -159,23 +163,16 @@ void Reload::apply_credential_files() {
   }
 }
 
-/// Adds new [stores] entries to the running config. Call before adding targets that use them.
-void Reload::apply_new_stores() {
-  for (const auto& [name, spec] : new_config_.stores) {
-    if (!running_.config.stores.try_emplace(name, spec).second) continue;
-    mark_applied(fmt::format("stores.{}.", name));
+/// Marks the tables of `section` that are new or deleted as applied. Such a table takes effect only
+/// through a group that uses it.
+void Reload::apply_definitions(const std::string& section) {
+  for (const std::string& key : std::set(changed_)) {
+    if (!key.starts_with(section)) continue;
+    const std::string table = key.substr(0, key.rfind('.') + 1);
+    const auto wanted = new_config_.settings.lower_bound(table);
+    const bool is_wanted = wanted != new_config_.settings.end() && wanted->first.starts_with(table);
+    if (is_wanted != was_configured(table)) mark_applied(table);
   }
-}
-
-/// Removes deleted stores from the config. Groups that still use them are unaffected.
-void Reload::drop_old_stores() {
-  const auto is_old = [this](const auto& store) {
-    return !new_config_.stores.contains(store.first);
-  };
-  for (const auto& store : running_.config.stores) {
-    if (is_old(store)) mark_applied(fmt::format("stores.{}.", store.first));
-  }
-  std::erase_if(running_.config.stores, is_old);
 }
 
 asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
@@ -288,26 +285,25 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const Replicatio
       running.nodes.listen == wanted.nodes.listen && local_names(running) == local_names(wanted);
   Result<void> set;
   if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
+  std::vector<std::string> keys{path_of(wanted.name) + "replicas"};
   for (const std::string& store : changed) {
     if (is_reloadable && set && !remote_names(wanted).contains(store))
       note_departure(wanted.name, store);
-    for (const char* const list : {"targets", "replicas"}) {
-      const std::string path = fmt::format("{}{}.{}.", path_of(wanted.name), list, store);
-      if (is_reloadable) {
-        mark_result(path, set);
-      } else {
-        mark_for_restart(path);
-      }
+    keys.push_back(path_of(wanted.name, store));
+  }
+  for (const std::string& key : keys) {
+    if (is_reloadable) {
+      mark_result(key, set);
+    } else {
+      mark_for_restart(key);
     }
   }
 }
 
 asio::awaitable<void> Reload::apply_alerts(ServedGroup& group, const ReplicationConfig& wanted) {
-  const std::string path = path_of(wanted.name);
-  if (!has_changed(path + "lag_alert") && !has_changed(path + "queue_alert")) co_return;
-  const auto set = co_await perform(Groups::set_alerts(group, wanted.alerts));
-  mark_result(path + "lag_alert", set);
-  mark_result(path + "queue_alert", set);
+  const std::string key = path_of(wanted.name) + "lag_alert";
+  if (!has_changed(key)) co_return;
+  mark_result(key, co_await perform(Groups::set_alerts(group, wanted.alerts)));
 }
 
 /// Adds targets before removing any, so that a replacement keeps enough targets at all times. If an
@@ -347,10 +343,8 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
     mark_applied(path + "workers");
     mark_applied(path + "bandwidth");
   } else if (served == nullptr && same != group.config->targets.end()) {
-    mark_refused(
-        path,
-        fmt::format("the store is already in this group as '{0}' (keep that name: name = \"{0}\")",
-                    same->name));
+    mark_refused(path, fmt::format("the store is already in this group as '{}'; keep that name",
+                                   same->name));
   } else if (served == nullptr) {
     const auto added = co_await perform(running_.groups.add_target(group, wanted));
     mark_result(path, added);

@@ -33,8 +33,7 @@ class Reload : private CommonReload {
   [[nodiscard]] asio::awaitable<void> apply_s3();
   [[nodiscard]] asio::awaitable<void> apply_cluster_secret();
   void apply_credential_files();
-  void apply_new_stores();
-  void drop_old_stores();
+  void apply_definitions(const std::string& section);
   [[nodiscard]] asio::awaitable<void> apply_group(const ReplicationConfig& wanted);
   void apply_hook_secret(ServedGroup& group, const std::string& name);
   [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group,

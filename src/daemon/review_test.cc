@@ -74,9 +74,7 @@ TEST_F(ReviewTest, a_dead_letter_says_why_and_is_delivered_by_a_retry) {
 }
 
 TEST_F(ReviewTest, a_held_removal_is_undone_or_carried_out) {
-  group =
-      "detect_changes = \"scan\"\nscan_interval = \"200ms\"\npropagate_removals = "
-      "true\nmost_removals = 1\n";
+  group = "detect_changes = \"scan\"\nscan_interval = \"200ms\"\nmax_deletes_per_hour = 1\n";
   open();
   for (const std::string key : {"d/k", "d/l"}) {
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + key + "?mode=sync", "1").status, 200U);

@@ -194,9 +194,10 @@ asio::awaitable<void> Service::close() {
   TaskGroup stopping(world_.executor());
   // Keep connections open while targets catch up, so that waiting clients still get their result.
   CancelSource server_stopped;
-  stopping.spawn(stop_server(server_.get(), config_.node.drain + 2 * kGrace, server_stopped));
+  stopping.spawn(
+      stop_server(server_.get(), config_.node.drain_timeout + 2 * kGrace, server_stopped));
   const MonoTime begun = world_.mono_now();
-  const Duration drain = config_.node.drain;
+  const Duration drain = config_.node.drain_timeout;
   const Duration grace = std::max(drain, kGrace);
   if (s3_) co_await s3_->close(grace);
   (void)co_await world_.sleep_until(begun + grace, server_stopped.token());

@@ -35,12 +35,12 @@ class Service final : public ApiService {
   /// even after a failure. Errors: port in use, a public address without a token, and the errors of
   /// `ReplicatedStore::open`.
   [[nodiscard]] Task<void> open() override;
-  /// Stops accepting requests and waits up to `node.drain` for requests to end and for all
+  /// Stops accepting requests and waits up to `node.drain_timeout` for requests to end and for all
   /// targets to catch up. Logs any remaining backlog.
   [[nodiscard]] asio::awaitable<void> close() override;
   /// Rereads the config and applies the changes (see `Reload`). If reading fails, nothing changes.
   [[nodiscard]] Task<ReloadReport> reload(ReloadMode mode) override;
-  [[nodiscard]] Duration drain_timeout() const override { return config_.node.drain; }
+  [[nodiscard]] Duration drain_timeout() const override { return config_.node.drain_timeout; }
   /// Reads the config from disk, which may differ from the running `config()`.
   [[nodiscard]] Task<config::Config> read_config();
 

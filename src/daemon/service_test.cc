@@ -77,7 +77,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
           "secret_key = \"HIDDEN\"\n[groups.g]\nprimary = \"a\"\ntargets = [{store = \"b\"}]\n",
       "t");
   ASSERT_TRUE(config) << config.error().to_string();
-  config->node.drain = {};
+  config->node.drain_timeout = {};
   const auto opened = try_open(*config);
   ASSERT_TRUE(opened) << opened.error().to_string();
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
@@ -98,10 +98,12 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
 }
 
 TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
-  group = "health_check_interval_seconds = 0.05\n";
-  targets = R"({ store = "b", retry_delay_seconds = 0.01, longest_retry_delay = "50ms" })";
+  group = "health_check_interval = \"50ms\"\n";
+  targets = R"({ store = "b", retry_delay = "10ms" })";
   write("b", "no directory");
-  open();
+  config::Config config = read_config().value();
+  config.groups.at(0).targets.at(0).max_retry_delay = std::chrono::milliseconds(50);
+  ASSERT_TRUE(try_open(std::move(config)));
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] == "unhealthy" && json["targets"][0]["tasks"] == 1;
@@ -212,7 +214,7 @@ TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added
 
 TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take_over_again) {
   // Check health often: after its initial sync, a store stays `syncing` until the next check.
-  group = "health_check_interval_seconds = 0.2\n";
+  group = "health_check_interval = \"200ms\"\n";
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   lose("a");
@@ -233,8 +235,9 @@ TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take
 }
 
 TEST_F(ServiceTest, a_readded_target_uses_its_configured_settings) {
-  targets =
-      R"({ store = "b" }, { store = "c", region = "far", is_read_replica = true, workers = 3 })";
+  stores = {"a", "b"};
+  more = "[stores.c]\nregion = \"far\"\nurl = \"file://" + path("c") + "\"\n";
+  targets = R"({ store = "b" }, { store = "c", is_read_replica = true, workers = 3 })";
   open();
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
   const Response added = ask("POST", kGroup + "/targets", R"({"store": "c", "priority": 7})");
@@ -317,12 +320,11 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   ASSERT_TRUE(settled());
   stores = {"a", "b", "d"};
   targets = R"({ store = "b", priority = 3 }, { store = "d", workers = 3 })";
-  group = "queue_alert = 7\nlag_alert = \"9s\"\n";
+  group = "lag_alert = \"9s\"\n";
   const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"],
-            Json({"groups.g.lag_alert", "groups.g.queue_alert", "groups.g.targets.c.store",
-                  "groups.g.targets.d.store", "groups.g.targets.d.workers", "stores.c.url",
-                  "stores.d.url"}))
+            Json({"groups.g.lag_alert", "groups.g.targets.c.store", "groups.g.targets.d.store",
+                  "groups.g.targets.d.workers", "stores.c.url", "stores.d.url"}))
       << got.body;
   ASSERT_EQ(got.json()["refused"].size(), 1U) << got.body;
   EXPECT_EQ(got.json()["refused"][0]["key"], "groups.g.targets.b.priority");
@@ -331,7 +333,8 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   const Json status = ask("GET", kGroup).json();
   ASSERT_EQ(status["targets"].size(), 2U) << status.dump();
   EXPECT_EQ(status["targets"][1]["name"], "d");
-  EXPECT_EQ(service_->groups().find("g").value()->config->alerts.queue, 7U);
+  EXPECT_EQ(service_->groups().find("g").value()->config->alerts.lag,
+            Duration(std::chrono::seconds(9)));
   EXPECT_TRUE(ask("POST", "/api/v1/reload").json()["applied"].empty());
 }
 

@@ -175,7 +175,7 @@ TEST_F(LateWritesTest, a_listing_includes_a_key_that_a_late_delete_has_removed) 
 }
 
 TEST_F(LateWritesTest, a_late_delete_is_not_mistaken_for_an_external_delete) {
-  options_.detection = {.others_write = true, .propagate_removals = true};
+  options_.detection = {.others_write = true, .propagate_deletes = true};
   open({"sgp1"});
   put("sgp1", "k", "1");
   held_["sgp1"].to_hold = 1;

@@ -160,7 +160,7 @@ Duration ReplicationQueue::retry_delay_of(const Item& item, Fault fault) const {
   constexpr std::uint32_t kMaxDoublings = 20;
   const std::uint32_t key_failures = item.failure->key_failures;
   if (key_failures >= limits_.attempts) {
-    Duration delay = limits_.longest_retry_delay;
+    Duration delay = limits_.max_retry_delay;
     const std::uint32_t doublings = std::min(key_failures - limits_.attempts, kMaxDoublings);
     for (std::uint32_t i = 0; i < doublings && delay < kMaxDeadLetterDelay; ++i)
       delay = std::min(2 * delay, kMaxDeadLetterDelay);
@@ -168,7 +168,7 @@ Duration ReplicationQueue::retry_delay_of(const Item& item, Fault fault) const {
   }
   const Duration pause =
       std::min(limits_.retry_delay * (1U << std::min(key_failures - 1, kMaxDoublings)),
-               limits_.longest_retry_delay);
+               limits_.max_retry_delay);
   // Subtract up to 25% as jitter, so that keys that failed together do not retry together.
   return pause - pause / 64 * static_cast<int>(std::hash<std::string>()(item.offer.key) % 16);
 }

@@ -22,7 +22,7 @@ struct CopyLimits {
   std::size_t workers = Window::kMaxSize;  ///< the operator's limit for the follower's window
   std::uint32_t attempts = 8;
   Duration retry_delay = std::chrono::seconds(1);
-  Duration longest_retry_delay = std::chrono::minutes(1);
+  Duration max_retry_delay = std::chrono::minutes(1);
   /// The follower stops reading the feed while this many keys are queued.
   std::size_t max_queued = 10'000;
 };

@@ -59,11 +59,11 @@ void StatusWatch::check_health(const TargetStatus& store, WallTime now, StoreSta
 
 void StatusWatch::check_held_removals(const std::string& store, std::uint64_t held) {
   if (std::exchange(stores_[store].has_held, held > 0) || held == 0) return;
-  events_.emit({.type = EventType::removals_held,
-                .target = store,
-                .message =
-                    "more than most_removals objects were deleted externally from this store. "
-                    "The other stores keep the remaining objects: see `godwit review`"});
+  events_.emit(
+      {.type = EventType::removals_held,
+       .target = store,
+       .message = "more than max_deletes_per_hour objects were deleted externally from this store. "
+                  "The other stores keep the remaining objects: see `godwit review`"});
 }
 
 /// Emits one event for externally deleted objects that were restored, once the count stops growing.

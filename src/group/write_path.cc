@@ -58,9 +58,8 @@ Task<Receipt> WritePath::apply(const Context& context, const std::string& key,
   }
   // A timestamp in the future would win over every write until that time.
   if (options.time && *options.time > world_.wall_now() + options_.max_clock_drift) {
-    co_return fail(
-        Error(Code::invalid_argument, "the time of the write is in the future")
-            .with_hint("the time is Unix time and may be ahead by at most max_clock_drift"));
+    co_return fail(Error(Code::invalid_argument, "the time of the write is in the future")
+                       .with_hint("give the current Unix time, or an earlier one"));
   }
   GODWIT_CO_TRY(const std::vector<Member*> order, candidates(options));
 

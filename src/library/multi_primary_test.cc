@@ -166,7 +166,7 @@ TEST_F(MultiPrimary, a_scan_finds_external_writes_including_in_place_edits) {
 }
 
 TEST_F(MultiPrimary, expiry_deletes_propagate_when_configured) {
-  config_.detection.propagate_removals = true;
+  config_.detection.propagate_deletes = true;
   open();
   put("sgp1", "k", "1");
   ASSERT_TRUE(eventually([&] { return bodies("k") == "1|1|1" && is_caught_up(); }));

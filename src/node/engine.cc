@@ -44,7 +44,7 @@ Result<Engine::Permit> Engine::admit() {
     return fail(Error(Code::limit_exceeded,
                       fmt::format("{} calls are in flight, which is the limit", max_calls_))
                     .with(Retry::later)
-                    .with_hint("wait for calls to finish, or raise max_pending_calls"));
+                    .with_hint("wait for calls to finish"));
   }
   if (is_refusing_) return store_is_closed();
   ++calls_;

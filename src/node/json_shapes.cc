@@ -130,7 +130,7 @@ Shape shape_of(const GroupStatus& status) {
        {"in_doubt", status.in_doubt, "keys that a write without a response can still change"},
        {"conflicts", status.conflicts, "archived losers of conflicts that await review"},
        {"removals_held", status.removals_held,
-        "external deletes beyond `most_removals`, awaiting review"},
+        "external deletes beyond `max_deletes_per_hour`, awaiting review"},
        {"being_written", status.being_written,
         "objects that another program is still writing to the primary; imported when stable or "
         "after a timeout"},

@@ -166,15 +166,13 @@ Result<void> check_nodes(const ReplicationConfig& config) {
                           "set `node` on the remote stores, or remove nodes.listen");
   }
   if (remote.size() != config.targets.size()) {
-    return invalid_config(
-        fmt::format("targets: this node serves {} stores",
-                    config.targets.size() + 1 - remote.size()),
-        "in a group with a primary, each node serves one store: give the other stores a "
-        "`node`");
+    return invalid_config(fmt::format("targets: this node serves {} stores",
+                                      config.targets.size() + 1 - remote.size()),
+                          "in a group with a primary, each node serves one store");
   }
   if (!listen.empty()) return {};
   return invalid_config("nodes.listen is missing: the other nodes must be able to reach this node",
-                        "nodes_listen = \"0.0.0.0:7071\"");
+                        "such as 0.0.0.0:7071");
 }
 
 Result<void> check_replicas(const ReplicationConfig& config) {
@@ -222,8 +220,8 @@ Result<void> check_target(const ReplicaTarget& target) {
   if (target.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
   if (target.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
   if (target.retry_delay < Duration::zero()) return bad("retry_delay is negative");
-  if (target.longest_retry_delay < target.retry_delay) {
-    return bad("longest_retry_delay is shorter than retry_delay");
+  if (target.max_retry_delay < target.retry_delay) {
+    return bad("max_retry_delay is shorter than retry_delay");
   }
   GODWIT_CHECK(in_field("targets." + target.name + ".bandwidth",
                         transfer::BandwidthTimetable::parse(target.bandwidth)));
@@ -239,7 +237,7 @@ Result<void> check_primary_and_targets(const ReplicationConfig& config) {
     return invalid_config("`replicas` applies only to a topology without a primary",
                           "set the `topology`, or name a `primary` and `targets`");
   }
-  GODWIT_CHECK(in_field("primary_region", check_region(config.primary.region)));
+  GODWIT_CHECK(in_field("primary.region", check_region(config.primary.region)));
   GODWIT_CHECK(in_field("primary", check_name("a store", config.primary.name)));
   std::set<std::string> names{config.primary.name};
   for (const ReplicaTarget& target : config.targets) {

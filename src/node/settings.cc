@@ -12,7 +12,7 @@ group::TargetRole role_of(const ReplicaTarget& target) {
           .limits = {.workers = target.workers,
                      .attempts = target.max_retry_attempts,
                      .retry_delay = target.retry_delay,
-                     .longest_retry_delay = target.longest_retry_delay},
+                     .max_retry_delay = target.max_retry_delay},
           .bandwidth = transfer::BandwidthTimetable::parse(target.bandwidth)
                            .value_or(transfer::BandwidthTimetable())};
 }

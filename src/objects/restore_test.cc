@@ -78,7 +78,7 @@ TEST_F(OlderVersions, a_target_also_gets_versions_that_it_never_held) {
 }
 
 TEST_F(OlderVersions, targets_keep_versions_overwritten_externally_at_the_primary) {
-  detection_ = {.others_write = true, .propagate_removals = true};
+  detection_ = {.others_write = true, .propagate_deletes = true};
   open();
   ASSERT_TRUE(put("k", "ours"));
   const WallTime before = moment();

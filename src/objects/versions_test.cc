@@ -245,7 +245,7 @@ TEST_F(VersionedBucket, history_and_locks_survive_the_loss_of_data_dir) {
 }
 
 TEST_F(VersionedBucket, direct_changes_of_locked_versions_are_undone) {
-  detection_ = {.others_write = true, .propagate_removals = true};
+  detection_ = {.others_write = true, .propagate_deletes = true};
   start_with_lock();
   const std::string older = replica::version_key(key_, add("1"));
   add("2");

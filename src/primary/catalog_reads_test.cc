@@ -83,7 +83,7 @@ TEST_F(CatalogReads, records_are_rebuilt_from_any_store_after_data_dir_is_lost) 
 }
 
 TEST_F(CatalogReads, other_programs_cannot_delete_change_or_create_records) {
-  detection_.others_write = detection_.propagate_removals = true;
+  detection_.others_write = detection_.propagate_deletes = true;
   settling_ = 15s;
   open();
   ASSERT_TRUE(put(record_, "1", {.mode = Mode::sync}));

@@ -41,7 +41,7 @@ TEST_F(PrefilledTargets, a_delete_before_the_copy_also_removes_the_targets_objec
 
 // The same scan imports the objects of a first primary that was scanned before it knew its role.
 TEST_F(PrefilledTargets, a_new_primary_imports_even_its_newest_unmanaged_objects) {
-  detection_.settle = detection_.longest_settle = 1h;
+  detection_.settle = detection_.max_settle = 1h;
   scribble("nyc3", "k", "old");
   open();
   ASSERT_TRUE(move({.kind = MoveKind::switchover, .to = "nyc3"}));

@@ -207,7 +207,7 @@ Result<void> PrimaryMonitor::check_failover_policy() const {
   const WallTime now = node_.world.wall_now();
   const days today = std::chrono::floor<days>(now.time_since_epoch());
   const bool is_same_day = today == std::chrono::floor<days>(count.day.time_since_epoch());
-  if (is_same_day && count.that_day >= node_.failover.most_per_day) {
+  if (is_same_day && count.that_day >= node_.failover.max_per_day) {
     return failover_forbidden(fmt::format("there were {} failovers today", count.that_day),
                               WallTime(today + days(1)) - now);
   }

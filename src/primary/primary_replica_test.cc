@@ -235,7 +235,7 @@ TEST_F(PrimaryReplicaTest, a_stall_shorter_than_the_detection_window_causes_no_f
 }
 
 TEST_F(PrimaryReplicaTest, failovers_have_a_daily_limit_and_can_be_turned_off) {
-  options_.failover = {.automatic = false, .cooldown = 1s, .most_per_day = 1};
+  options_.failover = {.automatic = false, .cooldown = 1s, .max_per_day = 1};
   open();
   only_fails("sgp1");
   wait(10s);
@@ -257,7 +257,7 @@ TEST_F(PrimaryReplicaTest, a_switchover_to_an_unreachable_store_is_rejected) {
 }
 
 TEST_F(PrimaryReplicaTest, a_rolled_back_primary_rolls_no_target_back) {
-  detection_ = {.others_write = true, .propagate_removals = true};
+  detection_ = {.others_write = true, .propagate_deletes = true};
   open();
   ASSERT_TRUE(put("k", "old"));
   wait(3s);

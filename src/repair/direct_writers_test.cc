@@ -37,7 +37,7 @@ Task<void> run_mirror_tool(const Context& context, Store& store, Files source) {
 
 class DirectWriters : public group::PrimaryReplicaTest {
  protected:
-  DirectWriters() { detection_ = {.others_write = true, .propagate_removals = true}; }
+  DirectWriters() { detection_ = {.others_write = true, .propagate_deletes = true}; }
 
   void mirror(const Files& source) {
     const auto store = bare("sgp1");
@@ -96,7 +96,7 @@ TEST_F(DirectWriters, objects_deleted_from_a_target_are_restored_after_its_promo
 }
 
 TEST_F(DirectWriters, deletes_that_are_not_propagated_stay_deleted_at_the_mirrored_store) {
-  detection_.propagate_removals = false;
+  detection_.propagate_deletes = false;
   mirror({{"a", "1"}, {"b", "1"}});
   open();
   for (const char* body : {"2", "3"}) {
@@ -221,7 +221,7 @@ TEST_F(DirectWriters, writes_on_both_sides_of_a_failover_are_ordered_by_time) {
 using DirectWritersWithoutPrimary = group::GroupFixture;
 
 TEST_F(DirectWritersWithoutPrimary, a_mirror_tool_can_write_to_any_store) {
-  options_.detection = {.others_write = true, .propagate_removals = true};
+  options_.detection = {.others_write = true, .propagate_deletes = true};
   open();
   for (const char* key : {"changed", "gone"}) put("sgp1", key, "1");
   wait(1min);
@@ -232,7 +232,7 @@ TEST_F(DirectWritersWithoutPrimary, a_mirror_tool_can_write_to_any_store) {
 }
 
 TEST_F(DirectWritersWithoutPrimary, an_older_object_keeps_both_versions_and_holds_deletes) {
-  options_.detection = {.others_write = true, .propagate_removals = true};
+  options_.detection = {.others_write = true, .propagate_deletes = true};
   options_.max_clock_drift = 1h;
   open();
   // The store's clock cannot be set back, so date the group's version in the future instead.

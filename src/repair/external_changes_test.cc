@@ -48,7 +48,7 @@ TEST_F(ExternalChanges, an_external_write_to_the_primary_reaches_every_target_on
 }
 
 TEST_F(ExternalChanges, an_object_edited_repeatedly_or_moved_away_and_back_is_kept) {
-  detection_.propagate_removals = true;
+  detection_.propagate_deletes = true;
   open();
   ASSERT_TRUE(put("k", "0"));
   const Metadata stamped = metadata_at("sgp1", "k");
@@ -96,7 +96,7 @@ TEST_F(ExternalChanges, a_notification_of_our_own_write_costs_no_request) {
 
 TEST_F(ExternalChanges, an_object_still_being_written_counts_as_lag_until_a_timeout_imports_it) {
   detection_.settle = 2s;
-  detection_.longest_settle = 10s;
+  detection_.max_settle = 10s;
   open();
   for (int i = 0; i < 10; ++i) {
     scribble("sgp1", "log", std::to_string(i));
@@ -149,8 +149,8 @@ TEST_F(ExternalChanges, an_object_deleted_before_replication_blocks_no_target) {
 }
 
 TEST_F(ExternalChanges, deletes_propagate_up_to_the_limit_and_the_rest_await_review) {
-  detection_.propagate_removals = true;
-  detection_.most_removals = 2;
+  detection_.propagate_deletes = true;
+  detection_.max_deletes_per_hour = 2;
   open();
   fill(4);
   for (const char* key : {"k0", "k1", "k2", "k3"}) erase("sgp1", key);
@@ -178,7 +178,7 @@ TEST_F(ExternalChanges, deletes_propagate_up_to_the_limit_and_the_rest_await_rev
 }
 
 TEST_F(ExternalChanges, the_delete_allowance_refills_within_an_hour) {
-  replica::ExternalChanges changes({.most_removals = 2});
+  replica::ExternalChanges changes({.max_deletes_per_hour = 2});
   const MonoTime now{};
   EXPECT_TRUE(changes.take_removal(now) && changes.take_removal(now));
   EXPECT_FALSE(changes.take_removal(now + 29min));
@@ -187,8 +187,8 @@ TEST_F(ExternalChanges, the_delete_allowance_refills_within_an_hour) {
 }
 
 TEST_F(ExternalChanges, a_scan_removes_nothing_when_too_much_is_gone) {
-  detection_.propagate_removals = true;
-  detection_.most_removals = 3;
+  detection_.propagate_deletes = true;
+  detection_.max_deletes_per_hour = 3;
   open();
   fill(6);
   for (const char* key : {"k0", "k1", "k2", "k3"}) erase("sgp1", key);
@@ -203,7 +203,7 @@ TEST_F(ExternalChanges, a_scan_removes_nothing_when_too_much_is_gone) {
 }
 
 TEST_F(ExternalChanges, an_emptied_primary_removes_nothing) {
-  detection_.propagate_removals = true;
+  detection_.propagate_deletes = true;
   open();
   fill(2);
   for (const char* key : {".godwit/group", "k0", "k1"}) erase("sgp1", key);

@@ -51,7 +51,7 @@ Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPa
     const catalog::Entry& entry = row.entry;
     ReviewItem item =
         item_of(ReviewKind::removal, member, {row.key, entry.record, entry.position, entry.stored});
-    item.reason = "deleted externally, beyond most_removals or in a possible restore";
+    item.reason = "deleted externally, beyond max_deletes_per_hour or in a possible restore";
     item.since = std::max(row.gap_since, HybridTime{entry.position}).wall();
     page.items.push_back(std::move(item));
   }

@@ -257,7 +257,7 @@ TEST_F(Targets, a_forbidden_write_is_a_dead_letter_immediately_and_blocks_nothin
 }
 
 TEST_F(Targets, repeated_failures_make_a_dead_letter_but_an_outage_does_not) {
-  roles_["nyc3"].limits = roles_["fra1"].limits = {.attempts = 3, .longest_retry_delay = 10s};
+  roles_["nyc3"].limits = roles_["fra1"].limits = {.attempts = 3, .max_retry_delay = 10s};
   open();
   outages_["nyc3"] = Outage::fails_bad;
   outages_["fra1"] = Outage::refuses;

@@ -11,7 +11,7 @@ bool ExternalChanges::is_ready(const std::string& key, Duration age, MonoTime no
   if (!being_written_.contains(key) && being_written_.size() >= kMaxRemembered) return false;
   Seen& seen = being_written_.try_emplace(key, Seen{now, now}).first->second;
   seen.last = now;
-  return now - seen.first >= detection_.longest_settle;
+  return now - seen.first >= detection_.max_settle;
 }
 
 void ExternalChanges::forget_before(MonoTime scan) {
@@ -26,12 +26,13 @@ Duration ExternalChanges::longest_wait(MonoTime now) const {
 
 double ExternalChanges::removals_at(MonoTime now) const {
   const std::chrono::duration<double, std::chrono::hours::period> hours = now - counted_;
-  return std::max(0.0, removals_ - hours.count() * static_cast<double>(detection_.most_removals));
+  return std::max(0.0,
+                  removals_ - hours.count() * static_cast<double>(detection_.max_deletes_per_hour));
 }
 
 std::uint64_t ExternalChanges::removals_left(MonoTime now) const {
   const auto taken = static_cast<std::uint64_t>(std::ceil(removals_at(now)));
-  return detection_.most_removals - std::min(detection_.most_removals, taken);
+  return detection_.max_deletes_per_hour - std::min(detection_.max_deletes_per_hour, taken);
 }
 
 bool ExternalChanges::take_removal(MonoTime now) {

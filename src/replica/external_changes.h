@@ -26,7 +26,7 @@ class ExternalChanges {
   [[nodiscard]] Duration longest_wait(MonoTime now) const;
 
   /// Returns how many more deletes may be propagated now. The limit is a token bucket that holds
-  /// `most_removals` and refills in one hour.
+  /// `max_deletes_per_hour` and refills in one hour.
   [[nodiscard]] std::uint64_t removals_left(MonoTime now) const;
   /// Counts one delete against the rate limit. Returns false if the limit is exhausted.
   [[nodiscard]] bool take_removal(MonoTime now);

@@ -189,7 +189,7 @@ std::uint64_t Importer::end_scan(const ScanStart& start, const ScanReport& repor
 
 bool Importer::needs_scan() const {
   const Detection& detection = core_.options.detection;
-  const bool imports_removals = detection.others_write || detection.propagate_removals;
+  const bool imports_removals = detection.others_write || detection.propagate_deletes;
   if (imports_removals && core_.is_unscanned_source()) return true;
   if (!core_.is_target() || core_.is_seeding()) return has_unmanaged_;
   return is_former_primary_ || (has_unmanaged_ && is_count_stale_ && core_.catalog.self().may_vote);

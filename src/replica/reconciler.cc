@@ -163,7 +163,7 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
       core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
   bool is_removal =
       core_.is_source() && is_user_key && !may_predate_promotion &&
-      (detection.propagate_removals || (detection.others_write && core_.roles.has_primary));
+      (detection.propagate_deletes || (detection.others_write && core_.roles.has_primary));
   if (is_removal && options.absence != Absence::review) {
     GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));
     if (marker == MarkerState::missing && trust_.surveys_on_marker_loss()) {
@@ -178,12 +178,12 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
     core_.report("check the store's marker", co_await trust_.marker_state(context));
     co_return ExternalChange::none;
   }
-  const bool may_propagate = detection.propagate_removals && options.absence == Absence::import;
+  const bool may_propagate = detection.propagate_deletes && options.absence == Absence::import;
   if (may_propagate && importer_.throttle().take_removal(core_.world.mono_now())) {
     GODWIT_CO_CHECK(co_await importer_.import_removal(held));
     co_return ExternalChange::removed;
   }
-  const bool is_held = detection.propagate_removals || options.absence == Absence::review;
+  const bool is_held = detection.propagate_deletes || options.absence == Absence::review;
   const StoredObject gap{.size = record.stored.size,
                          .gap = is_held ? catalog::Gap::held : catalog::Gap::kept};
   GODWIT_CO_CHECK(co_await importer_.record_stored(held, gap));

@@ -49,7 +49,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   const Importer::ScanStart start = importer_.begin_scan();
   const std::uint32_t epoch = core_.roles.epoch;
   const std::uint64_t restored = installer_.restored();
-  const bool imports_removals = core_.options.detection.propagate_removals && core_.is_source() &&
+  const bool imports_removals = core_.options.detection.propagate_deletes && core_.is_source() &&
                                 !trust_.copy() && scan.options.absence == Absence::import;
   if (imports_removals) scan.options.absence = Absence::ignore;
   // A new primary imports its unmanaged objects in this one scan, so it must skip no recent file.

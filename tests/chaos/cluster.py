@@ -31,7 +31,7 @@ SMALL_DISK = 200 << 20  # Bytes.
 
 CONFIG = """[node]
 data_dir = "{data}"
-{region}
+{node}
 [api]
 listen = "127.0.0.1:{port}"
 {stores}
@@ -39,23 +39,22 @@ listen = "127.0.0.1:{port}"
 {members}
 {timeouts}
 failover_cooldown = "1s"
-failover_most_per_day = 100000
+max_failovers_per_day = 100000
 {group}
 """
 SHORT_TIMEOUTS = """late_write_window = "{window}s"
 call_timeout = "20s"
-health_check_interval_seconds = 1
+health_check_interval = "1s"
 health_check_timeout = "2s"
 """
 PRIMARY = """primary = "{primary}"
 targets = [{targets}]"""
 PRIMARIES = """topology = "{topology}"
-replicas = [{replicas}]"""
-NODES = """
-nodes_listen = "127.0.0.1:{peer_port}"
+replicas = {replicas}"""
+NODES_TOKEN = """
 nodes_token = "the-token-of-the-nodes"
 """
-STORE = """[stores.{name}]
+NODE = """[nodes.{name}]
 url = "{url}"
 """
 KEYS = """access_key = "key"
@@ -285,44 +284,44 @@ class Daemon:
         options = self.cluster.options
         primary = NAMES[0] if options.nodes else self.cluster.primary
         if options.topology == "primary_replica":
-            timeout = "" if options.guarantees else ", sync_timeout_seconds = 5"
-            targets = ", ".join(f"{{ {self.replica(name)}{timeout} }}"
+            timeout = "" if options.guarantees else ', sync_timeout = "5s"'
+            targets = ", ".join(f'{{ store = "{name}"{timeout} }}'
                                 for name in self.cluster.names if name != primary)
             members = PRIMARY.format(primary=primary, targets=targets)
-            if primary not in self.names:
-                url = self.cluster.url(self, self.cluster.daemon_of(primary))
-                members += f'\nprimary_node = "{url}"'
             if options.witness:
                 members += '\ncoordinator = "witness"\non_insufficient_acks = "degrade"'
             elif self.cluster.coordinator:
                 members += f'\netcd = ["{self.cluster.url(self)}"]'
         else:
-            replicas = ", ".join(f"{{ {self.replica(name)} }}" for name in NAMES)
-            members = PRIMARIES.format(topology=options.topology, replicas=replicas)
+            members = PRIMARIES.format(topology=options.topology, replicas=json.dumps(NAMES))
         members += f'\nkeep_versions = "{options.keep_versions}s"' if options.keep_versions else ""
-        members += NODES.format(peer_port=self.peer_port) if options.nodes else ""
-        group, region = options.group, ""
+        members += NODES_TOKEN if options.nodes else ""
+        group, node = options.group, f'name = "{self.names[0]}"\n' if options.nodes else ""
         if options.gateway:
             group = re.sub(r"(?m)^\s*mode\s*=.*", "", group) + f'\nmode = "{self.mode}"\n'
             buckets = NEW_BUCKETS if options.new_buckets else ONE_BUCKET
             group += GATEWAY.format(port=self.s3_port, buckets=buckets, secret=SECRET_KEY)
             # Place the daemon in the last store's region, so that multipart uploads go to that
             # store. With one store of each kind, the last store is the S3 bucket.
-            region = f'region = "{self.names[-1]}"\n' + CLUSTER_SECRET * options.new_buckets
-        stores = "".join(STORE.format(name=store.name, url=store.url)
-                         + (KEYS if store.kind == "s3" else "") for store in self.stores)
+            node += f'region = "{self.names[-1]}"\n' + CLUSTER_SECRET * options.new_buckets
+        stores = "".join(map(self.tables_of, self.cluster.stores.values()))
         if options.witness:
             stores += WITNESS.format(minio=Minio, url=self.cluster.url(self))
         timeouts = "" if options.guarantees else SHORT_TIMEOUTS.format(window=options.window)
         self.node.write_config(CONFIG.format(
             data=self.data_dir, port=self.node.port, stores=stores, members=members,
-            timeouts=timeouts, group=group, region=region))
+            timeouts=timeouts, group=group, node=node))
 
-    def replica(self, name):
-        if name in self.names:
-            return f'store = "{name}"'
-        url = self.cluster.url(self, self.cluster.daemon_of(name))
-        return f'name = "{name}", node = "{url}"'
+    def tables_of(self, store):
+        """Returns the table of a store and, with --nodes, of the node that has the store's name."""
+        is_local, text = store.name in self.names, f"[stores.{store.name}]\n"
+        if is_local:
+            text += f'url = "{store.url}"\n' + (KEYS if store.kind == "s3" else "")
+        if self.cluster.options.nodes:
+            url = (f"http://127.0.0.1:{self.peer_port}" if is_local
+                   else self.cluster.url(self, self.cluster.daemon_of(store.name)))
+            text += f'node = "{store.name}"\n' + NODE.format(name=store.name, url=url)
+        return text
 
     # Requests.
 

@@ -129,7 +129,10 @@ class Cluster:
         tables = printed[printed.index("[nodes."):].replace("STORE", "syd1/objects")
         self.edit("[groups.main]", tables + "[groups.main]")
         self.edit("[nodes.syd1]", f'[nodes.syd1]\napi_listen = "{host}:7070"\ns3_listen = "{host}:9000"')
-        self.edit('{ store = "fra1" }', '{ store = "fra1" }, { store = "syd1" }')
+        if self.primary:
+            self.edit('{ store = "fra1" }', '{ store = "fra1" }, { store = "syd1" }')
+        else:
+            self.edit('"nyc3", "fra1"]', '"nyc3", "fra1", "syd1"]')
 
 
 @pytest.fixture
@@ -218,8 +221,8 @@ def test_the_generated_cluster_survives_the_loss_of_its_primary(cluster):
 def test_a_region_is_added_and_removed_without_a_failed_request(cluster, kind):
     if kind == "multi_primary":
         cluster.init("--etcd", "http://unused").edit('etcd = ["http://unused"]', "")
-        cluster.edit('primary = "sgp1"\ntargets = [',
-                     'topology = "multi_primary"\nreplicas = [{ store = "sgp1" }, ')
+        cluster.edit('primary = "sgp1"\ntargets = [{ store = "nyc3" }, { store = "fra1" }]',
+                     'topology = "multi_primary"\nreplicas = ["sgp1", "nyc3", "fra1"]')
         cluster.primary = None
     else:
         cluster.init("--mode", kind)
@@ -321,8 +324,7 @@ def test_every_admin_command_works_through_a_target(cluster):
 
     cluster.init("--keep-versions", "1d")
     cluster.edit("[node]", f'[log]\naccess_file = "{cluster.home}/{{node}}/access.log"\n[node]')
-    cluster.edit('store = "fra1" }', 'store = "fra1", max_retry_attempts = 1, retry_delay_seconds = 3600, '
-                                     'longest_retry_delay = "1h" }')
+    cluster.edit('store = "fra1" }', 'store = "fra1", max_retry_attempts = 1, retry_delay = "1h" }')
     cluster.start()
     nyc3, at_fra1 = cluster["nyc3"], cluster.home / "fra1/objects"
     for command in ("targets", "events", "drill", "bucket list", "key list", "reload --all",

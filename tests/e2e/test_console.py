@@ -178,7 +178,7 @@ def test_overview_shows_a_paused_target_and_loads_only_from_the_daemon(page, dae
 def test_problems_of_all_groups_are_shown(page, daemon):
     stores = "".join(f'[stores.{name}]\nurl = "file://{daemon.home / name}"\n' for name in "de")
     daemon.configure(extra=f'{stores}[groups.h]\ntopology = "multi_primary"\n'
-                           'replicas = [{ store = "d" }, { store = "e" }]\n').start()
+                           'replicas = ["d", "e"]\n').start()
     assert daemon.request("POST", "/api/v1/groups/h/targets/e/pause")[0] == 204
     page.visit()
     page.wait_text("h: e paused by an operator", "#attention")
@@ -715,7 +715,7 @@ def test_dead_letters_are_not_hidden_by_many_conflicts_and_are_retried(page, dae
 
 def test_held_deletions_are_restored_or_applied(page, daemon):
     daemon.configure(
-        group='detect_changes = "webhook"\npropagate_removals = true\nmost_removals = 1\n').start()
+        group='detect_changes = "webhook"\nmax_deletes_per_hour = 1\n').start()
     for key in "xyz":
         daemon.put(key, BODY)
     daemon.wait_settled()

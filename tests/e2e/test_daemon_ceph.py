@@ -34,7 +34,7 @@ def read_from_both_stores(daemon, key):
 
 def test_bucket_notifications_replicate_external_changes(daemon, ceph, bucket, stores):
     daemon.configure(stores=stores, group='detect_changes = "webhook"\nhook_secret = "open-sesame-please"\n'
-                                          "propagate_removals = true\n").start().wait_settled()
+                                          "max_deletes_per_hour = 1000\n").start().wait_settled()
     sns = boto3.client("sns", endpoint_url=ceph.a.endpoint, region_name="default",
                        config=botocore.config.Config(signature_version="s3"))
     topic = sns.create_topic(

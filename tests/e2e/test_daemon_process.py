@@ -100,7 +100,7 @@ def test_systemd_is_notified(daemon, tmp_path):
 
 
 def test_an_upload_in_progress_gets_the_whole_drain_time(gateway):
-    gateway.start(node='drain = "60s"\n', group='mode = "async"\n')
+    gateway.start(node='drain_timeout = "60s"\n', group='mode = "async"\n')
     size = 24 * MIB
     headers = gateway.sign("PUT", "/bucket/dump", {"Content-Length": str(size)})
 
@@ -119,7 +119,7 @@ def test_an_upload_in_progress_gets_the_whole_drain_time(gateway):
 
 
 def test_a_download_from_the_api_gets_the_whole_drain_time(daemon):
-    daemon.configure(node='drain = "60s"\n').start()
+    daemon.configure(node='drain_timeout = "60s"\n').start()
     size = 24 * MIB  # More than the socket buffers hold.
     assert daemon.request("PUT", f"{GROUP}/objects/dump", bytes(size))[0] == 200
     daemon.wait_settled()

@@ -59,7 +59,7 @@ def test_writes_wait_for_a_failover_instead_of_failing(daemon, tmp_path):
 
 
 def test_a_stop_under_load_replicates_all_acknowledged_writes(daemon, tmp_path):
-    daemon.configure(node='drain = "100s"\n').start()
+    daemon.configure(node='drain_timeout = "100s"\n').start()
     with WriteLoad(daemon) as load:
         load.wait_for_writes()
         assert daemon.stop() == 0
@@ -87,7 +87,7 @@ def test_a_paused_target_keeps_its_backlog_across_a_restart(daemon, tmp_path):
 def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as hung, ThreadPoolExecutor(1) as pool:
         # Store b never responds, so a write is still waiting when the 1 s shutdown drain ends.
-        daemon.write_config(daemon.base_config(node='drain = "1s"\n') + f"""
+        daemon.write_config(daemon.base_config(node='drain_timeout = "1s"\n') + f"""
             [stores.a]
             url = "file://{tmp_path}/a"
             [stores.b]
@@ -98,7 +98,7 @@ def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
             url = "file://{tmp_path}/c"
             [groups.g]
             primary = "a"
-            targets = [{{ store = "b", sync_timeout_seconds = 3600 }}, {{ store = "c" }}]
+            targets = [{{ store = "b", sync_timeout = "1h" }}, {{ store = "c" }}]
             {NO_SPURIOUS_FAILOVER}""").start()
         write = pool.submit(daemon.request, "PUT", f"{GROUP}/objects/k?mode=sync&timeout=1h", b"x")
         eventually((tmp_path / "c/k").exists)

@@ -222,7 +222,7 @@ def assert_probes_pass(pod, container):
 def test_the_chart_replicates_between_its_pods(helm, network):
     objects = render(helm, "--set=serviceMonitor.enabled=true",
                      *as_options(buckets=["photos", "logs"], accessKeys={"app": {"all": ["logs"]}}),
-                     '--set-json=config.group={"queue_alert": 2000000, "enable_failover": true}')
+                     '--set-json=config.group={"max_failovers_per_day": 2000000, "enable_failover": true}')
     nodes, godwit = add_pods(network, objects, "eu-godwit")
     members, etcd = add_pods(network, objects, "eu-godwit-etcd")
     assert [str(port["containerPort"]) for port in godwit["ports"]] == IMAGE["EXPOSE"].split()

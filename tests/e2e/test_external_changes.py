@@ -13,7 +13,7 @@ from support.wait import eventually
 
 QUIET_SECONDS = 1  # godwit replicates a file once it has not changed for this long.
 INOTIFY = 'detect_changes = "inotify"\n'
-INOTIFY_WITH_REMOVALS = INOTIFY + "propagate_removals = true\n"
+INOTIFY_WITH_REMOVALS = INOTIFY + "max_deletes_per_hour = 1000\n"
 
 
 def write(path, text):
@@ -48,7 +48,7 @@ def test_copies_renames_and_removals_are_replicated(daemon, tmp_path):
 
 
 def test_multi_primary_replicates_changes_at_every_store(daemon, tmp_path):
-    daemon.configure(topology="multi_primary", group=INOTIFY_WITH_REMOVALS + "most_removals = 2\n")
+    daemon.configure(topology="multi_primary", group=INOTIFY + "max_deletes_per_hour = 2\n")
     daemon.start()
     for number, origin in enumerate("abcabc"):
         write(tmp_path / origin / f"file{number}", origin)
@@ -156,7 +156,7 @@ def test_an_emptied_primary_does_not_empty_the_targets(daemon, tmp_path):
 
     daemon.configure(failover=True, group=SLOW_PRIMARY_TOLERANCE + (
         'detect_changes = "inotify, scan"\nscan_interval = "1s"\n'
-        "propagate_removals = true\nmost_removals = 5\n")).start()
+        "max_deletes_per_hour = 5\n")).start()
     names = [f"file{number}" for number in range(20)]
     for name in names:
         write(tmp_path / "a" / name, "x")
@@ -179,7 +179,7 @@ def test_an_emptied_primary_does_not_empty_the_targets(daemon, tmp_path):
 
 
 def test_held_removals_are_counted_and_an_operator_applies_them(daemon, tmp_path):
-    cli = daemon.configure(group=INOTIFY_WITH_REMOVALS + "most_removals = 5\n").start().cli
+    cli = daemon.configure(group=INOTIFY + "max_deletes_per_hour = 5\n").start().cli
     for number in range(20):
         daemon.put(f"k{number}")
     daemon.wait_settled()

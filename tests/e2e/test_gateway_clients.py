@@ -243,7 +243,7 @@ def test_a_backup_survives_the_loss_of_the_primary_and_each_store_restores_it(
     with Relay(ceph.b.endpoint) as relay:
         gateway.stores["ceph"] = f"s3://{bucket}?endpoint={relay.endpoint}"
         gateway.start("ceph", failover=True, group=SLOW_PRIMARY_TOLERANCE + (
-            'mode = "semi_sync"\nlate_write_window = "2s"\nhealth_check_interval_seconds = 1\n'))
+            'mode = "semi_sync"\nlate_write_window = "2s"\nhealth_check_interval = "1s"\n'))
         debian.run(*restic, "init")
         with subprocess.Popen([*restic, "backup", "--limit-upload=16384", "tree"], cwd=tmp_path,
                               env=debian.environment, text=True, stdout=subprocess.PIPE,

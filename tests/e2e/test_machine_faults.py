@@ -51,8 +51,8 @@ def assert_unaffected(daemon, load):
 @pytest.mark.slow
 def test_suspension_for_a_minute_causes_no_error_and_no_failover(daemon):
     # Raise the request timeout, or requests in flight would time out during the suspension.
-    daemon.configure(failover=True, api='request_timeout = "5m"\n').start()
-    with WriteLoad(daemon, timeout=300) as load:
+    daemon.configure(failover=True).start()
+    with WriteLoad(daemon, timeout=300, query="?timeout=5m") as load:
         load.wait_for_writes()
         with daemon.frozen():
             time.sleep(60)  # The duration of the fault.

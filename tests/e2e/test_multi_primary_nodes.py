@@ -1,5 +1,6 @@
 """Multi-primary and leaderless groups with one daemon per region, under crashes and hangs."""
 import contextlib
+import json
 import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -23,19 +24,21 @@ class Node:
 
     def configure(self, topology, peer_ports):
         """`peer_ports` maps each region to the port through which this node reaches it."""
-        replicas = ", ".join(f'{{ store = "{region}" }}' if region == self.region else
-                             f'{{ name = "{region}", node = "http://127.0.0.1:{port}" }}'
-                             for region, port in peer_ports.items())
-        self.daemon.write_config(self.daemon.base_config(node=f'region = "{self.region}"\n') + f"""
-            [stores.{self.region}]
-            url = "file://{self.daemon.home / self.region}"
+        tables = "".join(f"""
+            [nodes.{region}]
+            url = "http://127.0.0.1:{self.node_port if region == self.region else port}"
+            [stores.{region}]
+            node = "{region}"
+            url = "file://{self.daemon.home / region}"
+            """ for region, port in peer_ports.items())
+        self.daemon.write_config(self.daemon.base_config(node=f'name = "{self.region}"\n') + f"""
+            {tables}
             [groups.g]
             topology = "{topology}"
-            replicas = [{replicas}]
-            nodes_listen = "127.0.0.1:{self.node_port}"
+            replicas = {json.dumps(list(peer_ports))}
             nodes_token = "the-token-of-the-nodes"
             late_write_window = "2s"
-            health_check_interval_seconds = 1
+            health_check_interval = "1s"
             """)
 
     def start(self):

@@ -1,7 +1,6 @@
 """A primary that is slow, stalled or cut off, and what status and /readyz report (decision 0039)."""
 import contextlib
 import json
-import re
 import signal
 import threading
 import time
@@ -10,7 +9,7 @@ import pytest
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
-from support.regions import REGIONS, Regions
+from support.regions import REGIONS, Regions, reroute
 from support.relay import Relay
 from support.wait import eventually
 
@@ -81,13 +80,12 @@ def primary_behind_relays(regions, etcd, group=""):
     relays = {}
 
     def through_relays(region):
-        def replace(match):
-            port = int(match[1])
+        def url_for(port):
             if "sgp1" not in (region, regions.region_at(port)):
-                return match[0]
+                return f"http://127.0.0.1:{port}"
             relays[region, port] = stack.enter_context(Relay(port))
-            return f'node = "{relays[region, port].endpoint}"'
-        return lambda config: re.sub(r'node = "http://127.0.0.1:(\d+)"', replace, config)
+            return relays[region, port].endpoint
+        return lambda config: reroute(config, url_for)
 
     with contextlib.ExitStack() as stack:
         regions.start(etcd, group=group, edit=through_relays)

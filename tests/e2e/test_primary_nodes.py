@@ -184,7 +184,7 @@ def test_a_node_that_is_missing_from_the_other_configs_is_rejected(regions):
     regions.start()
     for region in ("sgp1", "nyc3"):
         regions[region].kill()
-        regions.launch(region, lambda config: re.sub(r'.*name = "fra1".*\n', "", config))
+        regions.launch(region, lambda config: re.sub(r'.*store = "fra1".*\n', "", config))
     eventually(lambda: "does not list 'fra1'" in regions.cli("fra1", "status"))
     eventually(lambda: regions.put("nyc3", "k") == 200)
     assert regions.put("fra1", "k") == 503

@@ -7,7 +7,7 @@ from support.daemon import GROUP, NO_SPURIOUS_FAILOVER, break_store, remove_stor
 from support.ports import reserve_port
 from support.wait import eventually
 
-SEMI_SYNC = 'mode = "semi_sync"\nhealth_check_interval_seconds = 0.2\n'
+SEMI_SYNC = 'mode = "semi_sync"\nhealth_check_interval = "200ms"\n'
 
 
 def stores(daemon, names):

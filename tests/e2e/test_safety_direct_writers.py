@@ -32,7 +32,7 @@ def test_rsync_with_delete_works_every_night(daemon, tmp_path):
         subprocess.run(["rsync", "-rt", "--delete", f"{source}/", tmp_path / "a"], check=True)
 
     mirror(0, ledger="0", day0="x", constant="x")
-    daemon.configure(group='detect_changes = "inotify"\npropagate_removals = true\n'
+    daemon.configure(group='detect_changes = "inotify"\nmax_deletes_per_hour = 1000\n'
                            'keep_versions = "1h"\nhealth_check_timeout = "2s"\n').start().wait_settled()
     for night in (1, 2):
         (source / f"day{night - 1}").unlink()

@@ -24,7 +24,7 @@ def target(monkeypatch):
 
 def with_sync_timeout(config, target, seconds):
     assert target in config
-    return config.replace(target, f"{target}, sync_timeout_seconds = {seconds}")
+    return config.replace(target, f'{target}, sync_timeout = "{seconds}s"')
 
 
 def assert_a_replaced_version_arrives(target, put):
@@ -89,7 +89,7 @@ def test_a_sync_write_waits_while_another_node_receives_data(make_daemon, target
     primary, remote, other = REGIONS
     regions.launch(remote, lambda config: re.sub('file://[^"]*', target.url(), config))
     regions.launch(other)
-    regions.launch(primary, lambda config: with_sync_timeout(config, f'name = "{remote}"', 8))
+    regions.launch(primary, lambda config: with_sync_timeout(config, f'store = "{remote}"', 8))
     regions.wait_healthy()
     target.bytes_per_second = 4 << 20
     assert regions.put(primary, "k?mode=sync", bytes(48 << 20)) == 200

@@ -103,7 +103,7 @@ def test_the_scheduled_scrub_repairs_what_it_can_and_reports_the_rest(gateway):
     for store in ("dir", "dir2"):
         corrupt(gateway.home / store / "doomed")
     daemon = gateway.daemon
-    gateway.configure(group=SYNC + 'scrub_interval = "1s"\nhealth_check_interval_seconds = 1\n')
+    gateway.configure(group=SYNC + 'scrub_interval = "1s"\nhealth_check_interval = "1s"\n')
     daemon.start()
     eventually(lambda: older_version(gateway, "dir2").read_bytes() == b"monday")
     eventually(lambda: all("finished" in scrub_of(daemon, store) for store in ("dir", "dir2")))

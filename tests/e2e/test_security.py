@@ -440,15 +440,24 @@ def test_guessing_delays_even_a_correct_login_and_is_logged(gateway, port):
     assert 1 <= gateway.daemon.log().count(f"authentication failed server={port}") < 50
 
 
-def configure_node(daemon, port, other, lines):
+def configure_node(daemon, listen, other, lines):
     """Configures one node of a multi-primary group. `other` is the name and URL of its peer."""
-    return daemon.write_config(daemon.base_config(node=f'ca_file = "{daemon.home}/a.pem"\n') + f"""
+    node = f'name = "{daemon.name}"\nca_file = "{daemon.home}/a.pem"\n'
+    scheme = "https" if "nodes_certificate" in lines else "http"
+    return daemon.write_config(daemon.base_config(node=node) + f"""
+        [nodes.{daemon.name}]
+        url = "{scheme}://127.0.0.1:{listen.rpartition(":")[2]}"
+        listen = "{listen}"
+        [nodes.{other[0]}]
+        url = "{other[1]}"
         [stores.{daemon.name}]
+        node = "{daemon.name}"
         url = "file://{daemon.home}/store-{daemon.name}"
+        [stores.{other[0]}]
+        node = "{other[0]}"
         [groups.g]
         topology = "multi_primary"
-        replicas = [{{ store = "{daemon.name}" }}, {{ name = "{other[0]}", node = "{other[1]}" }}]
-        nodes_listen = "{port}"
+        replicas = ["{daemon.name}", "{other[0]}"]
         {lines}""")
 
 
@@ -569,7 +578,7 @@ def test_an_access_log_that_fails_or_hangs_is_reported_and_does_not_block_a_stop
     path = daemon.home / "logs" / "access.log"
     path.parent.mkdir()
     disk = SickDisk(daemon.home)
-    daemon.configure(node='drain = "1s"\n', extra=f'[log]\naccess_file = "{path}"\n')
+    daemon.configure(node='drain_timeout = "1s"\n', extra=f'[log]\naccess_file = "{path}"\n')
     daemon.start(env=disk.environment)
     path.parent.rename(daemon.home / "moved")
     eventually(finding)

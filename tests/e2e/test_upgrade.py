@@ -106,7 +106,7 @@ class Load:
 
 
 def with_long_drain(config):
-    return config.replace("[node]\n", '[node]\ndrain = "2m"\n')
+    return config.replace("[node]\n", '[node]\ndrain_timeout = "2m"\n')
 
 
 def has_rejoined(regions, region):

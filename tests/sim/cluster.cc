@@ -130,7 +130,7 @@ class Cluster::WayToWitness final : public Store {
 
 Cluster::Timeouts Cluster::default_timeouts() {
   const group::GroupOptions defaults;
-  return {.call = 60s,  // api.request_timeout
+  return {.call = 60s,  // as in the admin API
           .late_write_window = defaults.late_write_window,
           .health_check_interval = defaults.health_check_interval};
 }
@@ -328,7 +328,7 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node,
   }
   primary::PrimaryReplicaOptions roles{.first = options_.stores.front(),
                                        .max_staleness = options_.max_staleness,
-                                       .failover = {.cooldown = 0s, .most_per_day = 1000},
+                                       .failover = {.cooldown = 0s, .max_per_day = 1000},
                                        .nodes = node.links->nodes(),
                                        .has_shared_coordinator = has_shared_coordinator};
   if (options_.s3) {

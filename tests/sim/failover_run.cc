@@ -32,7 +32,7 @@ Cluster::Options cluster_options(const FailoverScenario& scenario) {
           .mode = scenario.mode,
           .keep_versions = scenario.keep_versions,
           .detection = {.others_write = scenario.direct_writer,
-                        .propagate_removals = scenario.direct_deletes > 0},
+                        .propagate_deletes = scenario.direct_deletes > 0},
           .s3 = std::move(s3),
           .round_trip = scenario.round_trip,
           .clock_skew = scenario.clock_skew,

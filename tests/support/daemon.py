@@ -201,12 +201,12 @@ class Daemon:
         if topology in (None, "primary_replica"):
             primary = primary or next(iter(stores))
             group += "" if failover else NO_SPURIOUS_FAILOVER
-            text += f'[groups.g]\nprimary = "{primary}"\n{group}targets'
+            targets = ", ".join(f'{{ store = "{name}" }}' for name in stores if name != primary)
+            text += f'[groups.g]\nprimary = "{primary}"\n{group}targets = [{targets}]\n'
         else:
-            primary = None
-            text += f'[groups.g]\ntopology = "{topology}"\n{group}replicas'
-        members = ", ".join(f'{{ store = "{name}" }}' for name in stores if name != primary)
-        return self.write_config(f"{text} = [{members}]\n{extra}")
+            replicas = json.dumps(list(stores))
+            text += f'[groups.g]\ntopology = "{topology}"\n{group}replicas = {replicas}\n'
+        return self.write_config(text + extra)
 
     # Process control
 

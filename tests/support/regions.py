@@ -11,31 +11,35 @@ GROUP = "/api/v1/groups/documents"
 
 
 def _config_of(region):
-    def target(name):
-        if name == region:
-            return f'{{ store = "{name}" }}'
-        return f'{{ name = "{name}", node = "http://{name}.example.com:7071" }}'
+    def tables(name):
+        listen = 'listen = "0.0.0.0:7071"\n' if name == region else ""
+        store_url = 'url = "file:///srv/documents"\n' if name == region else ""
+        return (f'[nodes.{name}]\n{listen}url = "http://{name}.example.com:7071"\n'
+                f'[stores.{name}]\nnode = "{name}"\n{store_url}')
 
-    primary_node = "" if region == "sgp1" else 'primary_node = "http://sgp1.example.com:7071"\n'
     first, second = sorted(REGIONS[1:], key=lambda name: name != region)
     return f"""[node]
-region = "{region}"
+name = "{region}"
 data_dir = "/var/lib/godwit"
 
-[stores.{region}]
-url = "file:///srv/documents"
-
+{"".join(map(tables, REGIONS))}
 [groups.documents]
 primary = "sgp1"
-{primary_node}targets = [
-  {target(first)},
-  {target(second)},
+targets = [
+  {{ store = "{first}" }},
+  {{ store = "{second}" }},
 ]
 mode = "semi_sync"
-nodes_listen = "0.0.0.0:7071"
 nodes_token = "file:/etc/godwit/nodes_token"
 etcd = []
 """
+
+
+def reroute(config, url_for):
+    """Returns a region's config in which each other node has the URL `url_for(its port)`."""
+    # The region's own table does not match, because it starts with `listen`.
+    return re.sub(r'(\[nodes\.\w+\]\nurl = )"http://127\.0\.0\.1:(\d+)"',
+                  lambda match: f'{match[1]}"{url_for(int(match[2]))}"', config)
 
 
 class Regions:

@@ -62,16 +62,16 @@ class ServiceTest : public testing::Test {
 
   /// Returns a config with the primary store "a" and the targets "b" and "c".
   [[nodiscard]] std::string base_config() const {
-    std::string text = "[node]\ndata_dir = \"" + path("data") + "\"\ndrain = \"5s\"\n" +
+    std::string text = "[node]\ndata_dir = \"" + path("data") + "\"\ndrain_timeout = \"5s\"\n" +
                        node_settings + "[api]\nlisten = \"127.0.0.1:0\"\n" + api +
-                       "[log]\nlevel = \"debug\"\nslow = \"" + slow + "\"\nformat = \"" +
+                       "[log]\nlevel = \"debug\"\nslow_threshold = \"" + slow + "\"\nformat = \"" +
                        log_format + "\"\n";
     for (const std::string& name : stores) {
       text += "[stores." + name + "]\nurl = \"file://" + path(name) + "\"\n";
     }
     if (!topology.empty()) {
       return text + "[groups.g]\ntopology = \"" + topology + "\"\n" + group +
-             "replicas = [{ store = \"a\" }, " + targets + "]\n" + more;
+             "replicas = [\"a\", \"b\", \"c\"]\n" + more;
     }
     return text + "[groups.g]\nprimary = \"a\"\n" + group + "targets = [" + targets + "]\n" + more;
   }

@@ -11,14 +11,15 @@ class WriteLoad:
     """A context manager whose threads write objects until the block ends or the daemon dies.
 
     Each thread overwrites its own 50 keys. Read the attributes only after the block has ended.
+    `query` is appended to the URL of each write, such as "?timeout=5m".
     """
 
-    def __init__(self, daemon, threads=4, timeout=DEFAULT_TIMEOUT):
+    def __init__(self, daemon, threads=4, timeout=DEFAULT_TIMEOUT, query=""):
         self.acknowledged = {}  # Key -> the last acknowledged body.
         self.in_doubt = {}  # Key -> later bodies whose outcome is unknown.
         self.errors = []  # The bodies of all error responses.
         self.threads = [threading.Thread(target=self._write, args=(n,)) for n in range(threads)]
-        self._daemon, self._timeout = daemon, timeout
+        self._daemon, self._timeout, self._query = daemon, timeout, query
         self._successes = [0] * threads
         self._stopping = threading.Event()
 
@@ -53,8 +54,8 @@ class WriteLoad:
             key, body = f"load/{number}-{sequence % 50}", f"{uuid.uuid4()} ".encode() * 40
             self.in_doubt.setdefault(key, []).append(body)
             try:
-                status, response = self._daemon.request("PUT", f"{GROUP}/objects/{key}", body,
-                                                        timeout=self._timeout)
+                status, response = self._daemon.request(
+                    "PUT", f"{GROUP}/objects/{key}{self._query}", body, timeout=self._timeout)
             except CONNECTION_ERRORS:
                 return
             if status == 200:

@@ -93,7 +93,7 @@ persistence:
 resources:
   requests: { cpu: 500m, memory: 512Mi }
 
-# Allow 25 seconds more than `drain` in config.node.
+# Allow 25 seconds more than `drain_timeout` in config.node.
 terminationGracePeriodSeconds: 60
 
 # These settings apply to godwit's StatefulSet and its pods.

@@ -65,7 +65,7 @@ Keys<patroni::ClusterConfig> cluster_keys() {
            "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
        key("read_only", GODWIT_FIELD(proxy.read_only),
            "ADDRESS:PORT of the round-robin proxy to the standbys"),
-       key("patience", GODWIT_FIELD(proxy.server_timeout),
+       key("leader_timeout", GODWIT_FIELD(proxy.server_timeout),
            "how long the proxy lets a new client wait for a leader before rejecting the client"),
        key("max_sessions", GODWIT_FIELD(proxy.max_sessions),
            "maximum sessions on both ports combined; further sessions are rejected"),

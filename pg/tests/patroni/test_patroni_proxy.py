@@ -89,7 +89,7 @@ def test_a_scope_of_another_cluster_than_the_servers_gets_no_clients(lab):
         other["a"].start(wait=False)
         server = f"host={ROUTER} port={other['a'].port} user=postgres"
         lab.wait_for("the server runs", lambda: subprocess.check_output(["pg_isready", "-d", server]))
-        lab.start_godwit("proxy", servers=[server], patience="1s", wait=False)
+        lab.start_godwit("proxy", servers=[server], leader_timeout="1s", wait=False)
         lab.wait_for("a report", lambda: "wrong_cluster" in lab.api("/readyz")[1])
         for port in (5000, 5001):
             with pytest.raises(OSError, match="no leader"):

@@ -22,10 +22,10 @@ struct ApiConfig {
   std::string generated_token;
   Bytes max_body = Bytes{5} << 40;  ///< of an uploaded object
   std::size_t max_connections = 256;
-  Duration request_timeout = std::chrono::seconds(60);
+
   std::uint32_t rate_limit = 0;  ///< requests per second per caller; 0: unlimited
-  std::uint32_t rate_burst = 0;  ///< 0: twice `rate_limit`
-  std::string metrics_alias;     ///< name prefix for extra copies of four Prometheus metrics
+
+  std::string metrics_alias;  ///< name prefix for extra copies of four Prometheus metrics
   std::string certificate_file;
   std::string key_file;
 
@@ -45,8 +45,8 @@ BOOST_DESCRIBE_ENUM(LogFormat, text, json)
 struct LogConfig {
   LogLevel level = LogLevel::info;
   LogFormat format = LogFormat::text;
-  Duration slow = std::chrono::seconds(10);  ///< slower requests log a warning; 0 disables this
-  std::string access_file;                   ///< the access log; empty: none
+  Duration slow_threshold = std::chrono::seconds(10);  ///< slower requests are logged; 0: never
+  std::string access_file;                             ///< the access log; empty: none
 };
 
 /// The part of a parsed config file that all daemons share.

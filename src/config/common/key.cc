@@ -43,10 +43,9 @@ Keys<ApiConfig> common_api_keys() {
   keys.push_back(with_check(connections, check_max_connections<T>));
   keys.push_back(
       key("rate_limit", GODWIT_FIELD(rate_limit),
-          "maximum requests per second per token, or per address without a token; excess requests "
-          "get 429; 0: unlimited; can be reloaded"));
-  keys.push_back(key("rate_burst", GODWIT_FIELD(rate_burst),
-                     "maximum burst of requests; 0: twice `rate_limit`; can be reloaded"));
+          "maximum requests per second per token, or per address without a token, in bursts of "
+          "twice that; excess requests get 429; 0: unlimited; can be reloaded"));
+
   return keys;
 }
 
@@ -54,7 +53,7 @@ Keys<LogConfig> log_keys() {
   using T = LogConfig;
   return {key("level", GODWIT_FIELD(level), "minimum level to log"),
           key("format", GODWIT_FIELD(format), "format of the log lines on standard error"),
-          key("slow", GODWIT_FIELD(slow),
+          key("slow_threshold", GODWIT_FIELD(slow_threshold),
               "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
               "change applies to store calls only after a restart"),
           with_check(key("access_file", GODWIT_FIELD(access_file),

@@ -47,14 +47,6 @@ Key<T> size_key(const char* name, Field<T, Bytes> field, const char* help) {
           [field](T& into, const Value& given) { return read_size(given, field(into)); }};
 }
 
-/// Defines a duration key that is written as a plain number of `unit`s.
-template <class T>
-Key<T> unit_key(const char* name, Duration unit, Field<T, Duration> field, const char* help) {
-  T defaults{};
-  return {{name, "number", std::to_string(field(defaults) / unit), help},
-          [=](T& into, const Value& given) { return read_units(given, unit, field(into)); }};
-}
-
 inline constexpr const char* kRelativePathHelp =
     "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
 
@@ -137,10 +129,13 @@ void add_etcd_certificate(Keys<T>& keys, Field<T, std::string> certificate,
       file_key("etcd_key", private_key, "PEM private key (default: read from `etcd_certificate`)"));
 }
 
+/// Describes the keys that have a help text. A nested table with a section of its own has none.
 template <class T>
 SectionInfo info_of(std::string name, const Keys<T>& keys) {
   SectionInfo section{.name = std::move(name)};
-  for (const Key<T>& key : keys) section.keys.push_back(key.info);
+  for (const Key<T>& key : keys) {
+    if (!key.info.help.empty()) section.keys.push_back(key.info);
+  }
   return section;
 }
 

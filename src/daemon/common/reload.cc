@@ -24,8 +24,8 @@ std::set<std::string> changed_keys(const config::CommonConfig& before,
 }  // namespace
 
 Rate rate_of(const config::ApiConfig& api) {
-  const std::uint32_t burst = api.rate_burst > 0 ? api.rate_burst : 2 * api.rate_limit;
-  return {.per_second = static_cast<double>(api.rate_limit), .burst = static_cast<double>(burst)};
+  const auto per_second = static_cast<double>(api.rate_limit);
+  return {.per_second = per_second, .burst = 2 * per_second};
 }
 
 CommonReload::CommonReload(config::CommonConfig& running, const config::CommonConfig& wanted,
@@ -72,18 +72,12 @@ void CommonReload::apply_tokens() {
 void CommonReload::apply_api() {
   config::ApiConfig& api = current_.api;
   const config::ApiConfig& wanted = wanted_.api;
-  if (has_changed("api.rate_")) {
-    api.rate_limit = wanted.rate_limit;
-    api.rate_burst = wanted.rate_burst;
-    if (!is_dry_run_) components_.rate_limit.configure(rate_of(api));
-    mark_applied("api.rate_");
-  }
+  if (has_changed("api.rate_limit") && !is_dry_run_)
+    components_.rate_limit.configure(rate_of(wanted));
+  api.rate_limit = wanted.rate_limit;
   api.max_body = wanted.max_body;
-  api.request_timeout = wanted.request_timeout;
   api.metrics_alias = wanted.metrics_alias;
-  for (const char* key : {"api.max_body", "api.request_timeout", "api.metrics_alias"}) {
-    mark_applied(key);
-  }
+  for (const char* key : {"api.rate_limit", "api.max_body", "api.metrics_alias"}) mark_applied(key);
 }
 
 void CommonReload::apply_certificate() {

@@ -173,7 +173,7 @@ struct RequestOutcome {
 
 /// Returns true if the request took long enough for a warning. Event streams are exempt.
 bool is_slow(const ApiService& service, const RequestOutcome& outcome) {
-  const Duration threshold = service.config().log.slow;
+  const Duration threshold = service.config().log.slow_threshold;
   return threshold > Duration::zero() && outcome.took > threshold && !outcome.reply.follows;
 }
 

@@ -147,7 +147,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
-              summary: "g: external removals exceeded `most_removals`; 4000 removals need review"
+              summary: "g: external removals exceeded `max_deletes_per_hour`; 4000 removals need review"
               action: "The other stores still have these objects. `godwit review --group g --kind removal` lists them; `restore` puts them back, `drop` removes them everywhere."
       - {eval_time: 25m, alertname: GodwitRemovalsHeld, exp_alerts: []}
   - name: a target that belongs to others, and one that does not answer

@@ -43,8 +43,8 @@ s3:
 {{- /* Within one cluster, a node has the name of its pod. */}}
 {{- $node := $.Values.site | empty | ternary (printf "%s-%d" $name $i) .name }}
 {{- $url := .nodeUrl | default (printf "https://%s.%s-nodes.%s:7071" $node $name (include "godwit.domain" $)) }}
-{{- $_ := set $nodes $node (dict "url" $url "listen" "0.0.0.0:7071" "region" .name) }}
-{{- $_ := set $stores .name (merge (dict "node" $node) (omit $store "name" "nodeUrl") (dict "url" "file:///var/lib/godwit/objects")) }}
+{{- $_ := set $nodes $node (dict "url" $url "listen" "0.0.0.0:7071") }}
+{{- $_ := set $stores .name (merge (dict "node" $node) (omit $store "name" "nodeUrl") (dict "region" .name "url" "file:///var/lib/godwit/objects")) }}
 {{- end }}
 {{- with .Values.witness }}{{ $_ := set $stores "witness" . }}{{ end }}
 nodes: {{ toJson $nodes }}
