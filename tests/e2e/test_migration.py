@@ -1,4 +1,5 @@
 """Adopting a MinIO: its buckets' settings and locks, its users, and the report of what is lost."""
+import contextlib
 import datetime
 import json
 import subprocess
@@ -143,6 +144,18 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     old.put_object_legal_hold(Bucket="locked", Key="free", LegalHold={"Status": "ON"})
     daemon.cli("bucket", "import", "locked")
     eventually(lambda: s3.head_object(Bucket="locked", Key="free").get("ObjectLockLegalHoldStatus") == "ON")
+
+
+def test_a_client_that_creates_an_adopted_bucket_does_not_prevent_its_import(daemon, minio, old):
+    """rclone and restic create their bucket before the first upload."""
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+    for name in ("locked", "restricted"):  # The second bucket is empty.
+        with contextlib.suppress(s3.exceptions.BucketAlreadyOwnedByYou):
+            when_served(s3.create_bucket, Bucket=name)
+    with raises_s3_error(403, "AccessDenied"):
+        when_served(s3.delete_object, Bucket="locked", Key="held", VersionId="null")
+    with raises_s3_error(403, "AccessDenied"):
+        when_served(s3.list_objects_v2, Bucket="restricted")
 
 
 def test_a_dry_run_lists_what_is_lost_and_writes_nothing(godwit, minio, old):
