@@ -691,7 +691,7 @@ def kill_case(size):
     start = time.monotonic()
     done = subprocess.run(sync, stdout=subprocess.PIPE, check=True, text=True).stdout
     moved = json.loads(done.splitlines()[-1])["bytes"]
-    etags = [json.loads(subprocess.run([GODWIT, "--json", "head", place], stdout=subprocess.PIPE,
+    etags = [json.loads(subprocess.run([GODWIT, "--json", "ls", "--metadata", place], stdout=subprocess.PIPE,
                                        check=True).stdout)["etag"]
              for place in (case.url(0, bucket).replace("?", "/000000?"), f"{target}/000000")]
     print(f"{size / MIB:.0f} MiB, killed with {arrived} of {size // part} parts copied: the next run "

@@ -24,9 +24,9 @@ install(DIRECTORY ${GENERATED}/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 function(godwit_install_support program packaging)
   add_custom_command(TARGET ${program} POST_BUILD
     COMMAND ${program} reference man --into ${GENERATED}/man
-    COMMAND ${program} completions bash > ${GENERATED}/${program}
-    COMMAND ${program} completions zsh > ${GENERATED}/_${program}
-    COMMAND ${program} completions fish > ${GENERATED}/${program}.fish)
+    COMMAND ${program} --completions bash > ${GENERATED}/${program}
+    COMMAND ${program} --completions zsh > ${GENERATED}/_${program}
+    COMMAND ${program} --completions fish > ${GENERATED}/${program}.fish)
   install(FILES ${GENERATED}/${program} DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions OPTIONAL)
   install(FILES ${GENERATED}/_${program} DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions OPTIONAL)
   install(FILES ${GENERATED}/${program}.fish

@@ -67,7 +67,7 @@ jobs:
         working-directory: packaging/compose
         run: |
           docker compose up --wait --wait-timeout 300
-          docker compose exec -T sgp1 godwit drill
+          docker compose exec -T sgp1 godwit doctor --drill
       - if: failure()
         working-directory: packaging/compose
         run: docker compose logs

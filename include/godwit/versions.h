@@ -55,7 +55,7 @@ struct RestoreReport {
   std::string next;                ///< empty when done; otherwise pass as `start_after`
 };
 
-/// Selects older versions to delete before they expire, for `godwit purge`.
+/// Selects older versions to delete before they expire, for `godwit prune versions`.
 struct PurgeOptions {
   std::string prefix;  ///< only versions of keys with this prefix; empty: all keys
   WallTime before{};   ///< only versions that were overwritten or deleted by this time

@@ -77,20 +77,20 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the certificate of {{ $labels.setting }} expires within 14 days"
-          action: "Renew the certificate, then run `godwit reload`."
+          action: "Renew the certificate, then run `godwit config reload`."
       - alert: GodwitCertificateExpired
         expr: godwit_certificate_expiry_timestamp_seconds <= time()
         labels: {severity: page}
         annotations:
           summary: "the certificate of {{ $labels.setting }} has expired"
-          action: "Renew the certificate, then run `godwit reload`."
+          action: "Renew the certificate, then run `godwit config reload`."
       - alert: GodwitClusterSecretWrong
         expr: godwit_secret_unreadable_records > 0
         for: 2m
         labels: {severity: page}
         annotations:
           summary: "the cluster secret does not match the stored access keys, policies or ACLs"
-          action: "Add the original secret to `cluster_secret`, then run `godwit reload`."
+          action: "Add the original secret to `cluster_secret`, then run `godwit config reload`."
       - alert: GodwitClusterSecretDiffers
         expr: godwit_secret_mismatched_nodes > 0
         for: 2m
@@ -125,8 +125,8 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: the primary was replaced"
           action: >-
-            `godwit events --group {{ $labels.group }}` lists the writes at risk. Once the old primary
-            is back and has caught up, run `godwit failback --group {{ $labels.group }}`.
+            `godwit status --events --group {{ $labels.group }}` lists the writes at risk. Once the old primary
+            is back and has caught up, run `godwit switchover --back --group {{ $labels.group }}`.
       - alert: GodwitLag
         expr: godwit_lag_seconds > 300
         for: 1m

@@ -15,30 +15,32 @@ namespace godwit::cli {
 /// The subcommand to run. Each `add_X` function below registers the command X, or the commands that
 /// its comment lists, and sets its `chosen` parameter when one of those commands is parsed.
 using ChosenCommand = Session::Command;
-
-/// Adds `sync copy verify repair gc`.
-void add_sync_commands(CLI::App& app, ChosenCommand& chosen);
-/// Adds `ls cat put get head rm`.
-void add_object_commands(CLI::App& app, ChosenCommand& chosen);
-void add_link_command(CLI::App& app, ChosenCommand& chosen);
-void add_prune_command(CLI::App& app, ChosenCommand& chosen);
-void add_bench_command(CLI::App& app, ChosenCommand& chosen);
 /// A command that creates its own event loop instead of using a Session. Returns the exit code.
 using StandaloneCommand = std::function<int(const GlobalOptions&, const Streams&)>;
-/// Adds `serve init recover certificate run`.
+
+/// Adds `serve init run recover`.
 void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen);
-/// Adds `status lag queue events targets failover switchover failback`.
-void add_service_commands(CLI::App& app, ChosenCommand& chosen);
-void add_reload_command(CLI::App& app, ChosenCommand& chosen);
-void add_review_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `versions restore`.
-void add_version_commands(CLI::App& app, ChosenCommand& chosen);
-/// Adds `drill doctor jobs`.
-void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen);
-void add_config_command(CLI::App& app, ChosenCommand& chosen);
-void add_bucket_command(CLI::App& app, ChosenCommand& chosen);
+/// Returns `config`, with the subcommands `check` and `reload`.
+CLI::App& add_config_command(CLI::App& app, ChosenCommand& chosen);
+void add_certificate_command(CLI::App& parent, StandaloneCommand& chosen);
+CLI::App& add_bucket_command(CLI::App& app, ChosenCommand& chosen);
+void add_link_command(CLI::App& parent, ChosenCommand& chosen);
 void add_key_command(CLI::App& app, ChosenCommand& chosen);
-/// Adds `completions` and the hidden command `complete`.
+/// Adds `status targets failover switchover`.
+void add_service_commands(CLI::App& app, ChosenCommand& chosen);
+/// Adds `doctor jobs`.
+void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen);
+void add_review_command(CLI::App& app, ChosenCommand& chosen);
+/// Adds `ls cat rm`.
+void add_object_commands(CLI::App& app, ChosenCommand& chosen);
+/// Adds `cp sync verify`.
+void add_sync_commands(CLI::App& app, ChosenCommand& chosen);
+void add_restore_command(CLI::App& app, ChosenCommand& chosen);
+/// Returns `prune`, with the subcommands `backups` and `uploads`.
+CLI::App& add_prune_command(CLI::App& app, ChosenCommand& chosen);
+/// Adds `versions` to `prune`.
+void add_purge_command(CLI::App& parent, ChosenCommand& chosen);
+/// Adds `--completions` and the hidden command `complete`.
 void add_completions_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds the hidden command `reference`.
 void add_reference_command(CLI::App& app, ChosenCommand& chosen);

@@ -2,19 +2,12 @@
 
 #include <memory>
 
-#include "cli/app.h"
 #include "cli/common/command.h"
+#include "cli/store_doctor.h"
 #include "world/signal.h"
 
 namespace godwit::cli {
 namespace {
-
-struct BenchArguments {
-  std::string location;
-  std::string size = "4KiB";
-  std::size_t objects = 1000;
-  std::size_t concurrency = 16;
-};
 
 /// The measurements for one kind of operation.
 struct Phase {
@@ -116,8 +109,10 @@ std::string report(Phase& phase, Bytes size) {
                      quantile(0.5), quantile(0.99), phase.failed);
 }
 
-Task<int> run_bench(Session& session, const BenchArguments& a) {
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(a.location, Role::target));
+}  // namespace
+
+Task<int> run_bench(Session& session, const std::string& location, const BenchArguments& a) {
+  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(location, Role::target));
   GODWIT_CO_TRY(const Bytes size, parse_bytes(a.size));
   // Use a random prefix, so that existing objects are never touched.
   const std::string prefix = fmt::format("godwit-bench-{}/", session.world().random());
@@ -131,20 +126,6 @@ Task<int> run_bench(Session& session, const BenchArguments& a) {
   GODWIT_CO_CHECK(co_await bench.clean_up());
   GODWIT_CO_CHECK(session.context().check());
   co_return failed > 0 ? kPartial : kDone;
-}
-
-}  // namespace
-
-void add_bench_command(CLI::App& app, ChosenCommand& chosen) {
-  const auto a = std::make_shared<BenchArguments>();
-  CLI::App& command = add_command(app, chosen, a, "bench-store",
-                                  "benchmark a store under a temporary prefix", run_bench);
-  command.add_option("STORE", a->location, "store to benchmark")->required();
-  command.add_option("--size", a->size, "size of each object")->capture_default_str();
-  command.add_option("--objects", a->objects, "number of objects")->capture_default_str();
-  command.add_option("--concurrency", a->concurrency, "number of concurrent requests")
-      ->capture_default_str();
-  command.footer("\nExamples:\n  godwit bench-store --size 1MiB --objects 200 s3://b");
 }
 
 }  // namespace godwit::cli

@@ -90,8 +90,8 @@ Task<int> run_bucket_delete(Session& session, const BucketArguments& a) {
 
 }  // namespace
 
-void add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
-  CLI::App& bucket = *app.add_subcommand("bucket", "manage the buckets of the S3 endpoint");
+CLI::App& add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
+  CLI::App& bucket = *app.add_subcommand("bucket", "manage buckets and quotas, and share objects");
   bucket.require_subcommand(1);
   bucket.footer(
       "\nChanges reach all regions without a reload.\n\nExamples:\n  godwit bucket create photos\n "
@@ -106,7 +106,8 @@ void add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
       "photos && godwit bucket quota photos --max-size 1TiB");
   add_service_command(bucket, chosen, a, "list", "list the buckets with their usage",
                       run_bucket_list)
-      .footer("\nExamples:\n  godwit bucket list --json");
+      .alias("ls")
+      ->footer("\nExamples:\n  godwit bucket list --json");
   add("info", "print the usage and the quota of a bucket", run_bucket_info, "photos");
   CLI::App* quota =
       add("quota", "limit the size of a bucket", run_bucket_quota, "photos --max-size 100GiB");
@@ -118,7 +119,9 @@ void add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
       ->add_flag("--accept", a->accepts,
                  "import nothing, and end the warning about what was not imported");
   add("delete", "delete an empty bucket", run_bucket_delete, "photos")
+      ->alias("rm")
       ->add_flag("-n,--dry-run", a->dry_run, "print the bucket without deleting it");
+  return bucket;
 }
 
 }  // namespace godwit::cli

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include "base/text.h"
 #include "cli/app.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/standard_streams.h"
@@ -233,6 +234,57 @@ TEST(App, help_and_version_exit_0) {
   EXPECT_TRUE(run({"--version"}).out.starts_with("godwit "));
 }
 
+TEST(App, help_fits_one_screen_and_lists_all_22_commands_with_serve_first) {
+  const std::string help = run({"--help"}).out;
+  EXPECT_LE(std::ranges::count(help, '\n'), 40);
+  std::vector<std::string> listed;
+  for (const std::string_view line : split(help, '\n')) {
+    EXPECT_LE(line.size(), 100) << line;
+    if (line.starts_with("  ")) listed.emplace_back(line.substr(2, line.find(' ', 2) - 2));
+  }
+  ASSERT_EQ(listed.size(), 22);
+  EXPECT_EQ(listed.front(), "serve");
+  EXPECT_EQ(std::ranges::count(run({"complete", "--", ""}).out, '\n'), 22) << "none is unlisted";
+  for (const std::string& command : listed) {
+    const std::string page = run({command, "--help"}).out;
+    EXPECT_TRUE(page.contains("Usage: godwit " + command) && page.contains("Examples:")) << page;
+  }
+}
+
+TEST(App, help_topics_are_also_in_the_reference) {
+  const std::string reference = run({"reference", "markdown"}).out;
+  for (const char* topic : {"locations", "exit-codes"}) {
+    const RunResult result = run({"help", topic});
+    EXPECT_EQ(result.code, kDone) << topic;
+    EXPECT_TRUE(reference.contains(result.out)) << topic;
+  }
+  EXPECT_TRUE(run({"help", "options"}).out.contains("--timeout"));
+  EXPECT_TRUE(reference.contains("`--timeout VALUE`"));
+}
+
+TEST(App, understands_what_people_guess) {
+  EXPECT_EQ(run({"help"}).out, run({"--help"}).out);
+  EXPECT_EQ(run({"version"}).out, run({"--version"}).out);
+  EXPECT_EQ(run({"help", "prune", "uploads"}).out, run({"prune", "uploads", "--help"}).out);
+  // Nothing listens on port 1, so kFatal shows that the command line was accepted.
+  for (const char* line : {"ls", "bucket ls", "bucket rm b", "key ls", "key rm k", "targets ls",
+                           "targets rm t --yes", "jobs ls", "review ls", "status g",
+                           "status --group g", "doctor --drill g", "doctor --drill --group g",
+                           "ls --versions --group g k", "prune versions g:k --before 1d"}) {
+    std::vector<std::string> arguments;
+    for (const std::string_view word : split(line, ' ')) arguments.emplace_back(word);
+    arguments.emplace_back("--api=http://127.0.0.1:1");
+    expect_error(arguments, kFatal, "godwit run");
+  }
+}
+
+TEST(App, suggests_the_command_that_was_meant) {
+  expect_error({"stauts"}, kUsage, "did you mean 'status'?");
+  expect_error({"--json", "stauts"}, kUsage, "did you mean 'status'?");
+  expect_error({"help", "stauts"}, kUsage, "did you mean 'status'?");
+  expect_error({"prune", "upload", "s3://b"}, kUsage, "did you mean 'uploads'?");
+}
+
 TEST(App, prints_help_when_run_without_arguments) {
   const RunResult result = run({});
   EXPECT_EQ(result.code, kUsage);
@@ -249,7 +301,7 @@ TEST(App, prints_each_document_and_the_completions_of_each_shell) {
   EXPECT_NE(run({"reference", "config"}).out.find("| `secret_key` |"), std::string::npos);
   EXPECT_EQ(run({"reference", "poem"}).code, kUsage);
   for (const char* shell : {"bash", "zsh", "fish"}) {
-    EXPECT_NE(run({"completions", shell}).out.find("godwit complete -- "), std::string::npos)
+    EXPECT_NE(run({"--completions", shell}).out.find("godwit complete -- "), std::string::npos)
         << shell;
   }
 }
@@ -271,10 +323,10 @@ TEST(App, completes_commands_options_and_names) {
   EXPECT_EQ(words({"--quiet", "veri"}), "verify ");
   EXPECT_EQ(words({"verify", "--lev"}), "--level ");
   EXPECT_EQ(words({"verify", "--level", "c"}), "checksum content ");
-  EXPECT_EQ(words({"verify", "--level", "checksum", ""}), "nyc3: sgp1: ");
+  EXPECT_EQ(words({"verify", "--level", "checksum", ""}), "backups: nyc3: sgp1: ");
   EXPECT_EQ(words({"verify", "sgp1:", "n"}), "nyc3: ");
   EXPECT_EQ(words({"verify", "a", "b", ""}), "");
-  EXPECT_EQ(words({"put", ""}), "") << "the shell completes file names";
+  EXPECT_EQ(words({"cp", "./"}), "") << "the shell completes file names";
   EXPECT_EQ(words({"status", ""}), "backups ");
   EXPECT_EQ(words({"targets", "--group", ""}), "backups ");
   EXPECT_EQ(words({"targets", "pause", ""}), "nyc3 sgp1 ");
@@ -285,7 +337,7 @@ class ObjectCommands : public testing::Test {
  protected:
   std::string put(const std::string& key, const std::string& text) {
     world.write("file", text);
-    const RunResult result = run({"put", "--metadata", "Colour=red", world.path("file"), at(key)});
+    const RunResult result = run({"cp", "--metadata", "Colour=red", world.path("file"), at(key)});
     EXPECT_EQ(result.code, kDone) << result.err;
     return at(key);
   }
@@ -297,10 +349,10 @@ class ObjectCommands : public testing::Test {
 TEST_F(ObjectCommands, an_object_round_trips_unchanged) {
   const std::string object = put("a/b", "hello");
   EXPECT_EQ(run({"cat", object}).out, "hello");
-  EXPECT_EQ(run({"get", object, "-"}).out, "hello");
-  EXPECT_EQ(run({"get", object, world.path("copy")}).code, kDone);
+  EXPECT_EQ(run({"cp", object, "-"}).out, "hello");
+  EXPECT_EQ(run({"cp", object, world.path("copy")}).code, kDone);
   EXPECT_EQ(run({"cat", world.path("copy")}).out, "hello");
-  const std::string printed = run({"head", object}).out;
+  const std::string printed = run({"ls", "--metadata", object}).out;
   EXPECT_NE(printed.find("size: 5\n"), std::string::npos) << printed;
   EXPECT_NE(printed.find("\"colour\":\"red\""), std::string::npos) << printed;
 }
@@ -326,11 +378,11 @@ TEST_F(ObjectCommands, recursive_rm_requires_confirmation) {
 
 TEST_F(ObjectCommands, error_names_the_missing_object) {
   put("a", "1");
-  for (const char* command : {"cat", "get", "head", "rm"}) {
-    expect_error({command, at("b")}, kFatal, "'b'");
-  }
-  EXPECT_EQ(run({"put", world.path("nothing"), at("b")}).code, kFatal);
-  EXPECT_EQ(run({"put", "--metadata", "colour", world.path("file"), at("b")}).code, kUsage);
+  for (const char* command : {"cat", "rm"}) expect_error({command, at("b")}, kFatal, "'b'");
+  expect_error({"ls", "--metadata", at("b")}, kFatal, "'b'");
+  expect_error({"cp", at("b"), world.path("copy")}, kFatal, "/b': no such object");
+  EXPECT_EQ(run({"cp", world.path("nothing"), at("b")}).code, kFatal);
+  EXPECT_EQ(run({"cp", "--metadata", "colour", world.path("file"), at("b")}).code, kUsage);
 }
 
 /// Runs commands against a database store, which accepts arbitrary keys.
@@ -341,7 +393,7 @@ class AnyKeys : public ObjectCommands {
   }
   void put_as(const std::string& key, const std::string& text) {
     std::stringbuf bytes(text);
-    const RunResult result = run({"put", "-", in_database(key)}, &bytes);
+    const RunResult result = run({"cp", "-", in_database(key)}, &bytes);
     ASSERT_EQ(result.code, kDone) << result.err;
   }
   [[nodiscard]] std::string in_database(const std::string& key) const {
@@ -428,7 +480,7 @@ TEST_F(AnyKeys, unwritable_home_only_disables_checkpoints) {
 TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {
   put_as("a/x", "it");
   std::filesystem::create_directory(world.path("d"));
-  const std::vector<std::string> copy = with_state({"copy", in_database("a/x"), world.path("d")});
+  const std::vector<std::string> copy = with_state({"cp", in_database("a/x"), world.path("d")});
   std::vector<std::string> dry = copy;
   dry.emplace_back("-n");
   const RunResult plan = run(dry);
@@ -436,8 +488,8 @@ TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {
   EXPECT_EQ(run({"ls", world.path("d")}).out, "");
   EXPECT_TRUE(run(copy).out.starts_with("1 objects: 1 replicated"));
   EXPECT_EQ(run({"cat", world.path("d/x")}).out, "it");
-  EXPECT_EQ(run({"get", in_database("a/x"), world.path("d")}).code, kDone);
-  EXPECT_EQ(run({"put", world.path("d/x"), world.path("store")}).code, kDone) << "a new file";
+  EXPECT_EQ(run({"cp", in_database("a/x"), world.path("d")}).code, kDone);
+  EXPECT_EQ(run({"cp", world.path("d/x"), world.path("store")}).code, kDone) << "a new file";
   EXPECT_EQ(run({"cat", world.path("store")}).out, "it");
 }
 
@@ -445,32 +497,79 @@ TEST_F(AnyKeys, copy_fails_if_the_source_is_missing_or_refused) {
   put_as("a/x", "it");
   for (const char* key : {"a/y", "b", "b/"}) {
     for (const char* flag : {"-q", "-n"}) {
-      expect_error(with_state({"copy", flag, in_database(key), world.path("d")}), kFatal,
+      expect_error(with_state({"cp", flag, in_database(key), world.path("d")}), kFatal,
                    "no such object");
     }
   }
   std::filesystem::create_directories(world.path("d/x"));
   world.write("d/x/in-the-way", "theirs");
-  expect_error(with_state({"copy", in_database("a/x"), world.path("d")}), kUsage,
+  expect_error(with_state({"cp", in_database("a/x"), world.path("d")}), kUsage,
                "a directory has this name");
-  EXPECT_EQ(run(with_state({"copy", in_database("a"), world.path("d")})).code, kPartial);
+  EXPECT_EQ(run(with_state({"cp", in_database("a"), world.path("d")})).code, kPartial);
   std::filesystem::create_directory(world.path("empty"));
-  EXPECT_EQ(run(with_state({"copy", world.path("empty"), in_database("e")})).code, kDone);
+  EXPECT_EQ(run(with_state({"cp", world.path("empty"), in_database("e")})).code, kDone);
 }
 
-TEST_F(AnyKeys, sync_of_a_single_object_suggests_copy) {
+TEST_F(AnyKeys, sync_of_a_single_object_suggests_cp) {
   put_as("x", "it");
   for (const std::string& object : {in_database("x"), put("file", "it")}) {
-    expect_error(with_state({"sync", object, world.path("d")}), kUsage, "godwit copy");
+    expect_error(with_state({"sync", object, world.path("d")}), kUsage, "godwit cp");
   }
 }
 
-TEST_F(AnyKeys, get_of_a_folder_suggests_copy) {
+TEST_F(AnyKeys, cp_copies_a_folder_and_prefers_it_to_an_object_only_if_recursive) {
   put_as("docs/x", "it");
-  put("docs/x", "it");
-  for (const std::string& folder : {in_database("docs"), at("docs")}) {
-    expect_error({"get", folder, world.path("d")}, kFatal, "godwit copy");
+  EXPECT_EQ(run(with_state({"cp", in_database("docs"), world.path("d")})).code, kDone);
+  EXPECT_EQ(run({"cat", world.path("d/x")}).out, "it");
+  put_as("docs", "object");
+  EXPECT_EQ(run(with_state({"cp", in_database("docs"), world.path("e")})).code, kDone);
+  EXPECT_EQ(run({"cat", world.path("e")}).out, "object");
+  EXPECT_EQ(run(with_state({"cp", "-r", in_database("docs"), world.path("f")})).code, kDone);
+  EXPECT_EQ(run({"cat", world.path("f/x")}).out, "it");
+}
+
+TEST_F(AnyKeys, cp_leaves_nothing_beside_a_local_file) {
+  // The value is too large for an extended attribute on ext4.
+  std::stringbuf bytes("it");
+  const std::string metadata = "k=" + std::string(6000, 'v');
+  ASSERT_EQ(run({"cp", "--metadata", metadata, "-", in_database("x")}, &bytes).code, kDone);
+  const std::string file = world.path("d/x");
+  for (int round = 0; round < 2; ++round) {  // the second download replaces the file
+    EXPECT_EQ(run(with_state({"cp", in_database("x"), file})).code, kDone);
+    EXPECT_EQ(run(with_state({"cp", file, in_database("y")})).code, kDone);
+    EXPECT_EQ(std::ranges::distance(std::filesystem::directory_iterator(world.path("d"))), 1);
   }
+}
+
+TEST_F(ObjectCommands, an_option_of_another_mode_is_a_usage_error) {
+  const std::string object = put("a", "1");
+  // Each command line ends with the option that does not apply.
+  const std::vector<std::vector<std::string>> wrong = {
+      {"cp", object, at("b"), "--exclude=x"},
+      {"cp", object, at("b"), "--api=http://localhost:1"},
+      {"cp", at(""), world.path("d"), "--content-type=text/plain"},
+      {"cp", object, "-", "--metadata=k=v"},
+      {"cp", "-", at("b"), "--dry-run"},
+      {"ls", "--metadata", object, "--recursive"},
+      {"ls", "--summarize", object, "--long"},
+      {"ls", "--summarize", object, "--versions"},
+      {"ls", "--metadata"},
+      {"verify", at(""), world.path("d"), "--delete"},
+      {"prune", "uploads", at(""), "--keep-last=1"},
+      {"prune", "backups", at(""), "--keep-last=1", "--yes", "--api=http://localhost:1"},
+      {"status", "--follow"},
+      {"status", "--events", "--lag"},
+      {"switchover", "nyc3", "--back"},
+      {"doctor", "--within=1s"},
+      {"doctor", "--drill", "--no-probe"},
+      {"doctor", at(""), "--drill"},
+      {"doctor", at(""), "--objects=1"},
+      {"doctor", "--bench", at(""), "--at=nyc3"},
+      {"key", "create", "--encryption", "--api=http://localhost:1"},
+      {"targets", "pause", "nyc3", "--priority=1"},
+      {"jobs", "ls", "--delete"}};
+  for (const auto& arguments : wrong)
+    expect_error(arguments, kUsage, arguments.back().substr(0, arguments.back().find('=')));
 }
 
 TEST_F(ObjectCommands, a_remote_without_its_colon_is_not_made_a_directory) {
@@ -479,7 +578,7 @@ TEST_F(ObjectCommands, a_remote_without_its_colon_is_not_made_a_directory) {
   const std::string config = world.path("godwit.toml");
   expect_error({"-c", config, "ls", "sgp1"}, kUsage, "'sgp1:'");
   expect_error({"-c", config, "sync", at(""), "sgp1"}, kUsage, "'sgp1:'");
-  expect_error({"-c", config, "put", at("a"), "sgp1"}, kUsage, "'sgp1:'");
+  expect_error({"-c", config, "cp", at("a"), "sgp1"}, kUsage, "'sgp1:'");
 }
 
 /// Owns a file descriptor for the duration of a test.
@@ -496,10 +595,8 @@ class OpenFile {
 
 TEST_F(ObjectCommands, fail_if_output_cannot_be_written) {
   const std::string object = put("a", std::string(100'000, 'x'));
-  for (const std::vector<std::string>& arguments : {std::vector<std::string>{"get", object, "-"},
-                                                    {"cat", object},
-                                                    {"ls", at("")},
-                                                    {"--help"}}) {
+  for (const std::vector<std::string>& arguments :
+       {std::vector<std::string>{"cp", object, "-"}, {"cat", object}, {"ls", at("")}, {"--help"}}) {
     const OpenFile full("/dev/full", O_WRONLY);
     DescriptorBuffer out(full.get());
     const RunResult result = run(arguments, nullptr, &out);
@@ -523,7 +620,7 @@ TEST_F(ObjectCommands, store_nothing_if_reading_input_fails) {
   const std::string object = put("a", "old");
   const OpenFile directory("/", O_RDONLY);
   DescriptorBuffer in(directory.get());
-  const RunResult result = run({"put", "-", object}, &in);
+  const RunResult result = run({"cp", "-", object}, &in);
   EXPECT_EQ(result.code, kFatal);
   EXPECT_NE(result.err.find("standard input: Is a directory"), std::string::npos) << result.err;
   EXPECT_EQ(run({"cat", object}).out, "old");
@@ -546,13 +643,13 @@ TEST(App, verify_with_unproven_objects_does_not_exit_0) {
   std::filesystem::create_directory(world.path("a"));
   world.write("a/f", "1234");
   EXPECT_EQ(run({"sync", "--state-dir", state, world.path("a"), world.path("b")}).code, kDone);
-  for (const char* command : {"verify", "repair"}) {
+  for (const char* command : {"--repair=false", "--repair"}) {
     const RunResult listing =
-        run({command, "--state-dir", state, world.path("a"), world.path("b")});
+        run({"verify", command, "--state-dir", state, world.path("a"), world.path("b")});
     EXPECT_EQ(listing.code, kUnproven) << command;
     EXPECT_NE(listing.out.find("0 same, 1 unproven, "), std::string::npos) << listing.out;
-    const RunResult proven = run(
-        {command, "--state-dir", state, "--level", "checksum", world.path("a"), world.path("b")});
+    const RunResult proven = run({"verify", command, "--state-dir", state, "--level", "checksum",
+                                  world.path("a"), world.path("b")});
     EXPECT_EQ(proven.code, kDone) << command;
   }
   world.write("a/g", "1");
@@ -575,7 +672,7 @@ TEST(App, review_and_restore_validate_arguments_locally) {
       {{"restore", "--at", "2h"}, "either a key or --prefix"},
       {{"restore", "k", "--prefix", "d/", "--at", "2h"}, "either a key or --prefix"},
       {{"restore", "--prefix", "", "--at", "2h"}, "the prefix is empty"},
-      {{"purge", "--before", "0s", "--prefix", ""}, "the prefix is empty"},
+      {{"prune", "versions", "--before", "0s", "--prefix", ""}, "the prefix is empty"},
       {{"restore", "k"}, "either --at TIME or --version ID"},
       {{"restore", "--prefix", "d/", "--version", "v"}, "--prefix needs --at"}};
   for (const auto& [arguments, message] : wrong) expect_error(arguments, kUsage, message);

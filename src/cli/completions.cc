@@ -13,12 +13,16 @@ Candidates names_of(Session& session, const CLI::App& command, const CLI::Option
     for (const std::string& group : config.groups) candidates.push_back({group, "group"});
     return candidates;
   }
-  const bool calls_daemon = command.get_option_no_throw("--api") != nullptr;
+  // The TARGET of a command that operates a group is a store's name, not a location.
+  const bool is_name = name == "TARGET" && command.get_option_no_throw("--group") != nullptr;
   const bool is_location = name == "LOCATION" || name == "OBJECT" || name == "SOURCE" ||
                            name == "TARGET" || name == "STORE";
   if (!is_location) return candidates;
+  for (const std::string& group : config.groups) {
+    if (!is_name && name != "STORE") candidates.push_back({group + ":", "group"});
+  }
   for (const auto& [store, spec] : config.remotes) {
-    candidates.push_back({calls_daemon ? store : store + ":", "store"});
+    candidates.push_back({is_name ? store : store + ":", "store"});
   }
   return candidates;
 }

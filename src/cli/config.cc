@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <tuple>
 #include <utility>
 
 #include "base/text.h"
@@ -109,21 +110,80 @@ void add_rclone(Config& config, World& world) {
   }
 }
 
-}  // namespace
-
-Result<Config> load_config(World& world, const std::string& explicit_path,
-                           const std::string& working_directory, const std::string& node) {
-  GODWIT_TRY(config::Config read, config::load_config(world, explicit_path, working_directory,
-                                                      config::choose_node(node)));
-  Config config{.remotes = std::move(read.stores), .file = std::move(read.file)};
+/// Makes the daemon that `read` describes the daemon of `config`.
+Result<void> use_daemon(Config& config, const config::Config& read) {
+  config.remotes.insert(read.stores.begin(), read.stores.end());
+  config.groups.clear();
   for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
   GODWIT_TRY(config.api, api_url(read.api));
   config.token = read.api.operate_token.empty() ? read.api.read_token : read.api.operate_token;
-  if (read.s3 && read.api.operate_token.empty()) {
-    config.generated_token_file = config::generated_token_path(read.node);
+  const bool generates_token = read.s3 && read.api.operate_token.empty();
+  config.generated_token_file = generates_token ? config::generated_token_path(read.node) : "";
+  if (config.ca_file.empty()) config.ca_file = read.node.ca_file;
+  return {};
+}
+
+// Each `godwit serve` locks the file serving/ID.lock in the user's state directory, and then writes
+// the path of its config to serving/ID. An entry whose lock is free belongs to a dead process.
+
+/// Returns the configs of the user's running `godwit serve` processes, and removes dead entries.
+std::vector<std::string> served_configs(World& world) {
+  std::vector<std::string> files;
+  const std::string state = user_state_directory(world);
+  if (state.empty()) return files;
+  Disk& disk = world.disk();
+  for (const auto& entry : disk.list(state + "/serving").value_or(std::vector<DirectoryEntry>())) {
+    if (entry.name.contains('.')) continue;
+    const std::string path = fmt::format("{}/serving/{}", state, entry.name);
+    const auto lock = disk.lock(path + ".lock");
+    if (lock) {
+      // After a failure, the next command tries again.
+      if (disk.remove_file(path)) std::ignore = disk.remove_file(path + ".lock");
+    } else if (lock.error().code() == Code::precondition_failed) {
+      if (const auto file = read_file(disk, path, kMaxFileSize)) files.push_back(*file);
+    }
   }
-  config.ca_file = read.node.ca_file;
+  return files;
+}
+
+}  // namespace
+
+std::string user_state_directory(World& world) {
+  const auto state = world.environment("XDG_STATE_HOME");
+  if (state && state->starts_with('/')) return *state + "/godwit";
+  const auto home = world.environment("HOME");
+  return home && home->starts_with('/') ? *home + "/.local/state/godwit" : "";
+}
+
+Result<std::shared_ptr<void>> announce_daemon(World& world, const std::string& config_file) {
+  const std::string state = user_state_directory(world);
+  if (state.empty()) return fail(Code::invalid_argument, "$HOME is not set");
+  GODWIT_CHECK(world.disk().make_directory(state + "/serving", Access::owner_only));
+  const std::string path = fmt::format("{}/serving/{:016x}", state, world.random());
+  GODWIT_TRY(std::shared_ptr<void> lock, world.disk().lock(path + ".lock"));
+  GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(config_file)));
+  return lock;
+}
+
+Result<Config> load_config(World& world, const std::string& explicit_path,
+                           const std::string& working_directory, const std::string& node) {
+  GODWIT_TRY(const config::Config read, config::load_config(world, explicit_path, working_directory,
+                                                            config::choose_node(node)));
+  Config config{.file = read.file};
+  GODWIT_CHECK(use_daemon(config, read));
   add_rclone(config, world);
+  const bool is_named =
+      !explicit_path.empty() || !world.environment("GODWIT_CONFIG").value_or("").empty();
+  const bool is_here =
+      !read.groups.empty() && world.disk().stat(working_directory + "/godwit.toml");
+  if (is_named || is_here) return config;
+  for (const std::string& file : served_configs(world)) {
+    // A service whose data_dir is gone must not break the commands that need no daemon.
+    const auto served = config::load_config(world, file, working_directory);
+    if (!served) continue;
+    if (config.served.empty()) GODWIT_CHECK(use_daemon(config, *served));
+    config.served.push_back(file);
+  }
   return config;
 }
 

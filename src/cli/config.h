@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -21,14 +22,25 @@ struct Config {
   std::string token;                 ///< the best configured token for `api`; never printed
   std::string generated_token_file;  ///< set if the daemon generates its operate token
   std::string ca_file;
+  std::vector<std::string> served;  ///< configs of running `godwit serve`; `api` is the first's
 };
 
 /// Loads godwit.toml (see `config::load_config`), then adds the remotes from $RCLONE_CONFIG or
 /// ~/.config/rclone/rclone.conf. godwit.toml wins if both define a name. An unreadable or encrypted
 /// rclone.conf is recorded in `unusable` and is not an error.
+/// The user's running `godwit serve` supplies the daemon and its groups, unless the config was
+/// named or ./godwit.toml has groups.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,
                                          const std::string& working_directory,
                                          const std::string& node = {});
+
+/// Returns $XDG_STATE_HOME/godwit or ~/.local/state/godwit, or "" if the user has no home.
+[[nodiscard]] std::string user_state_directory(World& world);
+
+/// Lets `load_config` find the daemon with `config_file` until the result is destroyed or the
+/// process exits. Errors: invalid_argument without a state directory; disk errors.
+[[nodiscard]] Result<std::shared_ptr<void>> announce_daemon(World& world,
+                                                            const std::string& config_file);
 
 /// Parses the text of an rclone.conf. Exposed for tests.
 [[nodiscard]] Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(

@@ -2,8 +2,7 @@
 
 #include <memory>
 
-#include "cli/app.h"
-#include "cli/common/command.h"
+#include "cli/service_command.h"
 #include "config/config.h"
 #include "store/coding/coding_spec.h"
 #include "store/coding/key_file.h"
@@ -83,19 +82,42 @@ Task<int> check_config(Session& session, const std::string& file) {
   co_return kDone;
 }
 
+struct ReloadArguments {
+  ServiceOptions service;
+  bool dry_run = false;
+  bool all = false;
+};
+
+Task<int> run_reload(Session& session, const ReloadArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  std::string query = a.dry_run ? "?dry_run=true" : "";
+  if (a.all) query += a.dry_run ? "&at=all" : "?at=all";
+  co_return co_await request_reload(session, client, query);
+}
+
 }  // namespace
 
-void add_config_command(CLI::App& app, ChosenCommand& chosen) {
+CLI::App& add_config_command(CLI::App& app, ChosenCommand& chosen) {
+  CLI::App& parent =
+      *app.add_subcommand("config", "check or reload godwit.toml, or issue a node's certificate");
+  parent.require_subcommand(1);
+  parent.footer("\nExamples:\n  godwit config check\n  godwit config reload --dry-run");
+
   const auto file = std::make_shared<std::string>();
-  CLI::App& command =
-      add_command(app, chosen, file, "config", "check godwit.toml for errors", check_config);
-  command.add_option("ACTION", "check: validate the file and print a summary")
-      ->type_name("TEXT")
-      ->required()
-      ->check(CLI::IsMember({"check"}));
-  command.add_option("FILE", *file, "file to check (default: the file that `run` would read)");
-  command.footer(
-      "\nExamples:\n  godwit config check\n  godwit config check /etc/godwit/godwit.toml");
+  CLI::App& check = add_command(parent, chosen, file, "check",
+                                "validate godwit.toml and print a summary", check_config);
+  check.add_option("FILE", *file, "file to check (default: the file that `run` would read)");
+  check.footer("\nExamples:\n  godwit config check\n  godwit config check /etc/godwit/godwit.toml");
+
+  const auto a = std::make_shared<ReloadArguments>();
+  CLI::App& reload =
+      add_service_command(parent, chosen, a, "reload",
+                          "make a daemon reread its config, and report the changes", &run_reload);
+  reload.add_flag("-n,--dry-run", a->dry_run, "report the changes without applying them");
+  reload.add_flag("--all", a->all,
+                  "also reload the other nodes, each from its own copy of the config");
+  reload.footer(reload_footer("godwit config reload"));
+  return parent;
 }
 
 }  // namespace godwit::cli

@@ -41,6 +41,7 @@ int run_configured(const std::vector<std::string>& settings, const GlobalOptions
 struct SavedStarter {
   config::StarterConfig generated;
   std::string path;
+  bool is_announced = false;  ///< other commands find the daemon without $GODWIT_CONFIG
 };
 
 /// Fails if the config file `path` exists.
@@ -89,16 +90,17 @@ void print_access(const SavedStarter& saved, const GlobalOptions& options, const
     streams.out << access.dump() << '\n' << std::flush;
     return;
   }
+  const std::string variable =
+      saved.is_announced ? "" : fmt::format("export GODWIT_CONFIG='{}'\n{:13}", saved.path, "");
   streams.out << fmt::format(R"(
 S3 endpoint  {}
 Credentials  export AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY=$(cat '{}')
 Console      {} (log in with the token in {})
-Commands     export GODWIT_CONFIG='{}'
-             godwit bucket create NAME; godwit key create; godwit status
+Commands     {}godwit bucket create NAME; godwit key create; godwit status
 )",
                              access.value("endpoint", ""), config::Starter::kAccessKey,
                              saved.generated.secret_file, access.value("console", ""),
-                             access.value("token_file", ""), saved.path)
+                             access.value("token_file", ""), variable)
               << '\n'
               << std::flush;
 }
@@ -110,8 +112,13 @@ int serve_stores(const config::Starter& starter, const GlobalOptions& options,
                               .with_hint("use godwit run --config FILE"),
                           streams);
   }
-  const Result<SavedStarter> saved = save_starter(starter, "", streams);
+  Result<SavedStarter> saved = save_starter(starter, "", streams);
   if (!saved) return report_failure(saved.error(), streams);
+  const auto announcement = [&saved] {
+    RealWorld world;
+    return announce_daemon(world, saved->path);
+  }();
+  saved->is_announced = announcement.has_value();
   return run_until_stopped({.config_file = saved->path,
                             .working_directory = streams.working_directory,
                             .on_ready = [&] { print_access(*saved, options, streams); }},
@@ -275,7 +282,7 @@ Wrote {1}/{2}. For each node:
 {5}  {6}. Start the daemon: godwit run --config '{3}/{2}' --node NODE
 
 Clients trust ca.pem. The access key '{4}' has the secret in secrets/s3_secret, and the console's
-token is in secrets/api_token. Keep ca.key off the nodes: only `godwit certificate` needs it.
+token is in secrets/api_token. Keep ca.key off the nodes: `godwit config certificate` uses it.
 {7})",
                              table(rows), directory, file.filename().string(),
                              starter.install_dir.empty() ? directory : starter.install_dir,
@@ -443,24 +450,6 @@ Examples:
   godwit recover 's3://vault?as_of=2026-11-21T05:00:00Z' /mnt/new --secret-file cluster_secret)");
 }
 
-void add_certificate_command(CLI::App& app, StandaloneCommand& chosen) {
-  const auto node = std::make_shared<std::string>();
-  CLI::App& command = *app.add_subcommand("certificate", "issue or renew a node's certificate");
-  command.add_option("NODE", *node, "NAME=HOST[:PORT]")->required();
-  command.footer(R"(
-Uses the CA that godwit init --nodes wrote into the working directory, or next to --config. Writes
-NAME/node.pem, and renews NAME/etcd.pem if it exists. The certificates are valid for 10 years.
-NAME/node.pem also covers the name in the file shared_name, which init --shared-name writes.
-
-Examples:
-  godwit certificate syd1=syd1.example.com)");
-  command.callback([&chosen, node] {
-    chosen = [node](const GlobalOptions& options, const Streams& streams) {
-      return issue_node_certificate(*node, options, streams);
-    };
-  });
-}
-
 void add_run_command(CLI::App& app, StandaloneCommand& chosen) {
   const auto settings = std::make_shared<std::vector<std::string>>();
   CLI::App& command = *app.add_subcommand("run", "run the daemon for the groups in godwit.toml");
@@ -468,7 +457,7 @@ void add_run_command(CLI::App& app, StandaloneCommand& chosen) {
                      "SECTION.KEY=VALUE for [node], [api] or [log]; overrides the file and the "
                      "environment; may be repeated");
   command.footer(R"(
-On SIGTERM or SIGINT, the daemon stops when all targets have caught up or `drain` of [node]
+On SIGTERM or SIGINT, the daemon stops when all targets have caught up or `drain_timeout`
 has elapsed. Remaining work resumes at the next start. SIGHUP reloads the configuration.
 
 Exit codes: 0 stopped, 2 invalid configuration, 4 could not start, 5 another process or node
@@ -488,13 +477,31 @@ Examples:
 
 }  // namespace
 
+void add_certificate_command(CLI::App& parent, StandaloneCommand& chosen) {
+  const auto node = std::make_shared<std::string>();
+  CLI::App& command = *parent.add_subcommand("certificate", "issue or renew a node's certificate");
+  command.add_option("NODE", *node, "NAME=HOST[:PORT]")->required();
+  command.footer(R"(
+Uses the CA that godwit init --nodes wrote into the working directory, or next to --config. Writes
+NAME/node.pem, and renews NAME/etcd.pem if it exists. The certificates are valid for 10 years.
+NAME/node.pem also covers the name in the file shared_name, which init --shared-name writes.
+
+Examples:
+  godwit config certificate syd1=syd1.example.com)");
+  command.callback([&chosen, node] {
+    chosen = [node](const GlobalOptions& options, const Streams& streams) {
+      return issue_node_certificate(*node, options, streams);
+    };
+  });
+}
+
 void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen) {
   add_starter_command(app, chosen, "serve", "run a replicated S3 endpoint without a config file",
                       serve_stores)
       .footer(R"(
 The first start generates an access key. The bucket NAME is the folder NAME/ in each store, and
 existing folders are served too. For other settings, such as HTTPS, use godwit init and godwit run.
-The exit codes are those of godwit run.
+Your other godwit commands find this daemon by themselves. The exit codes are those of godwit run.
 
 Later starts recognise the stores in any order. To add a store or drop a lost one, change the list
 and restart. If you drop the primary, another store takes over.
@@ -503,9 +510,8 @@ Examples:
   godwit serve /mnt/disk1/objects /mnt/disk2/objects
   godwit serve --mode semi_sync /srv/objects s3://copy-1 s3://copy-2)");
   add_init_command(app, chosen);
-  add_recover_command(app, chosen);
-  add_certificate_command(app, chosen);
   add_run_command(app, chosen);
+  add_recover_command(app, chosen);
 }
 
 }  // namespace godwit::cli

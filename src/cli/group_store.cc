@@ -22,7 +22,9 @@ Result<ObjectInfo> object_info_of(const std::string& key, const http::Headers& h
   const auto header = [&](const char* name) {
     return std::string(headers.find(name).value_or(""));
   };
-  const auto size = s3::to_size(header("Content-Length"));
+  const std::string range = header("Content-Range");  // "bytes FIRST-LAST/SIZE"
+  const auto size =
+      s3::to_size(range.empty() ? header("Content-Length") : range.substr(range.find('/') + 1));
   if (!size) return fail(Code::corrupted, "the daemon's response has no valid Content-Length");
   ObjectInfo info{.key = key,
                   .size = *size,
@@ -39,6 +41,25 @@ Result<ObjectInfo> object_info_of(const std::string& key, const http::Headers& h
       info.metadata.user[name.substr(kMetadataHeader.size())] = value;
   }
   return info;
+}
+
+http::Headers put_headers_of(const PutOptions& options) {
+  const Metadata& metadata = options.metadata;
+  http::Headers headers;
+  const auto set = [&headers](const char* name, const std::string& value) {
+    if (!value.empty()) headers.set(name, value);
+  };
+  set("Content-Type", metadata.content_type);
+  set("Cache-Control", metadata.cache_control);
+  set("Content-Disposition", metadata.content_disposition);
+  set("Content-Encoding", metadata.content_encoding);
+  set("Content-Language", metadata.content_language);
+  set("Expires", metadata.expires);
+  auto user = metadata.user;
+  // `sync` recognises an unchanged file by this time.
+  if (options.modified) user.try_emplace(kModifiedMetadata, s3::mtime_text(*options.modified));
+  for (const auto& [name, value] : user) headers.set(std::string(kMetadataHeader) + name, value);
+  return headers;
 }
 
 class GroupListing final : public Listing {
@@ -84,7 +105,9 @@ class GroupStore final : public Store {
       : client_(std::move(client)),
         path_(group_path(group, "/objects")),
         prefix_(std::move(prefix)),
-        identity_{.scheme = "group", .url = group + ":" + prefix_} {}
+        identity_{.scheme = "group",
+                  .url = group + ":" + prefix_,
+                  .location = "group:" + group + "/" + prefix_} {}
 
   const StoreIdentity& identity() const override { return identity_; }
   const Capabilities& capabilities() const override { return capabilities_; }
@@ -92,23 +115,28 @@ class GroupStore final : public Store {
   Task<ObjectInfo> head(const Context& /*context*/, const std::string& key) override {
     Result<http::Headers> headers = co_await client_.head(path_of(key));
     if (!headers) co_return fail(std::move(headers).error().at(location_of(*this, "head", key)));
-    co_return object_info_of(key, *headers);
+    GODWIT_CO_TRY(ObjectInfo info, object_info_of(key, *headers));
+    info.label = headers->find("X-Godwit-Version").value_or("");
+    co_return info;
   }
   Task<GetResult> get(const Context& /*context*/, const std::string& key,
                       const GetOptions& options) override {
-    if (options.range) co_return fail(Code::unsupported, "the CLI reads whole objects of a group");
-    GODWIT_CO_TRY(http::Response response, co_await client_.open_response({.path = path_of(key)}));
+    ServiceCall call{.path = path_of(key)};
+    if (const auto& range = options.range; range && range->size > 0) {
+      call.headers.set("Range",
+                       fmt::format("bytes={}-{}", range->offset, range->offset + range->size - 1));
+    }
+    GODWIT_CO_TRY(http::Response response, co_await client_.open_response(call));
     GODWIT_CO_TRY(ObjectInfo info, object_info_of(key, response.headers));
     co_return GetResult{std::move(info), std::move(response.body)};
   }
   Task<PutResult> put(const Context& /*context*/, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    ServiceCall call{
-        .method = "PUT", .path = path_of(key), .content = upload.body, .content_size = upload.size};
-    const Metadata& metadata = options.metadata;
-    if (!metadata.content_type.empty()) call.headers.set("Content-Type", metadata.content_type);
-    for (const auto& [name, value] : metadata.user)
-      call.headers.set(std::string(kMetadataHeader) + name, value);
+    const ServiceCall call{.method = "PUT",
+                           .path = path_of(key),
+                           .headers = put_headers_of(options),
+                           .content = upload.body,
+                           .content_size = upload.size};
     GODWIT_CO_TRY(const auto receipt, co_await client_.call(call));
     co_return PutResult{receipt.value("etag", "")};
   }
@@ -150,24 +178,75 @@ class GroupStore final : public Store {
 
 }  // namespace
 
-std::optional<GroupLocation> group_location(Session& session, const std::string& text) {
+std::optional<GroupLocation> group_location(Session& session, const ServiceOptions& service,
+                                            const std::string& text) {
   const std::size_t colon = text.find(':');
+  if (!service.group.empty() && !text.starts_with(service.group + ":"))
+    return GroupLocation{service.group, text};
   if (colon == std::string::npos || text.find('/') < colon) return std::nullopt;
-  const std::string name = text.substr(0, colon);
+  const GroupLocation location{text.substr(0, colon), text.substr(colon + 1)};
+  if (!service.group.empty()) return location;
   const Config& config = session.config();
-  if (config.remotes.contains(name) || std::ranges::count(scheme_names(), name) > 0)
+  if (config.remotes.contains(location.group) ||
+      std::ranges::count(scheme_names(), location.group) > 0)
     return std::nullopt;
-  const bool is_group = config.groups.empty()
-                            ? session.world().environment("GODWIT_API").has_value()
-                            : std::ranges::count(config.groups, name) > 0;
-  if (!is_group) return std::nullopt;
-  return GroupLocation{name, text.substr(colon + 1)};
+  if (std::ranges::count(config.groups, location.group) == 0 && !names_daemon(session, service))
+    return std::nullopt;
+  return location;
 }
 
-Result<std::unique_ptr<Store>> open_group(Session& session, const std::string& group,
-                                          std::string prefix) {
-  GODWIT_TRY(ServiceClient client, ServiceClient::make(session, {}));
+Result<void> check_api_options(Session& session, const ServiceOptions& service,
+                               const std::string& text) {
+  if (group_location(session, service, text)) return {};
+  return session.only_for("GROUP:KEY", "--api --token-file");
+}
+
+Result<std::unique_ptr<Store>> open_group(Session& session, const ServiceOptions& service,
+                                          const std::string& group, std::string prefix) {
+  GODWIT_TRY(ServiceClient client, ServiceClient::make(session, service));
   return std::make_unique<GroupStore>(std::move(client), group, std::move(prefix));
+}
+
+Result<std::unique_ptr<Store>> open_folder(Session& session, const ServiceOptions& service,
+                                           const std::string& text, Role role) {
+  const auto in_group = group_location(session, service, text);
+  return in_group ? open_group(session, service, in_group->group, in_group->folder())
+                  : session.open_tree(text, role);
+}
+
+Result<OpenObject> open_object(Session& session, const ServiceOptions& service,
+                               const std::string& text) {
+  if (const auto object = group_location(session, service, text)) {
+    if (object->key.empty())
+      return usage_error(fmt::format("'{}:' does not name an object", object->group),
+                         "append a key");
+    GODWIT_TRY(auto store, open_group(session, service, object->group, ""));
+    return OpenObject{std::move(store), object->key};
+  }
+  GODWIT_TRY(const Location location, session.locate(text, LocationKind::object));
+  GODWIT_TRY(auto store, session.open(location.spec, Role::source));
+  return OpenObject{std::move(store), location.key};
+}
+
+asio::awaitable<bool> is_folder(Session& session, const OpenObject& object) {
+  const ListOptions below{.prefix = object.key + "/", .page_size = 1};
+  const std::unique_ptr<Listing> listing = object.store->list(below);
+  const auto page = co_await listing->next(session.context());
+  co_return page && !page->empty();
+}
+
+Task<int> print_object(Session& session, const OpenObject& object) {
+  const GetOptions options;
+  GODWIT_CO_TRY(GetResult got, co_await object.store->get(session.context(), object.key, options));
+  std::string buffer(256 * kKiB, '\0');
+  const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
+  for (;;) {
+    GODWIT_CO_TRY(const std::size_t count, co_await got.body->read(space));
+    if (count == 0) co_return kDone;
+    session.streams().out.write(buffer.data(), static_cast<std::streamsize>(count));
+    // A closed pipe (`| head`) is not an error. `run_app` reports other write failures.
+    if (!session.streams().out) co_return kDone;
+  }
 }
 
 }  // namespace godwit::cli

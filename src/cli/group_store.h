@@ -20,16 +20,41 @@ struct GroupLocation {
   }
 };
 
-/// Parses GROUP:KEY. Returns nullopt if `text` is a URL or a path, or names a store; stores take
-/// precedence over groups. If the config has no groups but $GODWIT_API is set, any other name
-/// counts as a group.
+/// Parses GROUP:KEY, or KEY if `service` has a group. Returns nullopt if `text` is a URL or a path,
+/// or names a store; stores take precedence over groups. If the user has given the daemon's URL,
+/// any other name counts as a group.
 [[nodiscard]] std::optional<GroupLocation> group_location(Session& session,
+                                                          const ServiceOptions& service,
                                                           const std::string& text);
 
+/// Rejects --api and --token-file unless `text` is in a group.
+[[nodiscard]] Result<void> check_api_options(Session& session, const ServiceOptions& service,
+                                             const std::string& text);
+
 /// Opens the keys of `group` below `prefix` as a store, whose calls go to the daemon's API. The
-/// group replicates the writes. The store has no conditions, ranges, copies or multipart uploads,
-/// and `put` accepts the size `http::kUnknownSize`. Errors: those of `ServiceClient::make`.
-[[nodiscard]] Result<std::unique_ptr<Store>> open_group(Session& session, const std::string& group,
+/// group replicates the writes. The store has no conditions, tags, copies or multipart
+/// uploads, and `put` accepts the size `http::kUnknownSize`. Errors: those of
+/// `ServiceClient::make`.
+[[nodiscard]] Result<std::unique_ptr<Store>> open_group(Session& session,
+                                                        const ServiceOptions& service,
+                                                        const std::string& group,
                                                         std::string prefix);
+
+struct OpenObject {
+  std::unique_ptr<Store> store;
+  std::string key;
+};
+
+/// Opens a location, in a group or in a store, as a store of all keys below that location.
+[[nodiscard]] Result<std::unique_ptr<Store>> open_folder(Session& session,
+                                                         const ServiceOptions& service,
+                                                         const std::string& text, Role role);
+/// Opens the store of the object at a location, in a group or in a store, for reading.
+[[nodiscard]] Result<OpenObject> open_object(Session& session, const ServiceOptions& service,
+                                             const std::string& text);
+/// Returns true if `object` names a folder with at least one key. Errors count as false.
+[[nodiscard]] asio::awaitable<bool> is_folder(Session& session, const OpenObject& object);
+/// Writes an object to standard output.
+[[nodiscard]] Task<int> print_object(Session& session, const OpenObject& object);
 
 }  // namespace godwit::cli

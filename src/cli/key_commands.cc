@@ -22,6 +22,7 @@ struct KeyArguments {
   std::vector<std::string> rights;
   bool dry_run = false;
   bool discard = false;
+  bool is_for_encryption = false;
 
   [[nodiscard]] std::string path() const { return "/api/v1/keys/" + url_encode(id); }
 };
@@ -70,7 +71,12 @@ Task<int> add_access_key(Session& session, const KeyArguments& a, std::string se
 }
 
 Task<int> run_key_create(Session& session, const KeyArguments& a) {
-  return add_access_key(session, a, "");
+  if (!a.is_for_encryption) co_return co_await add_access_key(session, a, "");
+  GODWIT_CO_CHECK(session.only_for("an access key", "--api --token-file"));
+  const std::string id = a.id.empty() ? "key-1" : a.id;
+  GODWIT_CO_CHECK(coding::check_key_id(id));
+  print(session, coding::new_key_line(session.world(), id) + "\n");
+  co_return kDone;
 }
 
 /// Creates a key with its rights. A key that the daemon rejects, as one that exists, is reported.
@@ -195,12 +201,6 @@ Task<int> run_key_revoke(Session& session, const KeyArguments& a) {
   co_return kDone;
 }
 
-Task<int> new_encryption_key(Session& session, const std::string& id) {
-  GODWIT_CO_CHECK(coding::check_key_id(id));
-  session.streams().out << coding::new_key_line(session.world(), id) << "\n";
-  co_return kDone;
-}
-
 void add_grant_options(CLI::App& command, const std::shared_ptr<KeyArguments>& a) {
   command.add_option("PATTERN", a->pattern, "BUCKET or BUCKET/PREFIX; BUCKET may end in '*'")
       ->required();
@@ -229,7 +229,11 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
         ->required(runner != run_key_create && runner != run_key_list && runner != run_key_import);
     return command.footer(fmt::format("\nExamples:\n  godwit key {} {}", name, example));
   };
-  add("create", "create an access key and print its secret", run_key_create, "app");
+  add("create", "create an access key or an encryption key, and print its secret", run_key_create,
+      "app\n  (umask 077; godwit key create --encryption 2026-11 > /etc/godwit/keys)")
+      ->add_flag("--encryption", a->is_for_encryption,
+                 "print a line for a store's encryption_key_file, whose first key encrypts new "
+                 "objects; ID has 1 to 32 characters of a-z, 0-9, -_. (default: key-1)");
   CLI::App* const importer = add(
       "import", "add an existing key with the secret from standard input, or MinIO's users",
       run_key_import, "app <app.secret\n  godwit key import --minio old-iam-info.zip --dry-run");
@@ -238,13 +242,14 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
       "the ZIP file of mc admin cluster iam export; exits with 1 if any key differs");
   importer->add_flag("-n,--dry-run", a->dry_run, "print the keys without adding them")
       ->needs(minio);
-  add("list", "list the access keys and their rights", run_key_list, "--json");
+  add("list", "list the access keys and their rights", run_key_list, "--json")->alias("ls");
   add_grant_options(
       *add("allow", "add rights to an access key", run_key_allow, "app photos/2026/ --read --list"),
       a);
   add_grant_options(
       *add("deny", "remove rights from an access key", run_key_deny, "app photos --delete"), a);
   add("revoke", "delete an access key, and invalidate its links", run_key_revoke, "app")
+      ->alias("rm")
       ->add_flag("-n,--dry-run", a->dry_run, "print the key without revoking it");
   add_service_command(key, chosen, a, "reencrypt",
                       "protect all access keys, policies and ACLs with the first cluster secret",
@@ -252,16 +257,6 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
       .footer(
           "\nExits with 0 if no record needs another secret.\n\nExamples:\n  godwit key reencrypt")
       ->add_flag("--discard", a->discard, "give up the public object ACLs of a lost secret");
-
-  const auto id = std::make_shared<std::string>("key-1");
-  CLI::App& command = add_command(
-      key, chosen, id, "new", "print a line for a store's encryption_key_file", new_encryption_key);
-  command
-      .add_option("ID", *id, "key ID, stored with each object: 1 to 32 characters of a-z, 0-9, -_.")
-      ->capture_default_str();
-  command.footer(
-      "\nThe first key in the file encrypts new objects. The other keys decrypt older "
-      "objects.\n\nExamples:\n  (umask 077; godwit key new 2026-11 > /etc/godwit/keys)");
 }
 
 }  // namespace godwit::cli

@@ -41,10 +41,8 @@ std::unexpected<Error> no_such_remote(const std::string& text, const std::string
   const auto unusable = config.unusable.find(name);
   if (unusable != config.unusable.end()) return fail(Error(unusable->second));
   if (std::ranges::count(config.groups, name) > 0) {
-    return usage_error(
-        fmt::format("'{}' is a group, but this command needs a store", name),
-        "ls, du, put, get, rm and link accept GROUP:KEY; to import a folder, copy it to the "
-        "primary and run `godwit jobs sync`");
+    return usage_error(fmt::format("'{}' is a group, but this command needs a store", name),
+                       "godwit status lists the group's stores");
   }
   std::vector<std::string> candidates = scheme_names();
   for (const auto& [remote, spec] : config.remotes) candidates.push_back(remote);

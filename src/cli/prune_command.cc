@@ -4,11 +4,13 @@
 #include <nlohmann/json.hpp>
 
 #include "base/duration.h"
+#include "cli/group_store.h"
 #include "cli/service_command.h"
 #include "cli/service_view.h"
 #include "godwit/version.h"
-#include "http/url.h"
+#include "store/objects.h"
 #include "transfer/filter.h"
+#include "transfer/gc.h"
 #include "transfer/modified.h"
 #include "transfer/retention.h"
 #include "world/signal.h"
@@ -27,6 +29,7 @@ struct PruneArguments {
   std::string location;
   std::vector<std::string> include;
   std::string within;
+  std::string older_than = "24h";
   Retention retention;
   bool yes = false;
   bool dry_run = false;
@@ -41,114 +44,23 @@ std::optional<WallTime> creation_time(std::string_view version, std::string_view
   return std::min(written->time.wall(), kept.value_or(WallTime::max()));
 }
 
-/// A collection of backups, in a store or in a group.
-class Backups {
- public:
-  virtual ~Backups() = default;
-  /// Lists the objects directly under the location, without recursing.
-  [[nodiscard]] virtual Task<std::vector<ListEntry>> list() = 0;
-  /// Returns the creation time of a listed backup.
-  [[nodiscard]] virtual Task<WallTime> created_at(const ListEntry& backup) = 0;
-  [[nodiscard]] virtual Task<void> remove(const std::string& key) = 0;
-};
-
-class StoreBackups final : public Backups {
- public:
-  StoreBackups(Session& session, std::unique_ptr<Store> store)
-      : session_(session), store_(std::move(store)) {}
-
-  Task<std::vector<ListEntry>> list() override {
-    const ListOptions options{.depth = Depth::level};
-    const std::unique_ptr<Listing> listing = store_->list(options);
-    std::vector<ListEntry> all;
-    for (;;) {
-      GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session_.context()));
-      if (page.empty()) co_return all;
-      std::erase_if(page, &ListEntry::is_prefix);
-      std::ranges::move(page, std::back_inserter(all));
-    }
+/// Lists the objects directly under the store's root, without recursing.
+Task<std::vector<ListEntry>> list_backups(Session& session, Store& store) {
+  const ListOptions options{.depth = Depth::level};
+  const std::unique_ptr<Listing> listing = store.list(options);
+  std::vector<ListEntry> all;
+  for (;;) {
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
+    if (page.empty()) co_return all;
+    std::erase_if(page, &ListEntry::is_prefix);
+    std::ranges::move(page, std::back_inserter(all));
   }
-  Task<WallTime> created_at(const ListEntry& backup) override {
-    GODWIT_CO_TRY(ObjectInfo info, co_await store_->head(session_.context(), backup.key));
-    auto& user = info.metadata.user;
-    co_return creation_time(user[kVersionMetadata], user[kModifiedMetadata])
-        .value_or(info.modified);
-  }
-  Task<void> remove(const std::string& key) override {
-    const std::array keys = {key};
-    GODWIT_CO_TRY(auto removed, co_await store_->remove(session_.context(), keys));
-    co_return std::move(removed.front());
-  }
-
- private:
-  Session& session_;
-  std::unique_ptr<Store> store_;
-};
-
-/// Backups in a group. The daemon deletes them from all of the group's stores.
-class GroupBackups final : public Backups {
- public:
-  GroupBackups(ServiceClient client, const std::string& group, std::string prefix)
-      : client_(std::move(client)),
-        objects_(group_path(group, "/objects")),
-        prefix_(std::move(prefix)) {
-    if (!prefix_.empty() && !prefix_.ends_with('/')) prefix_ += '/';
-  }
-
-  Task<std::vector<ListEntry>> list() override {
-    std::vector<ListEntry> all;
-    std::string last;
-    for (bool more = true; more;) {
-      const std::string path = fmt::format("{}?prefix={}&start_after={}", objects_,
-                                           url_encode(prefix_), url_encode(last));
-      GODWIT_CO_TRY(const ServiceJson page, co_await client_.get(path));
-      for (const ServiceJson& object : page["objects"]) {
-        last = object["key"].get<std::string>();
-        const std::string name = last.substr(prefix_.size());
-        if (name.empty() || name.contains('/')) continue;
-        all.push_back({.key = name, .size = object["size"].get<Bytes>()});
-      }
-      more = page["more"].get<bool>();
-    }
-    co_return all;
-  }
-  Task<WallTime> created_at(const ListEntry& backup) override {
-    GODWIT_CO_TRY(const http::Headers headers, co_await client_.head(path_of(backup.key)));
-    const auto header = [&headers](const char* name) { return headers.find(name).value_or(""); };
-    const auto time = creation_time(header("X-Godwit-Version"), header("X-Godwit-Meta-Mtime"));
-    if (time) co_return *time;
-    co_return fail(Code::corrupted,
-                   fmt::format("the daemon returned no creation time for '{}'", backup.key));
-  }
-  Task<void> remove(const std::string& key) override {
-    const ServiceCall call{.method = "DELETE", .path = path_of(key)};
-    GODWIT_CO_CHECK(co_await client_.call(call));
-    co_return Result<void>();
-  }
-
- private:
-  [[nodiscard]] std::string path_of(const std::string& key) const {
-    return fmt::format("{}/{}", objects_, http::uri_encode(prefix_ + key, http::Slash::keep));
-  }
-
-  ServiceClient client_;
-  std::string objects_;
-  std::string prefix_;
-};
-
-Task<std::unique_ptr<Backups>> open(Session& session, const PruneArguments& a) {
-  if (a.service.group.empty() && a.service.api.empty()) {
-    GODWIT_CO_TRY(auto store, session.open_tree(a.location, Role::source));
-    co_return std::make_unique<StoreBackups>(session, std::move(store));
-  }
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  GODWIT_CO_TRY(const std::string group, co_await client.group());
-  co_return std::make_unique<GroupBackups>(std::move(client), group, a.location);
 }
 
 /// Work queue shared by the concurrent `head_worker` tasks.
 struct HeadQueue {
-  Backups& backups;
+  const Context& context;
+  Store& store;
   std::vector<ListEntry>& all;
   std::size_t next = 0;
   Result<void> result{};
@@ -157,21 +69,25 @@ struct HeadQueue {
 asio::awaitable<void> head_worker(HeadQueue& queue) {
   while (queue.result && queue.next < queue.all.size()) {
     ListEntry& backup = queue.all[queue.next++];
-    const Result<WallTime> time = co_await queue.backups.created_at(backup);
-    if (time) {
-      backup.modified = *time;
+    Result<ObjectInfo> info = co_await queue.store.head(queue.context, backup.key);
+    if (info) {
+      auto& user = info->metadata.user;
+      // A group hides godwit's metadata, and reports the version as the label.
+      const bool is_group = queue.store.identity().scheme == "group";
+      backup.modified =
+          creation_time(is_group ? info->label : user[kVersionMetadata], user[kModifiedMetadata])
+              .value_or(info->modified);
     } else {
-      queue.result = std::unexpected(time.error());
+      queue.result = std::unexpected(info.error());
     }
   }
 }
 
 /// Returns the backups that match `filter`, with `modified` set to their creation time.
-Task<std::vector<ListEntry>> find(Session& session, Backups& backups,
-                                  const transfer::Filter& filter) {
-  GODWIT_CO_TRY(std::vector<ListEntry> all, co_await backups.list());
+Task<std::vector<ListEntry>> find(Session& session, Store& store, const transfer::Filter& filter) {
+  GODWIT_CO_TRY(std::vector<ListEntry> all, co_await list_backups(session, store));
   std::erase_if(all, [&](const ListEntry& entry) { return !filter.takes_key(entry.key); });
-  HeadQueue queue{.backups = backups, .all = all};
+  HeadQueue queue{.context = session.context(), .store = store, .all = all};
   TaskGroup tasks(session.world().executor());
   for (std::size_t i = 0; i < kConcurrentHeads; ++i) tasks.spawn(head_worker(queue));
   co_await tasks.join();
@@ -221,7 +137,8 @@ Task<int> run_prune(Session& session, const PruneArguments& a) {
   GODWIT_CO_TRY(const Retention retention, retention_of(a));
   GODWIT_CO_TRY(const transfer::Filter filter, filter_of(a));
   GODWIT_CO_CHECK(check_consent(a.yes, a.dry_run, "prune removes old backups in " + a.location));
-  GODWIT_CO_TRY(const std::unique_ptr<Backups> backups, co_await open(session, a));
+  GODWIT_CO_CHECK(check_api_options(session, a.service, a.location));
+  GODWIT_CO_TRY(const auto backups, open_folder(session, a.service, a.location, Role::source));
   GODWIT_CO_TRY(std::vector<ListEntry> all, co_await find(session, *backups, filter));
   int exit_code = kDone;
   for (const Retained& decision : transfer::apply(retention, std::move(all))) {
@@ -229,7 +146,8 @@ Task<int> run_prune(Session& session, const PruneArguments& a) {
       print_verdict(session, decision, decision.reasons.empty() ? "would_delete" : "keep");
       continue;
     }
-    const Result<void> removed = co_await backups->remove(decision.backup.key);
+    const Result<void> removed =
+        co_await remove_one(session.context(), *backups, decision.backup.key);
     if (removed) {
       print_verdict(session, decision, "deleted");
     } else {
@@ -238,6 +156,23 @@ Task<int> run_prune(Session& session, const PruneArguments& a) {
     }
   }
   co_return exit_code;
+}
+
+Task<int> run_prune_uploads(Session& session, const PruneArguments& a) {
+  if (group_location(session, a.service, a.location)) {
+    co_return usage_error("a group aborts its unfinished uploads after upload_expiry",
+                          "to abort them now, name s3://BUCKET?endpoint=URL of the S3 endpoint");
+  }
+  GODWIT_CO_TRY(const Location location, session.locate(a.location, LocationKind::tree));
+  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
+  GODWIT_CO_TRY(const Duration age, parse_duration(a.older_than));
+  const transfer::Run run = a.dry_run ? transfer::Run::dry : transfer::Run::real;
+  const std::string prefix;  // the store is already opened at the location's prefix
+  GODWIT_CO_TRY(
+      const transfer::GcSummary summary,
+      co_await transfer::gc(session.context(), *store, prefix, age, run, session.output()));
+  session.output().summary(summary, run);
+  co_return summary.failed > 0 ? kPartial : kDone;
 }
 
 void add_rules(CLI::App& command, PruneArguments& a) {
@@ -256,12 +191,10 @@ void add_rules(CLI::App& command, PruneArguments& a) {
   add_period("--keep-yearly", a.retention.yearly, "years");
 }
 
-}  // namespace
-
-void add_prune_command(CLI::App& app, ChosenCommand& chosen) {
+void add_prune_backups(CLI::App& parent, ChosenCommand& chosen) {
   const auto a = std::make_shared<PruneArguments>();
   CLI::App& command = add_service_command(
-      app, chosen, a, "prune", "remove old backups according to retention rules", &run_prune);
+      parent, chosen, a, "backups", "remove old backups according to retention rules", &run_prune);
   command.add_option("LOCATION", a->location, "folder in which each object is one backup")
       ->required();
   command.add_option("--group", a->service.group,
@@ -282,9 +215,38 @@ the time of the copy, so prune the original.
 Exit codes: 3 if some backups could not be removed.
 
 Examples:
-  godwit prune s3://b/db --keep-within 7d --keep-daily 30 --keep-monthly 12 --dry-run
-  godwit prune s3://b/all --include 'orders-*' --keep-daily 30 --yes
-  godwit prune db --group backups --keep-daily 7 --keep-yearly 10 --yes)");
+  godwit prune backups s3://b/db --keep-within 7d --keep-daily 30 --keep-monthly 12 --dry-run
+  godwit prune backups s3://b/all --include 'orders-*' --keep-daily 30 --yes
+  godwit prune backups main:dumps/db --keep-daily 7 --keep-yearly 10 --yes)");
+}
+
+void add_prune_uploads(CLI::App& parent, ChosenCommand& chosen) {
+  const auto a = std::make_shared<PruneArguments>();
+  CLI::App& command = add_command(parent, chosen, a, "uploads",
+                                  "abort unfinished multipart uploads", run_prune_uploads);
+  command.add_option("STORE", a->location, "store to clean up")->required();
+  command.add_option("--older-than", a->older_than, "abort only uploads older than this age")
+      ->capture_default_str();
+  command.add_flag("-n,--dry-run", a->dry_run, "print the uploads without aborting them");
+  command.footer(
+      "\nExamples:\n  godwit prune uploads --older-than 7d -n s3://b\n"
+      "  godwit prune uploads sgp1:    # the store of that name in the config file");
+}
+
+}  // namespace
+
+CLI::App& add_prune_command(CLI::App& app, ChosenCommand& chosen) {
+  CLI::App& prune =
+      *app.add_subcommand("prune", "delete old backups, older versions or unfinished uploads");
+  prune.require_subcommand(1);
+  prune.footer(R"(
+Examples:
+  godwit prune backups main:dumps/db --keep-daily 7 --dry-run
+  godwit prune uploads s3://b
+  godwit prune versions main:photos/ --before 7d)");
+  add_prune_backups(prune, chosen);
+  add_prune_uploads(prune, chosen);
+  return prune;
 }
 
 }  // namespace godwit::cli

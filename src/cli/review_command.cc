@@ -153,6 +153,7 @@ void add_review_command(CLI::App& app, ChosenCommand& chosen) {
   std::vector<std::string> actions = enum_names<ReviewAction>();
   actions.insert(actions.begin(), "list");
   command.add_option("ACTION", a->action, "list (default), retry, restore or drop")
+      ->transform(full_action)
       ->check(CLI::IsMember(actions));
   command.add_option("ITEMS", a->names, "item IDs as printed by list, or keys");
   command.add_flag("--all", a->all, "instead of ITEMS: all items to which the action applies");
@@ -169,8 +170,8 @@ conflict     A version lost a conflict. It is kept for `conflict_retention`, or 
              the `manual` policy. restore: write the version again and archive the current version.
              drop: delete the version permanently.
 dead_letter  A store keeps rejecting a write. retry: try the write again now.
-removal      An external tool removed more than `max_deletes_per_hour` objects from one store. The other
-             stores keep the object. restore: copy it back. drop: remove it from all stores.
+removal      An external tool removed more than `max_deletes_per_hour` objects from one store. The
+             other stores keep the object. restore: copy it back. drop: remove it from all stores.
 
 Each daemon lists only the stores that it serves.
 

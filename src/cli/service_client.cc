@@ -23,11 +23,20 @@ std::string local_token(World& world, const Config& config) {
 
 }  // namespace
 
+bool names_daemon(Session& session, const ApiOptions& options) {
+  return !options.api.empty() || !session.world().environment("GODWIT_API").value_or("").empty();
+}
+
 std::string group_path(const std::string& group, const std::string& rest) {
   return fmt::format("/api/v1/groups/{}{}", url_encode(group), rest);
 }
 
 Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions& options) {
+  const std::vector<std::string>& served = session.config().served;
+  if (served.size() > 1 && !names_daemon(session, options)) {
+    return usage_error("several `godwit serve` are running",
+                       fmt::format("choose with --config {}", fmt::join(served, " or ")));
+  }
   const LocalDaemon local{.url = session.config().api,
                           .token = local_token(session.world(), session.config())};
   GODWIT_TRY(ApiClient client, ApiClient::make(session, options, local));

@@ -21,7 +21,7 @@ enum class EventFilter : std::uint8_t {
 /// An `ApiClient` that knows the daemon's groups.
 class ServiceClient : public ApiClient {
  public:
-  /// Errors: invalid_argument for a bad URL or token file.
+  /// Errors: invalid_argument for a bad URL or token file, or if the daemon is ambiguous.
   [[nodiscard]] static Result<ServiceClient> make(Session& session, const ServiceOptions& options);
 
   /// Returns the status of the selected group, or of all groups if none is selected.
@@ -39,6 +39,9 @@ class ServiceClient : public ApiClient {
 
   std::string group_;
 };
+
+/// Returns true if the user has given the daemon's URL, with --api or $GODWIT_API.
+[[nodiscard]] bool names_daemon(Session& session, const ApiOptions& options);
 
 /// Returns a group's API path with `rest` appended: "/api/v1/groups/NAME/review".
 [[nodiscard]] std::string group_path(const std::string& group, const std::string& rest);

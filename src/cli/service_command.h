@@ -36,6 +36,16 @@ class StatusLine {
   bool draws_;
 };
 
+/// Translates `ls` and `rm`, which people guess, for an ACTION argument.
+[[nodiscard]] inline std::string full_action(const std::string& word) {
+  if (word == "ls") return "list";
+  return word == "rm" ? "remove" : word;
+}
+
+/// Prints the versions of [GROUP:]KEY, for `ls --versions`.
+[[nodiscard]] Task<int> list_versions(Session& session, const ServiceOptions& service,
+                                      const std::string& text);
+
 /// Like `add_command`, but adds the options that locate the daemon. `A` must have a member
 /// `ServiceOptions service`.
 template <class A>

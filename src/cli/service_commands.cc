@@ -15,13 +15,13 @@ struct ServiceArguments {
   std::string with;
   std::string max_lag;
   std::string timeout;
-  std::string region;
   std::optional<std::uint32_t> priority;
   bool is_read_replica = false;
   bool lag = false;
   bool queue = false;
   bool ready = false;
   bool watch = false;
+  bool events = false;
   bool follow = false;
   bool no_writes = false;
   bool yes = false;
@@ -29,6 +29,7 @@ struct ServiceArguments {
   bool pause = false;
   bool resume = false;
   bool history = false;
+  bool back = false;
 };
 
 Task<int> run_lag(Session& session, const ServiceArguments& a) {
@@ -49,7 +50,22 @@ Task<int> run_queue(Session& session, const ServiceArguments& a) {
   co_return kDone;
 }
 
+Task<int> run_events(Session& session, const ServiceArguments& a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  if (a.follow) {
+    const EventFilter filter = a.no_writes ? EventFilter::no_writes : EventFilter::all;
+    const EventSource source{client.events_path(filter), client.groups_path()};
+    co_return co_await follow_events(session, client, source);
+  }
+  GODWIT_CO_TRY(const std::string group, co_await client.group());
+  const std::string path = group_path(group, a.no_writes ? "/events?writes=false" : "/events");
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
+  for (const ServiceJson& event : found["events"]) print_event(session, event.dump());
+  co_return kDone;
+}
+
 Task<int> run_status(Session& session, const ServiceArguments& a) {
+  if (a.events) co_return co_await run_events(session, a);
   if (a.queue) co_return co_await run_queue(session, a);
   if (a.lag || !a.max_lag.empty()) co_return co_await run_lag(session, a);
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
@@ -64,7 +80,6 @@ Task<int> add_target(Session& session, ServiceClient& client, const std::string&
                      const ServiceArguments& a) {
   ServiceCall call{.method = "POST", .path = group_path(group, "/targets")};
   call.body["store"] = a.target;
-  if (!a.region.empty()) call.body["region"] = a.region;
   if (a.priority) call.body["priority"] = *a.priority;
   if (a.is_read_replica) call.body["is_read_replica"] = true;
   GODWIT_CO_TRY(const ServiceJson done, co_await client.call(call));
@@ -86,10 +101,8 @@ Task<int> replace_target(Session& session, ServiceClient& client, const std::str
 }
 
 Task<int> run_targets(Session& session, const ServiceArguments& a) {
-  if (!a.with.empty() && a.action != "replace") {
-    co_return usage_error("--with applies only to replace",
-                          "godwit targets replace OLD --with NEW");
-  }
+  if (a.action != "replace") GODWIT_CO_CHECK(session.only_for("replace", "--with"));
+  if (a.action != "add") GODWIT_CO_CHECK(session.only_for("add", "--priority --read-replica"));
   if (a.action == "list") co_return co_await run_status(session, a);
   if (a.target.empty()) {
     co_return usage_error(fmt::format("'{}' needs a target", a.action),
@@ -110,20 +123,6 @@ Task<int> run_targets(Session& session, const ServiceArguments& a) {
     call.path += "/" + a.action;
   }
   GODWIT_CO_CHECK(co_await client.call(call));
-  co_return kDone;
-}
-
-Task<int> run_events(Session& session, const ServiceArguments& a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  if (a.follow) {
-    const EventFilter filter = a.no_writes ? EventFilter::no_writes : EventFilter::all;
-    const EventSource source{client.events_path(filter), client.groups_path()};
-    co_return co_await follow_events(session, client, source);
-  }
-  GODWIT_CO_TRY(const std::string group, co_await client.group());
-  const std::string path = group_path(group, a.no_writes ? "/events?writes=false" : "/events");
-  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
-  for (const ServiceJson& event : found["events"]) print_event(session, event.dump());
   co_return kDone;
 }
 
@@ -155,9 +154,10 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
   if (a.history) co_return co_await print_moves(session, client, group);
   if (a.pause) co_return co_await set_failover(session, client, group, "pause");
   if (a.resume) co_return co_await set_failover(session, client, group, "resume");
-  ServiceCall call{.method = "POST", .path = group_path(group, "/" + a.action)};
+  ServiceCall call{.method = "POST",
+                   .path = group_path(group, a.back ? "/failback" : "/" + a.action)};
   if (!a.target.empty()) call.body["to"] = a.target;
-  if (!a.timeout.empty()) call.body["patience"] = a.timeout;
+  if (!a.timeout.empty()) call.body["max_wait"] = a.timeout;
   GODWIT_CO_TRY(const ServiceJson before, co_await client.get(group_path(group, "")));
   const bool is_confirmed = a.yes && !a.dry_run;
   for (const bool dry : {true, false}) {
@@ -172,10 +172,11 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
 
 void add_status(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
-  CLI::App& status = add_service_command(app, chosen, a, "status",
-                                         "print the status of a daemon's groups", &run_status);
+  CLI::App& status =
+      add_service_command(app, chosen, a, "status",
+                          "print the health, lag and events of a daemon's groups", &run_status);
   auto* const group =
-      status.add_option("GROUP", a->service.group, "group name (default: all groups)");
+      status.add_option("GROUP,--group", a->service.group, "group name (default: all groups)");
   auto* const watch =
       status.add_flag("-w,--watch", a->watch,
                       "refresh every two seconds until Ctrl-C, even if the daemon is unreachable");
@@ -187,31 +188,31 @@ void add_status(CLI::App& app, ChosenCommand& chosen) {
   auto* const queue = status.add_flag("--queue", a->queue, "print only the queue of each target");
   auto* const ready = status.add_flag(
       "--ready", a->ready, "exit with 0 if the daemon can serve requests, and otherwise with 1");
+  auto* const events = status.add_flag("--events", a->events,
+                                       "print the recent events of GROUP, or of the only group");
+  status
+      .add_flag("-f,--follow", a->follow,
+                "with --events: stream new events until Ctrl-C, reconnecting if necessary")
+      ->needs(events);
+  status
+      .add_flag("--no-writes", a->no_writes,
+                "with --events: omit write_replicated, which occurs once per write and target")
+      ->needs(events);
+  events->excludes(ready)->excludes(watch)->excludes(queue)->excludes(lag)->excludes(max_lag);
   ready->excludes(group)->excludes(watch)->excludes(queue)->excludes(lag)->excludes(max_lag);
   watch->excludes(queue)->excludes(lag)->excludes(max_lag);
   queue->excludes(lag)->excludes(max_lag);
   status.footer(R"(
 Exit codes: 0 all is well, 1 something needs attention, 4 the status is unavailable.
---lag and --queue exit with 0 even if something needs attention.
+--lag, --queue and --events exit with 0 even if something needs attention.
 
 Examples:
   godwit status
   godwit status --watch backups
   godwit status --max-lag 5m backups || page-somebody
+  godwit status --events --no-writes
+  godwit status --events --follow --json
   GODWIT_TOKEN=... godwit status --api https://node:7070 --json)");
-}
-
-void add_events(CLI::App& app, ChosenCommand& chosen) {
-  auto a = std::make_shared<ServiceArguments>();
-  CLI::App& events =
-      add_service_command(app, chosen, a, "events", "print the events of a group", &run_events);
-  events.add_option("--group", a->service.group,
-                    "group name (default: all groups with --follow, otherwise the only group)");
-  events.add_flag("-f,--follow", a->follow,
-                  "stream new events until Ctrl-C, reconnecting if necessary");
-  events.add_flag("--no-writes", a->no_writes,
-                  "omit write_replicated, which occurs once per write and target");
-  events.footer("\nExamples:\n  godwit events --no-writes\n  godwit events --follow --json");
 }
 
 void add_targets(CLI::App& app, ChosenCommand& chosen) {
@@ -220,12 +221,11 @@ void add_targets(CLI::App& app, ChosenCommand& chosen) {
       add_service_command(app, chosen, a, "targets",
                           "list, pause, resume, add, remove or replace targets", &run_targets);
   targets.add_option("ACTION", a->action, "list (default), pause, resume, add, remove or replace")
+      ->transform(full_action)
       ->check(CLI::IsMember({"list", "pause", "resume", "add", "remove", "replace"}));
   targets.add_option("TARGET", a->target,
                      "target name; with add: a store in the daemon's configuration");
   targets.add_option("--group", a->service.group, "group name (default: the only group)");
-  targets.add_option("--region", a->region,
-                     "with add: region of the target (default: as configured)");
   targets.add_option("--priority", a->priority,
                      "with add: failover priority; lower values are preferred");
   targets.add_flag("--read-replica", a->is_read_replica,
@@ -239,7 +239,7 @@ void add_targets(CLI::App& app, ChosenCommand& chosen) {
       "restarts.\n\nreplace fills a new disk or bucket while writes continue. Without --yes, it "
       "only prints the plan.\n\nExamples:\n  godwit targets\n"
       "  godwit targets pause nyc3 --group backups\n"
-      "  godwit targets add fra1 --region eu --priority 2\n"
+      "  godwit targets add fra1 --priority 2\n"
       "  godwit targets replace nyc3 --yes\n"
       "  godwit targets replace nyc3 --with ams3 --yes");
 }
@@ -247,16 +247,16 @@ void add_targets(CLI::App& app, ChosenCommand& chosen) {
 void add_moves(CLI::App& app, ChosenCommand& chosen) {
   const std::pair<std::string, const char*> moves[] = {
       {"failover", "promote a target while the primary is unreachable"},
-      {"switchover", "promote a target after it has caught up"},
-      {"failback", "switch back to the configured primary"}};
+      {"switchover", "promote a target after it has caught up, or switch back"}};
   for (const auto& [name, help] : moves) {
     const auto a = std::make_shared<ServiceArguments>();
     a->action = name;
     CLI::App& command = add_service_command(app, chosen, a, name.c_str(), help, &run_move);
-    if (name != "failback") {
-      command.add_option("TARGET", a->target, "target to promote (default: the best candidate)");
-    }
-    if (name == "failover") {
+    auto* const target =
+        command.add_option("TARGET", a->target, "target to promote (default: the best candidate)");
+    if (name == "switchover") {
+      command.add_flag("--back", a->back, "promote the configured primary")->excludes(target);
+    } else {
       auto* const pause = command.add_flag("--pause", a->pause, "pause automatic failover");
       auto* const resume = command.add_flag("--resume", a->resume, "resume automatic failover");
       auto* const history =
@@ -267,14 +267,14 @@ void add_moves(CLI::App& app, ChosenCommand& chosen) {
       resume->excludes(history);
     }
     command.add_option("--group", a->service.group, "group name (default: the only group)");
-    command.add_option("--patience", a->timeout,
+    command.add_option("--max-wait", a->timeout,
                        "maximum time to wait for the new primary, such as 30s");
     command.add_flag("--yes", a->yes, "execute the plan (default: only print it)");
     command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
     command.footer(
         fmt::format("\nThe plan is always printed first, even with --yes.\n\n"
-                    "Examples:\n  godwit {0}\n  godwit {0} --group backups --yes",
-                    name));
+                    "Examples:\n  godwit {0}\n  godwit {0} --group backups {1} --yes",
+                    name, name == "failover" ? "nyc3" : "--back"));
   }
 }
 
@@ -282,7 +282,6 @@ void add_moves(CLI::App& app, ChosenCommand& chosen) {
 
 void add_service_commands(CLI::App& app, ChosenCommand& chosen) {
   add_status(app, chosen);
-  add_events(app, chosen);
   add_targets(app, chosen);
   add_moves(app, chosen);
 }

@@ -52,7 +52,7 @@ std::string failover_text(const ServiceJson& group) {
   const std::string configured = text_of(group, "configured_primary");
   std::string text = "  last failover: " + when;
   if (configured != text_of(group, "primary")) {
-    text += fmt::format("; `godwit failback --group {}` moves the primary back to {}",
+    text += fmt::format("; `godwit switchover --back --group {}` moves the primary back to {}",
                         text_of(group, "name"), configured);
   }
   return text + "\n";

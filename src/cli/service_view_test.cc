@@ -128,9 +128,9 @@ TEST(StatusView, prints_last_failover_and_failback_command) {
   groups[0]["configured_primary"] = "nyc3";
   const StatusView view = status_view(groups);
   EXPECT_TRUE(view.attention.empty());
-  EXPECT_TRUE(
-      view.text.contains("\n  last failover: 2026-11-21T05:31:10.123Z; `godwit failback --group "
-                         "backups` moves the primary back to nyc3\n"))
+  EXPECT_TRUE(view.text.contains(
+      "\n  last failover: 2026-11-21T05:31:10.123Z; `godwit switchover --back --group "
+      "backups` moves the primary back to nyc3\n"))
       << view.text;
   groups[0]["configured_primary"] = "sgp1";
   EXPECT_TRUE(status_view(groups).text.contains("last failover: 2026-11-21T05:31:10.123Z\n"));

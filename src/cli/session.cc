@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <CLI/CLI.hpp>
 #include <cstdlib>
 #include <utility>
 
+#include "base/text.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/layers.h"
 #include "store/schemes/schemes.h"
@@ -23,9 +25,10 @@ bool may_write_in(Disk& disk, const std::string& directory) {
 
 }  // namespace
 
-Session::Session(const GlobalOptions& options, const Streams& streams)
+Session::Session(const GlobalOptions& options, const Streams& streams, const CLI::App& parsed)
     : Invocation(kGodwit, options, streams),
       options_(options),
+      parsed_(parsed),
       output_(streams.out, streams.err, options.format, options.detail) {}
 
 Result<void> Session::prepare() {
@@ -38,6 +41,15 @@ Result<void> Session::prepare() {
 
 int Session::run(const Command& command) {
   return execute(prepare(), [&] { return command(*this); });
+}
+
+Result<void> Session::only_for(std::string_view mode, std::string_view options) const {
+  for (const std::string_view name : split(options, ' ')) {
+    const CLI::Option* option = parsed_.get_option_no_throw(std::string(name));
+    if (option == nullptr || option->count() == 0) continue;
+    return usage_error(fmt::format("{} applies only to {}", name, mode), "omit the option");
+  }
+  return {};
 }
 
 Result<Location> Session::locate(const std::string& text, LocationKind kind) {
@@ -80,11 +92,7 @@ Result<std::unique_ptr<Store>> Session::open_tree(const std::string& text, Role 
 }
 
 std::string Session::default_state_directory() {
-  const auto state = world_.environment("XDG_STATE_HOME");
-  const auto home = world_.environment("HOME");
-  std::string directory;
-  if (home && home->starts_with('/')) directory = *home + "/.local/state/godwit";
-  if (state && state->starts_with('/')) directory = *state + "/godwit";
+  const std::string directory = user_state_directory(world_);
   if (directory.empty() || may_write_in(world_.disk(), directory)) return directory;
   output_.on_event(
       {.kind = transfer::EventKind::note,

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "cli/common/invocation.h"
+#include "cli/common/parser.h"
 #include "cli/config.h"
 #include "cli/locations.h"
 #include "cli/output.h"
@@ -26,11 +27,16 @@ enum class Role : std::uint8_t { source, target };
 /// The state of one CLI invocation: event loop, connections, stores and output.
 class Session final : public Invocation {
  public:
-  Session(const GlobalOptions& options, const Streams& streams);
+  /// `options` and `parsed`, the command that the user chose, must outlive this object.
+  Session(const GlobalOptions& options, const Streams& streams, const CLI::App& parsed);
 
   using Command = std::function<Task<int>(Session&)>;
   /// Runs `command`, prints any error, and returns the exit code. SIGINT cancels the command.
   [[nodiscard]] int run(const Command& command);
+
+  /// Fails with invalid_argument if the user gave any of the space-separated `options`. Call when
+  /// the command is not in `mode`, to which those options apply.
+  [[nodiscard]] Result<void> only_for(std::string_view mode, std::string_view options) const;
 
   /// Like `parse_location`, but rejects a remote's name without its ':', unless a file or directory
   /// has that name.
@@ -56,6 +62,7 @@ class Session final : public Invocation {
   [[nodiscard]] Result<void> prepare();
 
   const GlobalOptions& options_;
+  const CLI::App& parsed_;
   Output output_;
   Config config_;
   kv::RocksEngine engine_;

@@ -1,12 +1,16 @@
 #include <fmt/format.h>
 
 #include <memory>
+#include <tuple>
 
-#include "cli/app.h"
-#include "cli/common/command.h"
+#include "base/text.h"
+#include "cli/common/standard_streams.h"
+#include "cli/group_store.h"
 #include "cli/progress_line.h"
+#include "cli/service_command.h"
 #include "transfer/content_type.h"
 #include "transfer/copy.h"
+#include "transfer/incoming.h"
 #include "world/disk.h"
 
 namespace godwit::cli {
@@ -16,6 +20,7 @@ using namespace transfer;
 
 /// Raw options of the commands that copy or compare trees. The `parse_*` functions validate them.
 struct SyncArguments {
+  ServiceOptions service;
   std::string source;
   std::string target;
   std::vector<std::pair<FilterAction, std::string>> rules;
@@ -26,13 +31,16 @@ struct SyncArguments {
   std::string order = "listed";
   std::string level = "listing";
   std::string state_directory;
-  std::string older_than = "24h";
+  std::string content_type;
+  std::vector<std::string> metadata;
   std::size_t transfers = 0;
   std::size_t listers = 8;
   std::uint64_t max_delete = std::numeric_limits<std::uint64_t>::max();
   bool remove_extra = false;
   bool allow_empty_source = false;
   bool dry_run = false;
+  bool recursive = false;
+  bool repair = false;
 };
 
 void add_pair(CLI::App& command, SyncArguments& a) {
@@ -232,108 +240,257 @@ int exit_code_of_verify(const VerifySummary& found) {
   return found.unproven > 0 ? kUnproven : kDone;
 }
 
+/// Rejects the options that the places of the source and the target make meaningless.
+Result<void> check_places_of(Session& session, const SyncArguments& a) {
+  if (!group_location(session, a.service, a.target))
+    return check_api_options(session, a.service, a.source);
+  return session.only_for("a target outside a group", "--part-size --multipart-threshold");
+}
+
 struct FoundObject {
-  std::unique_ptr<Store> store;
+  OpenObject object;
   ObjectInfo info;
 };
 
-/// Returns the object at a location, or nullopt if the location is a tree or does not exist.
-Task<std::optional<FoundObject>> find_object(Session& session, const std::string& text) {
-  const Result<Location> from = session.locate(text, LocationKind::object);
+/// Returns the source if it is an object, or nullopt if the source is a tree or does not exist.
+Task<std::optional<FoundObject>> find_object(Session& session, const SyncArguments& a) {
+  Result<OpenObject> from = open_object(session, a.service, a.source);
+  // Opening the source as a tree reports the error, unless the source is a whole bucket or group.
   if (!from || from->key.ends_with('/')) co_return std::nullopt;
-  FoundObject found;
-  GODWIT_CO_TRY(found.store, session.open(from->spec, Role::source));
-  Result<ObjectInfo> info = co_await found.store->head(session.context(), from->key);
+  Result<ObjectInfo> info = co_await from->store->head(session.context(), from->key);
   if (!info && info.error().code() == Code::not_found) co_return std::nullopt;
+  FoundObject found{.object = *std::move(from)};
   GODWIT_CO_TRY(found.info, std::move(info));
   co_return found;
 }
 
 Task<int> run_sync(Session& session, const SyncArguments& a) {
-  GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
-  GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
+  GODWIT_CO_CHECK(check_places_of(session, a));
+  GODWIT_CO_TRY(const auto source, open_folder(session, a.service, a.source, Role::source));
+  GODWIT_CO_TRY(const auto target, open_folder(session, a.service, a.target, Role::target));
   GODWIT_CO_TRY(const SyncOptions options, parse_sync(session, a));
   Task<SyncSummary> task =
       transfer::sync(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const SyncSummary summary, co_await with_progress(session, std::move(task)));
   if (summary.progress.total == 0) {
-    const auto object = co_await find_object(session, a.source);
+    const auto object = co_await find_object(session, a);
     if (object && *object) {
       co_return usage_error(fmt::format("'{}' is an object, not a folder", a.source),
-                            "use godwit copy for a single object");
+                            "use godwit cp for a single object");
     }
   }
   session.output().summary(summary, session.traffic(), options.run);
   co_return exit_code_of_sync(summary);
 }
 
-Task<SyncSummary> copy_object(Session& session, const SyncArguments& a, const FoundObject& from) {
-  const std::string& key = from.info.key;
-  GODWIT_CO_TRY(const Location to, session.locate_destination(a.target, base_name(key)));
-  GODWIT_CO_TRY(const std::unique_ptr<Store> target, session.open(to.spec, Role::target));
+/// Opens the target of a single object. In a folder, the object gets the name `name`.
+Result<OpenObject> open_destination(Session& session, const SyncArguments& a,
+                                    const std::string& name) {
+  if (const auto to = group_location(session, a.service, a.target)) {
+    GODWIT_TRY(auto store, open_group(session, a.service, to->group, ""));
+    return OpenObject{std::move(store), to->key == to->folder() ? to->key + name : to->key};
+  }
+  GODWIT_TRY(const Location to, session.locate_destination(a.target, name));
+  GODWIT_TRY(auto store, session.open(to.spec, Role::target));
+  return OpenObject{std::move(store), to.key};
+}
+
+Result<Metadata> parse_metadata(const SyncArguments& a) {
+  Metadata metadata{.content_type = a.content_type};
+  for (const std::string& item : a.metadata) {
+    const std::size_t equals = item.find('=');
+    if (equals == std::string::npos || equals == 0) {
+      return usage_error(fmt::format("'{}' is not valid metadata", item),
+                         "write --metadata NAME=VALUE");
+    }
+    metadata.user[lower(item.substr(0, equals))] = item.substr(equals + 1);
+  }
+  return metadata;
+}
+
+/// Standard input, read on the blocking pool.
+class InputBody final : public Body {
+ public:
+  explicit InputBody(Session& session) : session_(session) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    auto work = [&in = session_.streams().in, into]() -> Result<std::size_t> {
+      in.read(reinterpret_cast<char*>(into.data()), static_cast<std::streamsize>(into.size()));
+      GODWIT_CHECK(check_stream(in, "standard input"));
+      return static_cast<std::size_t>(in.gcount());
+    };
+    co_return co_await run_blocking(session_.world(), std::move(work));
+  }
+
+ private:
+  Session& session_;
+};
+
+Task<int> copy_input(Session& session, const SyncArguments& a) {
+  PutOptions options;
+  GODWIT_CO_TRY(options.metadata, parse_metadata(a));
+  GODWIT_CO_TRY(const OpenObject to, open_destination(session, a, "stdin"));
+  if (a.content_type.empty() && !to.store->capabilities().keeps_modified)
+    options.metadata.content_type = content_type_of(to.key);
+  InputBody input(session);
+  if (group_location(session, a.service, a.target)) {
+    const Upload upload{&input, http::kUnknownSize};
+    GODWIT_CO_CHECK(co_await to.store->put(session.context(), to.key, upload, options));
+    co_return kDone;
+  }
+  const Incoming incoming{.body = &input, .size = {}};
+  GODWIT_CO_TRY(PrefetchedBody body, co_await prefetch_body(incoming));
+  GODWIT_CO_CHECK(co_await put_body(session.context(), *to.store, to.key, body, options));
+  co_return kDone;
+}
+
+Task<int> copy_object(Session& session, const SyncArguments& a, const FoundObject& from) {
+  const std::string& key = from.object.key;
+  GODWIT_CO_TRY(const Metadata given, parse_metadata(a));
+  GODWIT_CO_TRY(const OpenObject to, open_destination(session, a, base_name(key)));
   GODWIT_CO_TRY(const TransferOptions options, parse_transfer(session, a));
   const MonoTime start = session.world().mono_now();
   SyncSummary summary;
   summary.progress.total = summary.progress.replicated = 1;
   if (!a.dry_run) {
     Slots slots(session.world(), options.transfers);
-    const StorePair stores{*from.store, *target};
+    const StorePair stores{*from.object.store, *to.store};
     ContentTypes types(stores);
+    const Annotate annotate = [&](const ObjectInfo& source, PutOptions& copy) {
+      if (!given.content_type.empty()) copy.metadata.content_type = given.content_type;
+      if (!given.user.empty()) copy.metadata.user = given.user;
+      if (types.annotate() == nullptr) return;
+      // Each call only fills in a missing type, so the target's name takes precedence.
+      (*types.annotate())(ObjectInfo{.key = to.key}, copy);
+      (*types.annotate())(source, copy);
+    };
+    const bool annotates =
+        types.annotate() != nullptr || !a.content_type.empty() || !a.metadata.empty();
     const CopyResources resources{session.world(), slots, summary.progress, session.output(),
-                                  types.annotate()};
+                                  annotates ? &annotate : nullptr};
     Copier copier(stores, options, resources);
     const ListEntry entry{key, from.info.size, from.info.etag, from.info.modified, false};
-    co_await types.keep(session.context(), key, to.key);
+    if (a.content_type.empty()) co_await types.keep(session.context(), to.key, to.key);
     GODWIT_CO_CHECK(co_await copier.copy(session.context(), entry, to.key));
   }
   const EventKind done = a.dry_run ? EventKind::would_copy : EventKind::copied;
   session.output().on_event({.kind = done, .key = to.key, .bytes = from.info.size, .message = {}});
   summary.elapsed = session.world().mono_now() - start;
-  co_return summary;
-}
-
-/// Rejects a prefix without keys, which is probably a typo. A missing directory is reported later,
-/// by the listing.
-Task<void> check_tree(Session& session, const std::string& text) {
-  GODWIT_CO_TRY(const Location from, session.locate(text, LocationKind::tree));
-  if (from.spec.scheme == "file" || from.spec.prefix.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(from.spec, Role::source));
-  ListOptions one;
-  one.page_size = 1;
-  const std::unique_ptr<Listing> listing = store->list(one);
-  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(session.context()));
-  if (!page.empty()) co_return Result<void>();
-  co_return fail(Error(Code::not_found, fmt::format("'{}': no such object or folder", text))
-                     .with_hint("`godwit ls` lists the existing keys"));
-}
-
-/// Copies one object or a tree. Never deletes.
-Task<int> run_copy(Session& session, const SyncArguments& a) {
-  GODWIT_CO_TRY(const std::optional<FoundObject> object, co_await find_object(session, a.source));
-  if (!object) {
-    GODWIT_CO_CHECK(co_await check_tree(session, a.source));
-    co_return co_await run_sync(session, a);
-  }
-  GODWIT_CO_TRY(const SyncSummary summary, co_await copy_object(session, a, *object));
   session.output().summary(summary, session.traffic(), a.dry_run ? Run::dry : Run::real);
   co_return kDone;
 }
 
-Task<int> run_verify(Session& session, const SyncArguments& a) {
-  GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
-  GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
-  GODWIT_CO_TRY(const transfer::RepairOptions options, parse_repair(session, a));
-  Task<VerifySummary> task =
-      transfer::verify(session.context(), *source, *target, options.verify, session.output());
-  GODWIT_CO_TRY(const VerifySummary found, co_await with_progress(session, std::move(task)));
-  session.output().summary(found, session.traffic());
-  co_return exit_code_of_verify(found);
+Task<int> copy_folder(Session& session, const SyncArguments& a) {
+  StoreSpec spec;
+  if (const auto in_group = group_location(session, a.service, a.source)) {
+    spec.prefix = in_group->key;
+  } else {
+    GODWIT_CO_TRY(const Location from, session.locate(a.source, LocationKind::tree));
+    spec = from.spec;
+  }
+  // A prefix without keys is probably a typo. An empty directory, bucket or group is not.
+  bool exists = spec.prefix.empty();
+  if (spec.scheme == "file") {
+    const Result<FileStat> found = session.world().disk().stat(spec.prefix);
+    exists = found || found.error().code() != Code::not_found;
+  } else if (!exists) {
+    GODWIT_CO_TRY(const auto store, open_folder(session, a.service, a.source, Role::source));
+    const ListOptions one{.page_size = 1};
+    const std::unique_ptr<Listing> listing = store->list(one);
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(session.context()));
+    exists = !page.empty();
+  }
+  if (!exists) {
+    co_return fail(Error(Code::not_found, fmt::format("'{}': no such object or folder", a.source))
+                       .with_hint("`godwit ls` lists the existing keys"));
+  }
+  GODWIT_CO_CHECK(session.only_for("a single object", "--content-type --metadata"));
+  co_return co_await run_sync(session, a);
 }
 
-Task<int> run_repair(Session& session, const SyncArguments& a) {
-  GODWIT_CO_TRY(const auto source, session.open_tree(a.source, Role::source));
-  GODWIT_CO_TRY(const auto target, session.open_tree(a.target, Role::target));
+/// Removes the directory `path` with its contents, as far as possible.
+void remove_tree(Disk& disk, const std::string& path) {
+  for (const DirectoryEntry& entry : disk.list(path).value_or(std::vector<DirectoryEntry>())) {
+    const std::string inner = fmt::format("{}/{}", path, entry.name);
+    if (entry.type == FileType::directory) {
+      remove_tree(disk, inner);
+    } else {
+      std::ignore = disk.remove_file(inner);
+    }
+  }
+  std::ignore = disk.remove_directory(path);
+}
+
+/// Runs `copy`, which writes to `to`. If the user gave the target as a plain path, then removes the
+/// folder `.godwit` in which the file store stages files. Keeps what an interrupted copy needs to
+/// resume, what other processes are writing, and the folder of a group's store.
+Task<int> copy_tidily(Session& session, const SyncArguments& a, Result<Location> to,
+                      Task<int> copy) {
+  const bool is_path = to && to->spec.scheme == "file" && !is_store_url(a.target) &&
+                       !session.config().remotes.contains(a.target.substr(0, a.target.find(':')));
+  if (!is_path || a.dry_run) co_return co_await std::move(copy);
+  Disk& disk = session.world().disk();
+  const std::string own = to->spec.prefix + "/.godwit";
+  // Without extended attributes, the store keeps metadata in files, which a download does not need.
+  const bool drops_metadata =
+      !to->key.empty() && !disk.stat(own) && a.content_type.empty() && a.metadata.empty();
+  Result<int> exit_code = co_await std::move(copy);
+  if (disk.stat(own + "/group")) co_return exit_code;
+  if (drops_metadata) {
+    remove_tree(disk, own + "/meta");
+    remove_tree(disk, own + "/attributes");
+  }
+  for (const char* folder : {"/tmp", "/uploads", "/unflushed", ""})
+    std::ignore = disk.remove_directory(own + folder);  // fails unless the folder is empty
+  co_return exit_code;
+}
+
+Task<int> run_cp(Session& session, const SyncArguments& a) {
+  constexpr std::string_view kFolderOptions =
+      "--compare --size-only --checksum --include --exclude --filter-from --min-size --max-size "
+      "--min-age --max-age --listers --order";
+  GODWIT_CO_CHECK(check_places_of(session, a));
+  if (a.source == "-" || a.target == "-") {
+    if (a.source == a.target)
+      co_return usage_error("SOURCE and TARGET are both '-'", "name an object");
+    GODWIT_CO_CHECK(session.only_for("a folder", kFolderOptions));
+    GODWIT_CO_CHECK(session.only_for("a copy without '-'",
+                                     "--recursive --dry-run --transfers --bandwidth --part-size "
+                                     "--multipart-threshold --state-dir"));
+  }
+  if (a.target == "-") {
+    GODWIT_CO_CHECK(session.only_for("a stored object", "--content-type --metadata"));
+    GODWIT_CO_TRY(const OpenObject object, open_object(session, a.service, a.source));
+    co_return co_await print_object(session, object);
+  }
+  // Only the directory of this location matters, so any name will do.
+  const Result<Location> file = session.locate_destination(a.target, "name");
+  if (a.source == "-") co_return co_await copy_tidily(session, a, file, copy_input(session, a));
+  GODWIT_CO_TRY(std::optional<FoundObject> found, co_await find_object(session, a));
+  if (found && a.recursive) {
+    const bool has_keys = co_await is_folder(session, found->object);
+    if (has_keys) found.reset();
+  }
+  if (!found) {
+    const Result<Location> folder = session.locate(a.target, LocationKind::tree);
+    co_return co_await copy_tidily(session, a, folder, copy_folder(session, a));
+  }
+  GODWIT_CO_CHECK(session.only_for("a folder", kFolderOptions));
+  co_return co_await copy_tidily(session, a, file, copy_object(session, a, *found));
+}
+
+Task<int> run_verify(Session& session, const SyncArguments& a) {
+  if (!a.repair) GODWIT_CO_CHECK(session.only_for("--repair", "--delete --max-delete --dry-run"));
+  GODWIT_CO_CHECK(check_places_of(session, a));
+  GODWIT_CO_TRY(const auto source, open_folder(session, a.service, a.source, Role::source));
+  GODWIT_CO_TRY(const auto target, open_folder(session, a.service, a.target, Role::target));
   GODWIT_CO_TRY(const transfer::RepairOptions options, parse_repair(session, a));
+  if (!a.repair) {
+    Task<VerifySummary> task =
+        transfer::verify(session.context(), *source, *target, options.verify, session.output());
+    GODWIT_CO_TRY(const VerifySummary found, co_await with_progress(session, std::move(task)));
+    session.output().summary(found, session.traffic());
+    co_return exit_code_of_verify(found);
+  }
   Task<RepairSummary> task =
       transfer::repair(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const RepairSummary summary, co_await with_progress(session, std::move(task)));
@@ -345,24 +502,12 @@ Task<int> run_repair(Session& session, const SyncArguments& a) {
   co_return summary.found.unproven > 0 ? kUnproven : kDone;
 }
 
-Task<int> run_gc(Session& session, const SyncArguments& a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a.source, LocationKind::tree));
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
-  GODWIT_CO_TRY(const Duration age, parse_duration(a.older_than));
-  const Run run = a.dry_run ? Run::dry : Run::real;
-  const std::string prefix;  // the store is already opened at the location's prefix
-  GODWIT_CO_TRY(const GcSummary summary,
-                co_await gc(session.context(), *store, prefix, age, run, session.output()));
-  session.output().summary(summary, run);
-  co_return summary.failed > 0 ? kPartial : kDone;
-}
-
 void add_sync(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = add_command(app, chosen, a, "sync",
-                                  "copy new and changed objects from source to target", run_sync);
+  CLI::App& command = add_service_command(
+      app, chosen, a, "sync", "copy new and changed objects from source to target", run_sync);
   command.footer(
-      "\nExamples:\n  godwit sync s3://a /backup/a\n"
+      "\nExamples:\n  godwit sync s3://a /backup/a\n  godwit sync /srv/photos main:photos\n"
       "  godwit sync --delete --max-delete 100 -n /srv/data s3://b/data\n"
       "  godwit sync --exclude '*.tmp' --bandwidth '08:00,5MiB 19:00,off' a: b:");
   add_pair(command, *a);
@@ -375,29 +520,51 @@ void add_sync(CLI::App& app, ChosenCommand& chosen) {
   add_dry_run(command, *a);
 }
 
-void add_copy(CLI::App& app, ChosenCommand& chosen) {
+void add_cp(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command =
-      add_command(app, chosen, a, "copy", "copy an object or a folder, without deleting", run_copy);
-  command.footer(
-      "\nIf TARGET is an existing directory or ends in '/', the object keeps its name.\n\n"
-      "Examples:\n  godwit copy s3://a/x.iso s3://b/x.iso\n"
-      "  godwit copy s3://a/x.iso /srv/images\n"
-      "  godwit copy /etc s3://b/etc");
-  add_pair(command, *a);
+  CLI::App& command = add_service_command(app, chosen, a, "cp",
+                                          "upload, download or copy an object or a folder", run_cp);
+  command.footer(R"(
+An object keeps its name if TARGET ends in '/' or is an existing directory. A folder's new and
+changed objects are copied into TARGET, and nothing is deleted. The comparison and filter options,
+--listers and --order apply only to a folder.
+
+Examples:
+  godwit cp cat.jpg main:photos/
+  godwit cp main:photos/cat.jpg .
+  godwit cp s3://a/x.iso s3://b/x.iso
+  godwit cp -r /etc s3://b/etc
+  tar c /etc | godwit cp - s3://b/etc.tar
+  godwit cp s3://b/etc.tar - | tar t)");
+  command.add_option("SOURCE", a->source, "object or folder; '-' is standard input")->required();
+  command.add_option("TARGET", a->target, "object or folder; '-' is standard output")->required();
+  command.add_flag("-r,--recursive", a->recursive,
+                   "copy the folder SOURCE even if an object has the same name");
+  command.add_option("--content-type", a->content_type,
+                     "content type of an object (default: the source's, or from the extension)");
+  command
+      .add_option("--metadata", a->metadata,
+                  "user metadata of an object as NAME=VALUE; may be repeated")
+      ->allow_extra_args(false);
   add_compare(command, *a);
   add_filters(command, *a);
   add_transfer_options(command, *a);
   add_dry_run(command, *a);
 }
 
-void add_verify(CLI::App& app, ChosenCommand& chosen, const char* name, const char* help,
-                Task<int> (*runner)(Session&, const SyncArguments&)) {
+void add_verify(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = add_command(app, chosen, a, name, help, runner);
-  command.footer(fmt::format(
-      "\nExamples:\n  godwit {0} s3://a s3://b\n  godwit {0} --level content /srv/data s3://b/data",
-      name));
+  CLI::App& command = add_service_command(
+      app, chosen, a, "verify", "compare two locations, and report or repair the differences",
+      run_verify);
+  command.footer(R"(
+--delete, --max-delete and --dry-run need --repair. To compare the stores of a group with each
+other, use `godwit jobs verify`.
+
+Examples:
+  godwit verify s3://a s3://b
+  godwit verify --level content /srv/photos main:photos
+  godwit verify --repair --level checksum /srv/data s3://b/data)");
   add_pair(command, *a);
   command
       .add_option("--level", a->level,
@@ -405,36 +572,19 @@ void add_verify(CLI::App& app, ChosenCommand& chosen, const char* name, const ch
                   "object's checksum and metadata) or content (every byte)")
       ->check(CLI::IsMember({"listing", "checksum", "content"}))
       ->capture_default_str();
+  command.add_flag("--repair", a->repair, "also copy the missing and different objects");
+  add_deletion(command, *a);
+  add_dry_run(command, *a);
   add_filters(command, *a);
   add_transfer_options(command, *a);
-  if (runner == run_repair) {
-    add_deletion(command, *a);
-    add_dry_run(command, *a);
-  }
-}
-
-void add_gc(CLI::App& app, ChosenCommand& chosen) {
-  const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command =
-      add_command(app, chosen, a, "gc", "abort unfinished multipart uploads", run_gc);
-  command.footer(
-      "\nExamples:\n  godwit gc --older-than 7d -n s3://b\n"
-      "  godwit gc sgp1:    # the store of that name in the config file");
-  command.add_option("STORE", a->source, "store to clean up")->required();
-  command.add_option("--older-than", a->older_than, "abort only uploads older than this age")
-      ->capture_default_str();
-  add_dry_run(command, *a);
 }
 
 }  // namespace
 
 void add_sync_commands(CLI::App& app, ChosenCommand& chosen) {
+  add_cp(app, chosen);
   add_sync(app, chosen);
-  add_copy(app, chosen);
-  add_verify(app, chosen, "verify", "compare two stores and report the differences", run_verify);
-  add_verify(app, chosen, "repair", "verify, then copy only the missing or different objects",
-             run_repair);
-  add_gc(app, chosen);
+  add_verify(app, chosen);
 }
 
 }  // namespace godwit::cli

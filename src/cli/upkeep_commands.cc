@@ -14,6 +14,8 @@ struct UpkeepArguments {
   ServiceOptions service;
   std::string action = "list";
   std::string job_or_target;  ///< a job number or a target name
+  std::string subject;        ///< of `doctor`: a group or a store
+  BenchArguments bench;
   std::string at;
   std::string within;
   std::string prefix;
@@ -22,6 +24,8 @@ struct UpkeepArguments {
   std::optional<std::uint64_t> max_delete;
   bool dry_run = false;
   bool no_probe = false;
+  bool is_drill = false;
+  bool is_bench = false;
 };
 
 /// Returns the URL of a job that is given as NUMBER or NUMBER@STORE.
@@ -55,8 +59,7 @@ Task<ServiceJson> run_job(Session& session, ServiceClient& client, const std::st
   co_return co_await wait_for_job(session, client, job);
 }
 
-Task<int> run_drill(Session& session, const UpkeepArguments& a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+Task<int> run_drill(Session& session, ServiceClient& client, const UpkeepArguments& a) {
   GODWIT_CO_TRY(const std::string group, co_await client.group());
   ServiceJson request{{"kind", "drill"}};
   if (!a.within.empty()) request["timeout"] = a.within;
@@ -67,16 +70,27 @@ Task<int> run_drill(Session& session, const UpkeepArguments& a) {
 }
 
 Task<int> run_doctor(Session& session, const UpkeepArguments& a) {
-  if (const auto store = store_named(session, a.service.group)) {
-    if (a.no_probe || !a.at.empty()) {
-      co_return usage_error("--no-probe and --at apply only to a daemon", "omit the option");
-    }
-    co_return co_await run_store_doctor(session, *store);
+  if (!a.is_drill) GODWIT_CO_CHECK(session.only_for("--drill", "--within"));
+  if (!a.is_bench) GODWIT_CO_CHECK(session.only_for("--bench", "--size --objects --concurrency"));
+  const std::optional<std::string> store = store_named(session, a.subject);
+  if (store || a.is_bench) {
+    GODWIT_CO_CHECK(session.only_for("a group", "--drill --no-probe --at --api --token-file"));
+    if (a.subject.empty())
+      co_return usage_error("no store is given", "godwit doctor --bench STORE");
+    const std::string location = store.value_or(a.subject);
+    if (a.is_bench) co_return co_await run_bench(session, location, a.bench);
+    co_return co_await run_store_doctor(session, location);
   }
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  ServiceOptions service = a.service;
+  if (!a.subject.empty()) service.group = a.subject;
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, service));
+  if (a.is_drill) {
+    GODWIT_CO_CHECK(session.only_for("the checks without --drill", "--no-probe --at"));
+    co_return co_await run_drill(session, client, a);
+  }
   ServiceCall call{.method = a.no_probe ? "GET" : "POST", .path = "/api/v1/doctor"};
-  if (!a.service.group.empty()) call.path += "?group=" + url_encode(a.service.group);
-  if (!a.at.empty()) call.path += (a.service.group.empty() ? "?at=" : "&at=") + url_encode(a.at);
+  if (!service.group.empty()) call.path += "?group=" + url_encode(service.group);
+  if (!a.at.empty()) call.path += (service.group.empty() ? "?at=" : "&at=") + url_encode(a.at);
   auto found = co_await client.call(call);
   if (!found && found.error().code() == Code::permission_denied && !a.no_probe) {
     co_return fail(std::move(found).error().with_hint("with a read token, use --no-probe"));
@@ -86,9 +100,13 @@ Task<int> run_doctor(Session& session, const UpkeepArguments& a) {
   co_return exit_code_of_doctor(*found);
 }
 
-Task<int> list_jobs(Session& session, ServiceClient& client) {
+Task<int> list_jobs(Session& session, ServiceClient& client, const std::string& group) {
   GODWIT_CO_TRY(const ServiceJson found, co_await client.get("/api/v1/jobs"));
-  print_list(session, found["jobs"], jobs_view(found["jobs"]));
+  ServiceJson jobs = ServiceJson::array();
+  for (const ServiceJson& job : list_of(found, "jobs")) {
+    if (group.empty() || text_of(job, "group") == group) jobs.push_back(job);
+  }
+  print_list(session, jobs, jobs_view(jobs));
   for (const ServiceJson& store : list_of(found, "unreachable")) {
     print_text(session, "The node of " + store.get<std::string>() + " is unreachable.\n");
   }
@@ -135,7 +153,11 @@ ServiceJson job_request(const UpkeepArguments& a, const std::string& target) {
 
 Task<int> run_jobs(Session& session, const UpkeepArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  if (a.action == "list") co_return co_await list_jobs(session, client);
+  if (a.action == "list" || a.action == "cancel") {
+    GODWIT_CO_CHECK(
+        session.only_for("a new job", "--prefix --level --within --delete --max-delete --dry-run"));
+  }
+  if (a.action == "list") co_return co_await list_jobs(session, client, a.service.group);
   if (a.action == "cancel") co_return co_await cancel_job(client, a.job_or_target);
   GODWIT_CO_TRY(const std::string group, co_await client.group());
   GODWIT_CO_TRY(const auto targets, co_await targets_for(client, group, a));
@@ -151,36 +173,29 @@ Task<int> run_jobs(Session& session, const UpkeepArguments& a) {
   co_return worst;
 }
 
-void add_drill_and_doctor(CLI::App& app, ChosenCommand& chosen) {
-  auto a = std::make_shared<UpkeepArguments>();
-  CLI::App& drill = add_service_command(
-      app, chosen, a, "drill", "test a group: write, replicate, read back and remove an object",
-      &run_drill);
-  drill.add_option("GROUP", a->service.group, "group name (default: the only group)");
-  drill.add_option("--within", a->within,
-                   "time limit for replicating the object, and again for its removal (default: "
-                   "5m)");
-  drill.footer(R"(
-Writes an object under godwit-drill/, compares it byte for byte in every store, and removes it,
-even after a failure. Run a drill monthly; godwit doctor reports when it is due.
-
-Exit codes: 0 every store passed, 1 a store failed, 3 no store failed but a paused or
-unreachable store was not tested, 4 the drill could not run.
-
-Examples:
-  godwit drill
-  godwit drill backups --within 30s || page-somebody
-  godwit drill --json)");
-
-  a = std::make_shared<UpkeepArguments>();
-  CLI::App& doctor =
-      add_service_command(app, chosen, a, "doctor",
-                          "check a daemon's setup, or test what a store supports", &run_doctor);
-  doctor.add_option("WHAT", a->service.group,
-                    "a group, or a store's name or URL (default: all groups)");
+void add_doctor(CLI::App& app, ChosenCommand& chosen) {
+  const auto a = std::make_shared<UpkeepArguments>();
+  CLI::App& doctor = add_service_command(
+      app, chosen, a, "doctor", "check the setup, test replication, or test and measure a store",
+      &run_doctor);
+  auto* const subject = doctor.add_option(
+      "WHAT", a->subject, "a group, or a store's name or URL (default: all groups)");
+  doctor.add_option("--group", a->service.group, "instead of WHAT: group name")->excludes(subject);
   doctor.add_option("--at", a->at, "check the node that serves this store (default: this node)");
   doctor.add_flag("--no-probe", a->no_probe,
                   "skip the access and clock probes of the stores; needs only a read token");
+  doctor.add_flag("--drill", a->is_drill,
+                  "write, replicate, read back and remove an object (default: in the only group)");
+  doctor.add_option("--within", a->within,
+                    "with --drill: time limit for replicating the object, and again for its "
+                    "removal (default: 5m)");
+  doctor.add_flag("--bench", a->is_bench, "measure puts and gets under a store's temporary prefix");
+  doctor.add_option("--size", a->bench.size, "with --bench: size of each object")
+      ->capture_default_str();
+  doctor.add_option("--objects", a->bench.objects, "with --bench: number of objects")
+      ->capture_default_str();
+  doctor.add_option("--concurrency", a->bench.concurrency, "with --bench: concurrent requests")
+      ->capture_default_str();
   doctor.footer(R"(
 Checks copies, regions, drills, clocks, disk space, store access, lag, dead letters, conflicts,
 failover, tokens, TLS and alerts. Each finding states the problem, its impact and the remedy.
@@ -188,11 +203,17 @@ failover, tokens, TLS and alerts. Each finding states the problem, its impact an
 For a store, needs no daemon. Writes and deletes a few small objects below .godwit/, and prints
 what the store supports and how godwit adapts. The output has no secrets: add it to bug reports.
 
+A drill writes an object under godwit-drill/, compares it byte for byte in every store, and removes
+it, even after a failure. Run a drill monthly; the checks report when it is due.
+
 Exit codes: 0 no findings or only advice, 1 a problem, 3 a warning, 4 the checks could not run.
+A drill exits with 1 if a store failed, or else with 3 if a store was paused or unreachable.
 
 Examples:
   godwit doctor
   godwit doctor backups --json
+  godwit doctor --drill backups --within 30s || page-somebody
+  godwit doctor --bench s3://b --size 1MiB --objects 200
   godwit doctor 's3://photos?endpoint=https://fsn1.your-objectstorage.com'
   godwit doctor 's3://*?endpoint=http://minio:9000'    # the dry run of a migration
   GODWIT_TOKEN=... godwit doctor --no-probe --api https://node:7070)");
@@ -201,13 +222,15 @@ Examples:
 }  // namespace
 
 void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen) {
-  add_drill_and_doctor(app, chosen);
+  add_doctor(app, chosen);
   const auto a = std::make_shared<UpkeepArguments>();
-  CLI::App& jobs = add_service_command(app, chosen, a, "jobs",
-                                       "list, start or cancel a daemon's jobs", &run_jobs);
+  CLI::App& jobs = add_service_command(
+      app, chosen, a, "jobs", "sync, verify or repair a group's targets; list or cancel these jobs",
+      &run_jobs);
   const std::vector<std::string> actions{"list", "cancel", "sync", "verify", "repair"};
   jobs.add_option("ACTION", a->action,
                   "list (default), cancel, or the job to start: sync, verify, repair")
+      ->transform(full_action)
       ->check(CLI::IsMember(actions));
   jobs.add_option("WHICH", a->job_or_target,
                   "for cancel, a job as listed; otherwise a target (default: each target in turn)");

@@ -54,23 +54,6 @@ Task<GroupKey> split_group(ServiceClient& client, const std::string& text) {
   co_return found;
 }
 
-Task<int> run_versions(Session& session, const VersionArguments& a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
-  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, a.key));
-  const std::string path = group_path(named.group, "/versions?key=" + url_encode(named.key));
-  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
-  const ServiceJson& versions = list_of(found, "versions");
-  if (versions.empty()) {
-    const char* const of_folder = "versions are listed per key; specify a key in the folder";
-    session.output().error(
-        Error(Code::not_found, fmt::format("{} has no version of '{}'", named.group, named.key))
-            .with_hint(named.key.ends_with('/') ? of_folder : ""));
-    co_return kDifferences;
-  }
-  print_list(session, versions, versions_view(versions));
-  co_return kDone;
-}
-
 Result<void> check_restore(const VersionArguments& a) {
   if (a.key.empty() != a.prefix.has_value()) {
     return usage_error("specify either a key or --prefix", "godwit restore --help");
@@ -84,7 +67,7 @@ Result<void> check_restore(const VersionArguments& a) {
   }
   if (a.at.empty() == a.version.empty()) {
     return usage_error("specify either --at TIME or --version ID",
-                       "godwit versions KEY lists times and IDs");
+                       "godwit ls --versions KEY lists times and IDs");
   }
   return {};
 }
@@ -176,36 +159,6 @@ Task<int> run_restore(Session& session, const VersionArguments& a) {
   co_return counts.failed > 0 ? kPartial : kDone;
 }
 
-void add_restore(CLI::App& app, ChosenCommand& chosen) {
-  const auto a = std::make_shared<VersionArguments>();
-  CLI::App& command =
-      add_service_command(app, chosen, a, "restore",
-                          "restore an earlier version of a key or of a whole prefix", &run_restore);
-  command.add_option("KEY", a->key, "key to restore, as [GROUP:]KEY");
-  command.add_option("--prefix", a->prefix,
-                     "instead of KEY: restore all keys that start with [GROUP:]PREFIX");
-  command.add_option("--at", a->at,
-                     "point in time: ISO 8601 (UTC by default), or an age such as 2h");
-  command.add_option("--version", a->version,
-                     "instead of --at: a version ID printed by `versions`");
-  command.add_flag("--delete", a->remove_newer, "remove keys that did not exist at that time");
-  command.add_option("--group", a->service.group, "group name (default: the only group)");
-  command.add_flag("--yes", a->yes, "with --prefix: execute the plan (default: only print it)");
-  command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
-  command.footer(R"(
-Requires `keep_versions` in the group. Each changed key gets a new write, which is replicated to all
-stores. The replaced version is kept, so a restore can be undone. Unchanged keys are skipped.
-
-Exit codes: 0 success or the plan was printed, 2 usage error, 3 some keys failed or the restore was
-aborted, 4 nothing was restored: the version does not exist, or the group keeps no versions.
-
-Examples:
-  godwit restore reports/may.csv --at '2h ago'
-  godwit restore backups:reports/may.csv --version ID
-  godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z
-  godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z --delete --yes)");
-}
-
 std::string purge_view(const ServiceJson& total) {
   const std::uint64_t versions = total["versions"];
   return fmt::format("{} {} older version{} ({} per store) replaced by {}",
@@ -238,7 +191,7 @@ Task<void> purge_all(Session& session, ServiceClient& client, ServiceCall call,
 Task<int> run_purge(Session& session, const PurgeArguments& a) {
   // An empty prefix matches every key, and usually comes from an unset shell variable.
   if (a.prefix == "")
-    co_return usage_error("the prefix is empty", "omit --prefix to purge all keys");
+    co_return usage_error("the prefix is empty", "omit the prefix to prune all keys");
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   const std::string prefix = a.prefix.value_or("");
   GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, prefix));
@@ -268,16 +221,68 @@ Task<int> run_purge(Session& session, const PurgeArguments& a) {
   co_return kDone;
 }
 
-void add_purge(CLI::App& app, ChosenCommand& chosen) {
+}  // namespace
+
+Task<int> list_versions(Session& session, const ServiceOptions& service, const std::string& text) {
+  if (service.group.empty() && text.contains("://") && is_store_url(text))
+    co_return usage_error("--versions applies only to a group", "write GROUP:KEY");
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, service));
+  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, text));
+  const std::string path = group_path(named.group, "/versions?key=" + url_encode(named.key));
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
+  const ServiceJson& versions = list_of(found, "versions");
+  if (versions.empty()) {
+    const char* const of_folder = "versions are listed per key; specify a key in the folder";
+    session.output().error(
+        Error(Code::not_found, fmt::format("{} has no version of '{}'", named.group, named.key))
+            .with_hint(named.key.ends_with('/') ? of_folder : ""));
+    co_return kDifferences;
+  }
+  print_list(session, versions, versions_view(versions));
+  co_return kDone;
+}
+
+void add_restore_command(CLI::App& app, ChosenCommand& chosen) {
+  const auto a = std::make_shared<VersionArguments>();
+  CLI::App& command =
+      add_service_command(app, chosen, a, "restore",
+                          "restore an earlier version of a key or of a whole prefix", &run_restore);
+  command.add_option("KEY", a->key, "key to restore, as [GROUP:]KEY");
+  command.add_option("--prefix", a->prefix,
+                     "instead of KEY: restore all keys that start with [GROUP:]PREFIX");
+  command.add_option("--at", a->at,
+                     "point in time: ISO 8601 (UTC by default), or an age such as 2h");
+  command.add_option("--version", a->version,
+                     "instead of --at: a version ID printed by `ls --versions`");
+  command.add_flag("--delete", a->remove_newer, "remove keys that did not exist at that time");
+  command.add_option("--group", a->service.group, "group name (default: the only group)");
+  command.add_flag("--yes", a->yes, "with --prefix: execute the plan (default: only print it)");
+  command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
+  command.footer(R"(
+Requires `keep_versions` in the group. Each changed key gets a new write, which is replicated to all
+stores. The replaced version is kept, so a restore can be undone. Unchanged keys are skipped.
+
+Exit codes: 0 success or the plan was printed, 2 usage error, 3 some keys failed or the restore was
+aborted, 4 nothing was restored: the version does not exist, or the group keeps no versions.
+
+Examples:
+  godwit restore reports/may.csv --at '2h ago'
+  godwit restore backups:reports/may.csv --version ID
+  godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z
+  godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z --delete --yes)");
+}
+
+void add_purge_command(CLI::App& parent, ChosenCommand& chosen) {
   const auto a = std::make_shared<PurgeArguments>();
   CLI::App& command =
-      add_service_command(app, chosen, a, "purge",
+      add_service_command(parent, chosen, a, "versions",
                           "delete older versions before they expire, to free space", &run_purge);
   command
       .add_option("--before", a->before,
                   "delete versions replaced by this time: ISO 8601, or an age such as 7d")
       ->required();
-  command.add_option("--prefix", a->prefix, "only versions of keys that start with [GROUP:]PREFIX");
+  command.add_option("PREFIX,--prefix", a->prefix,
+                     "only versions of keys that start with [GROUP:]PREFIX");
   command.add_option("--group", a->service.group, "group name (default: the only group)");
   command.add_flag("--yes", a->yes, "delete the versions (default: only count them)");
   command.add_flag("-n,--dry-run", a->dry_run, "only count the versions, even with --yes");
@@ -288,29 +293,8 @@ Exit codes: 0 success or the versions were only counted, 2 usage error, 3 some v
 deleted, 4 the request failed.
 
 Examples:
-  godwit purge --before 7d
-  godwit purge --before 0s --prefix backups:tmp/ --yes)");
-}
-
-}  // namespace
-
-void add_version_commands(CLI::App& app, ChosenCommand& chosen) {
-  const auto a = std::make_shared<VersionArguments>();
-  CLI::App& command = add_service_command(
-      app, chosen, a, "versions", "list the current and older versions of a key", &run_versions);
-  command.add_option("KEY", a->key, "key whose versions to list, as [GROUP:]KEY")->required();
-  command.add_option("--group", a->service.group, "group name (default: the only group)");
-  command.footer(R"(
-Versions are listed newest first. Older versions are kept for the group's `keep_versions` period;
-`godwit restore` restores a version.
-
-Exit codes: 0 the key has versions, 1 the key has no versions, 4 the request failed.
-
-Examples:
-  godwit versions reports/may.csv
-  godwit versions backups:reports/may.csv --json)");
-  add_restore(app, chosen);
-  add_purge(app, chosen);
+  godwit prune versions --before 7d
+  godwit prune versions backups:tmp/ --before 0s --yes)");
 }
 
 }  // namespace godwit::cli

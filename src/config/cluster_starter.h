@@ -5,7 +5,7 @@
 
 #include "config/starter.h"
 
-// The files that `godwit init --nodes` and `godwit certificate` write. All functions block.
+// The files that `godwit init --nodes` and `godwit config certificate` write. All functions block.
 namespace godwit::config {
 
 /// A `Starter` with one node per store, and with TLS on all ports.

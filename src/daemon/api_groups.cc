@@ -126,7 +126,7 @@ Task<Reply> move_primary_to(Call& call, MoveKind kind, std::string to) {
                       .to = std::move(to),
                       .dry_run = call.body.value("dry_run", true),
                       .request_id = call.id};
-  GODWIT_CO_TRY(const auto timeout, duration_argument("patience", field(call, "patience")));
+  GODWIT_CO_TRY(const auto timeout, duration_argument("max_wait", field(call, "max_wait")));
   if (timeout) options.patience = *timeout;
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   if (!options.dry_run) {
@@ -189,7 +189,7 @@ std::vector<Argument> move_fields(const char* to) {
   fields.push_back({.name = "dry_run",
                     .type = Type::boolean,
                     .help = "true (default): report the plan without changing anything"});
-  fields.push_back({.name = "patience", .help = "timeout for the new primary, such as 30s"});
+  fields.push_back({.name = "max_wait", .help = "timeout for the new primary, such as 30s"});
   return fields;
 }
 

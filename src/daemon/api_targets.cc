@@ -197,7 +197,7 @@ Task<Reply> replace_target(Call& call) {
   if (!is_in_place && !group->config->remote_stores().empty()) {
     co_return fail(
         Error(Code::unsupported, "the config lists the regions of a group with several nodes")
-            .with_hint("edit the config on all nodes, then run `godwit reload --all`"));
+            .with_hint("edit the config on all nodes, then run `godwit config reload --all`"));
   }
   const auto replace = is_in_place ? replace_in_place : replace_with_other;
   GODWIT_CO_TRY(const std::string note, co_await replace(call, *group, is_dry_run));

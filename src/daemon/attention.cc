@@ -209,7 +209,7 @@ std::optional<Attention> moved_primary(const GroupStatus& status, const Replicat
       .kind = "primary_moved",
       .message = fmt::format("the primary is {}, but the configured primary is {}", status.primary,
                              configured),
-      .todo = fmt::format("godwit failback --group {}, when {} has caught up; or change "
+      .todo = fmt::format("godwit switchover --back --group {}, when {} has caught up; or change "
                           "`primary` in the config, and reload",
                           config.name, configured)};
 }
@@ -325,7 +325,8 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
           group);
     }
     std::string remedy = fmt::format(
-        "free disk space or grant godwit write access; godwit drill {} tests the fix", config.name);
+        "free disk space or grant godwit write access; godwit doctor --drill {} tests the fix",
+        config.name);
     if (status.refusal->store.empty()) return remedy;
     return remedy + "; until then another store can take the writes: godwit switchover" + group;
   }
@@ -364,7 +365,8 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
   if (kind == "warning")
     return "wait for the comparison or initial sync to finish; otherwise fix the reported error";
   if (kind == "full") {
-    return "free space on the store, or delete objects; with keep_versions, also run godwit purge";
+    return "free space on the store, or delete objects; with keep_versions, also run godwit prune "
+           "versions";
   }
   if (kind == "failed") {
     return "fix the reported error, or replace the store: godwit targets replace" + arguments;

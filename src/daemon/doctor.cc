@@ -84,7 +84,7 @@ void check_drill(const NodeFacts& node, const GroupFacts& group, CheckList& chec
   CheckResult check{.id = "drill",
                     .severity = Severity::warning,
                     .why = "only a drill proves that the copies can be read back",
-                    .todo = "godwit drill " + checks.group()};
+                    .todo = "godwit doctor --drill " + checks.group()};
   if (group.last_drill.is_null()) {
     check.what = "no drill has been run";
     return checks.flag(std::move(check));
@@ -139,8 +139,8 @@ void check_configured_primary(const GroupFacts& group, CheckList& checks) {
                .what = fmt::format("the primary is {}, but the configured primary is {}",
                                    group.status.primary, configured),
                .why = "writers may be far from the current primary",
-               .todo = fmt::format("godwit failback --group {}, when {} is healthy", checks.group(),
-                                   configured)});
+               .todo = fmt::format("godwit switchover --back --group {}, when {} is healthy",
+                                   checks.group(), configured)});
 }
 
 Severity severity_of(const std::string& kind) {

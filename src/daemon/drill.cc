@@ -217,7 +217,7 @@ class Drill {
     store.verified = body == bytes_;
     if (store.verified) return;
     fail_store(store, "returned different bytes than were written",
-               "run godwit verify and godwit repair; the store or the network corrupts objects");
+               "run godwit verify --repair; the store or the network corrupts objects");
   }
 
   /// Reads the object from `store`. Returns true once the result, good or bad, is final.

@@ -21,7 +21,7 @@ Attention certificate_problem(const CertificateExpiry& certificate, WallTime now
           .message = fmt::format("the certificate of {} {} at {}", certificate.setting,
                                  has_expired ? "expired" : "expires",
                                  format_time("%Y-%m-%d %H:%M UTC", certificate.expires)),
-          .todo = fmt::format("renew {}, then run godwit reload", certificate.path)};
+          .todo = fmt::format("renew {}, then run godwit config reload", certificate.path)};
 }
 
 Attention space_problem(const DiskUse& disk) {

@@ -304,7 +304,7 @@ class MultiNodeLease final : public PrimaryLease {
   Result<void> check_targets_may_change() const override {
     return fail(
         Error(Code::unsupported, "the config lists the regions of a group with several nodes")
-            .with_hint("edit the config on all nodes, then run `godwit reload --all`"));
+            .with_hint("edit the config on all nodes, then run `godwit config reload --all`"));
   }
 
   asio::awaitable<void> leave(const Context& context,

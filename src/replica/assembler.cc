@@ -199,7 +199,7 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   const bool has_draft = drafts_.contains(upload.id);
   Result<PutResult> stored;
   if (has_draft) stored = co_await publish(context, upload, options);
-  if (!has_draft || is_not_found(stored)) {  // `godwit gc` may have aborted the draft
+  if (!has_draft || is_not_found(stored)) {  // `godwit prune uploads` may have aborted the draft
     auto created = co_await create_draft(context, held, key, options);
     if (!created) co_return fail(std::move(created).error().with(Outcome::not_applied));
     stored = co_await publish(context, upload, options);

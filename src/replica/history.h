@@ -13,7 +13,8 @@ namespace godwit::replica {
 /// Who can see an older version.
 enum class Audience : std::uint8_t {
   tenants,   ///< S3 clients; the version has a Label, and stays until a client or a rule deletes it
-  operators  ///< only `godwit versions` and `restore`; the version expires after `keep_versions`
+  operators  ///< only `godwit ls --versions` and `restore`; the version expires after
+             ///< `keep_versions`
 };
 
 /// Returns the older version in `row`, or nullopt for a delete marker, a deleted version or a row

@@ -129,7 +129,7 @@ class PartUpload {
   TaskGroup senders_;
 };
 
-/// Tries to abort `id`, even after a cancellation. `godwit gc` removes any leftovers.
+/// Tries to abort `id`, even after a cancellation. `godwit prune uploads` removes any leftovers.
 asio::awaitable<void> abandon_upload(World& world, Multipart& multipart, const UploadId& id) {
   const Context timed = Context(world).with_timeout(kAbortTimeout);
   std::ignore = co_await multipart.abort(timed, id);

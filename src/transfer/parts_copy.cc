@@ -356,8 +356,8 @@ class PartsCopy {
     co_return co_await checkpoint_.add_part(part.number, md5);
   }
 
-  /// Returns true if the upload was aborted externally, by `godwit gc` or a bucket lifecycle rule.
-  /// Checks with the target, because not_found may also refer to the source.
+  /// Returns true if the upload was aborted externally, by `godwit prune uploads` or a bucket
+  /// lifecycle rule. Checks with the target, because not_found may also refer to the source.
   asio::awaitable<bool> was_aborted_externally(const Error& error) {
     if (error.code() != Code::not_found || upload_.id.empty()) co_return false;
     const Result<std::vector<PartInfo>> arrived = co_await multipart_.parts(context_, upload_);
@@ -368,7 +368,8 @@ class PartsCopy {
 
   asio::awaitable<void> abort_upload() {
     if (upload_.id.empty()) co_return;
-    // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
+    // Abort on a best-effort basis, even after cancellation. `godwit prune uploads` removes any
+    // leftovers.
     const Context last = Context(context_.world()).with_timeout(5s);
     (void)co_await multipart_.abort(last, upload_);
     (void)co_await checkpoint_.remove();

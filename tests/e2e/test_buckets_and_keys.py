@@ -194,17 +194,17 @@ def test_changes_reach_every_node_even_if_its_own_store_is_down(make_daemon):
 
 def test_object_commands_work_on_a_group(gateway, cli):
     (gateway.home / "a b.txt").write_text("hello")
-    gateway.daemon.godwit("put", "a b.txt", "g:bucket/docs/", "--metadata", "by=me")
-    cli("put - g:bucket/top", input="1")
+    gateway.daemon.godwit("cp", "a b.txt", "g:bucket/docs/", "--metadata", "by=me")
+    cli("cp - g:bucket/top", input="1")
     assert gateway.head("docs/a b.txt")["ETag"] == etag_of(b"hello")
     assert [entry["key"] for entry in cli("ls g:bucket")] == ["docs/", "top"]
     assert [entry["key"] for entry in cli("ls -r g:bucket")] == ["docs/a b.txt", "top"]
-    assert cli("du g:bucket") == [{"objects": 2, "bytes": 6}]
-    assert cli("du g:bucket/docs") == cli("du dir/bucket/docs") == [{"objects": 1, "bytes": 5}]
-    assert cli("head g:bucket/top")[0]["size"] == 1
-    link = urllib.parse.urlsplit(gateway.daemon.godwit("link", "g:bucket/docs/a b.txt").stdout)
+    assert cli("ls --summarize g:bucket") == [{"objects": 2, "bytes": 6}]
+    assert cli("ls --summarize g:bucket/docs") == cli("ls --summarize dir/bucket/docs") == [{"objects": 1, "bytes": 5}]
+    assert cli("ls --metadata g:bucket/top")[0]["size"] == 1
+    link = urllib.parse.urlsplit(gateway.daemon.godwit("bucket", "link", "g:bucket/docs/a b.txt").stdout)
     assert gateway.send("GET", f"{link.path}?{link.query}") == (200, b"hello")
-    for line in ("link g:bucket/missing", "rm g:bucket/missing"):
+    for line in ("bucket link g:bucket/missing", "rm g:bucket/missing"):
         assert "not_found" in cli(line, expect=4)
     assert "--recursive" in cli("rm g:bucket/docs", expect=4)
     assert "for the group" in cli("ls g", expect=2)

@@ -1,4 +1,4 @@
-"""Commands that work directly on a bucket, such as put, get, ls, rm and gc."""
+"""Commands that work directly on a bucket, such as cp, ls, rm and prune uploads."""
 import json
 import os
 import subprocess
@@ -9,14 +9,14 @@ from support.buckets import MIB, only_on_ceph
 from support.commands import assert_error, write_file
 
 
-def test_put_get_cat_head_ls_rm(godwit, target, tmp_path):
+def test_cp_cat_ls_rm(godwit, target, tmp_path):
     write_file(tmp_path / "f", b"hello")
     url = target.url("d/f")
-    godwit("put", "--metadata", "K=v", "f", target.url("d/"))
+    godwit("cp", "--metadata", "K=v", "f", target.url("d/"))
     assert godwit("cat", url).stdout == "hello"
-    godwit("get", url, "out/")
+    godwit("cp", url, "out/")
     assert (tmp_path / "out/f").read_text() == "hello"
-    head = json.loads(godwit("--json", "head", url).stdout)
+    head = json.loads(godwit("--json", "ls", "--metadata", url).stdout)
     assert (head["size"], head["user"]["k"]) == (5, "v")
     assert godwit("ls", target).stdout == "d/\n"
     assert godwit("ls", "-r", target).stdout == "d/f\n"
@@ -37,23 +37,23 @@ def test_keys_in_urls_are_not_percent_decoded(godwit, source):
     assert source.keys() == [f"n/{key}" for key in keys if key != "a%20b"]
 
 
-def test_copy_fails_if_nothing_is_copied(godwit, source, target, tmp_path):
+def test_cp_fails_if_nothing_is_copied(godwit, source, target, tmp_path):
     source.put("x")
     (tmp_path / "d").mkdir()
-    godwit("copy", source.url("x"), "d")
+    godwit("cp", source.url("x"), "d")
     assert os.listdir(tmp_path / "d") == ["x"]
-    assert_error(godwit("copy", source.url("y"), "d", expect=4), "no such object")
+    assert_error(godwit("cp", source.url("y"), "d", expect=4), "no such object")
     missing = f"s3://no-such-bucket?endpoint={target.endpoint}"
-    assert_error(godwit("copy", source.url("x"), missing, expect=4),
+    assert_error(godwit("cp", source.url("x"), missing, expect=4),
                  "no-such-bucket", "NoSuchBucket")
 
 
 @pytest.mark.parametrize("command, message", [
-    ("get '{object}' - >/dev/full", "No space left"),
+    ("cp '{object}' - >/dev/full", "No space left"),
     ("ls '{bucket}' >&-", "standard output"),
-    ("put - '{object}' </", "Is a directory"),
-    ("put - '{object}' <&-", "standard input"),
-    ("put - new <&- >&-", "standard input"),
+    ("cp - '{object}' </", "Is a directory"),
+    ("cp - '{object}' <&-", "standard input"),
+    ("cp - new <&- >&-", "standard input"),
 ], ids=["full_stdout", "closed_stdout", "unreadable_stdin", "closed_stdin", "both_closed"])
 def test_broken_standard_stream_changes_nothing(godwit, source, tmp_path, command, message):
     source.put("x", b"old")
@@ -67,32 +67,32 @@ def test_broken_standard_stream_changes_nothing(godwit, source, tmp_path, comman
 
 
 @only_on_ceph
-def test_put_reads_standard_input_of_unknown_size(godwit, target):
+def test_cp_reads_standard_input_of_unknown_size(godwit, target):
     data = os.urandom(40 * MIB)
-    godwit("put", "-", target.url("in"), input=data, text=False)
+    godwit("cp", "-", target.url("in"), input=data, text=False)
     assert target.contents() == {"in": data}
 
 
 @only_on_ceph
-def test_put_uploads_a_large_file_in_parts(godwit, target, tmp_path):
+def test_cp_uploads_a_large_file_in_parts(godwit, target, tmp_path):
     data = os.urandom(65 * MIB)
     write_file(tmp_path / "large", data)
-    godwit("put", "--metadata", "K=v", "large", target)
+    godwit("cp", "--metadata", "K=v", "large", target)
     head = target.head("large")
     assert head["ETag"].endswith('-5"')
     assert head["Metadata"]["k"] == "v"
     assert target.contents() == {"large": data}
 
 
-def test_gc_aborts_old_incomplete_uploads(godwit, target):
+def test_prune_uploads_aborts_old_incomplete_uploads(godwit, target):
     target.client.create_multipart_upload(Bucket=target.name, Key="x")
-    assert "0 removed" in godwit("gc", target).stdout
-    assert "1 would be removed" in godwit("gc", "-n", "--older-than", "0", target).stdout
-    assert "1 removed" in godwit("gc", "--older-than", "0", target).stdout
+    assert "0 removed" in godwit("prune", "uploads", target).stdout
+    assert "1 would be removed" in godwit("prune", "uploads", "-n", "--older-than", "0", target).stdout
+    assert "1 removed" in godwit("prune", "uploads", "--older-than", "0", target).stdout
 
 
 @only_on_ceph
-def test_bench_store_deletes_its_objects(godwit, target):
+def test_doctor_bench_deletes_its_objects(godwit, target):
     target.fill(1)
-    godwit("bench-store", "--objects", "20", target)
+    godwit("doctor", "--bench", "--objects", "20", target)
     assert len(target.keys()) == 1

@@ -40,7 +40,7 @@ def test_encrypted_bucket_hides_and_restores_the_data(godwit, source, target, bo
     assert read_tree(tmp_path / "back") == bodies
     assert godwit("cat", target.url("text") + options, text=False).stdout == bodies["text"]
     data = os.urandom(MIB) * 30
-    godwit("put", "-", target.url("in") + options, input=data, text=False)
+    godwit("cp", "-", target.url("in") + options, input=data, text=False)
     assert godwit("cat", target.url("in") + options, text=False).stdout == data
 
 
@@ -48,7 +48,7 @@ def test_encrypted_bucket_hides_and_restores_the_data(godwit, source, target, bo
 @only_on_ceph
 def test_aws_cli_downloads_the_ciphertext_unchanged(godwit, target, tmp_path):
     options = f"&compression=zstd&encryption_key_file={write_key_file(godwit, 'k1')}"
-    godwit("put", "-", target.url("text") + options, input="a line of a log\n" * 60_000)
+    godwit("cp", "-", target.url("text") + options, input="a line of a log\n" * 60_000)
     run_tool(godwit, "aws", "--endpoint-url", target.endpoint, "s3", "cp", "--quiet",
              f"s3://{target.name}/text", "raw")
     assert (tmp_path / "raw").read_bytes() == target.get("text")

@@ -1,4 +1,4 @@
-"""`godwit link`, which prints presigned URLs."""
+"""`godwit bucket link`, which prints presigned URLs."""
 import glob
 import os
 import urllib.error
@@ -24,7 +24,7 @@ def test_link_grants_access_to_one_object(godwit, source):
     key = "dir/a b+c&ü"
     source.put(key, b"bytes")
     source.put("dir/other", b"secret")
-    done = godwit("link", source.url(key), "--expires", "10m")
+    done = godwit("bucket", "link", source.url(key), "--expires", "10m")
     assert os.environ["AWS_SECRET_ACCESS_KEY"] not in done.stdout + done.stderr
     url = done.stdout.strip()
     assert fetch(url) == (200, b"bytes")
@@ -39,14 +39,14 @@ def test_link_expires(godwit, source):
         pytest.skip("needs libfaketime")
     source.put("k")
     ten_minutes_ago = {"FAKETIME": "-10m", "LD_PRELOAD": libraries[0]}
-    done = godwit("link", source.url("k"), "--expires", "1s", env=ten_minutes_ago)
+    done = godwit("bucket", "link", source.url("k"), "--expires", "1s", env=ten_minutes_ago)
     assert fetch(done.stdout.strip())[0] == 403
 
 
 def test_link_explains_why_it_cannot_create_a_url(godwit, source, tmp_path):
     source.put("k")
-    assert_error(godwit("link", source.url("k"), "--expires", "8d", expect=2), "seven days")
-    assert_error(godwit("link", source.url("none"), expect=4), "none")
-    assert_error(godwit("link", source.url("k") + "&compression=zstd", expect=4), "does not support presigned links")
+    assert_error(godwit("bucket", "link", source.url("k"), "--expires", "8d", expect=2), "seven days")
+    assert_error(godwit("bucket", "link", source.url("none"), expect=4), "none")
+    assert_error(godwit("bucket", "link", source.url("k") + "&compression=zstd", expect=4), "does not support presigned links")
     write_file(tmp_path / "t/x")
-    assert_error(godwit("link", "t/x", expect=4), "does not support presigned links")
+    assert_error(godwit("bucket", "link", "t/x", expect=4), "does not support presigned links")

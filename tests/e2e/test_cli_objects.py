@@ -1,4 +1,4 @@
-"""Commands that work on the objects of a group: put, get, prune, review, versions, restore."""
+"""Commands that work on the objects of a group: cp, sync, verify, ls, prune, review, restore."""
 import datetime
 import json
 import os
@@ -8,24 +8,50 @@ import shutil
 import pytest
 
 from support.clock import instant_between_writes
+from support.commands import read_tree, summary, write_file
 from support.daemon import GROUP, block_key, break_store
 from support.wait import eventually
 
 
 @pytest.mark.parametrize("size", [5, 5_000_000])
-def test_put_and_get_transfer_a_file_through_a_group(daemon, godwit, tmp_path, size):
+def test_cp_transfers_a_file_through_a_group(daemon, godwit, tmp_path, size):
     daemon.configure().start()
     content = os.urandom(size)
     (tmp_path / "file").write_bytes(content)
-    godwit("put", "--content-type", "text/x", "--metadata", "colour=red", "file", "g:in/")
+    godwit("cp", "--content-type", "text/x", "--metadata", "colour=red", "file", "g:in/")
     assert (tmp_path / "a/in/file").read_bytes() == content
-    godwit("get", "g:in/file", "back")
+    godwit("cp", "g:in/file", "back")
     assert (tmp_path / "back").read_bytes() == content
     with (tmp_path / "file").open("rb") as file:
-        godwit("put", "-", "g:piped", stdin=file)
+        godwit("cp", "-", "g:piped", stdin=file)
     assert (tmp_path / "a/piped").read_bytes() == content
-    assert godwit("get", "g:in/file", "-", text=False).stdout == content
-    assert "No such file" in godwit("get", "g:nothing", expect=4).stderr
+    assert godwit("cp", "g:in/file", "-", text=False).stdout == content
+    assert "no such object" in godwit("cp", "g:nothing", ".", expect=4).stderr
+
+
+def test_folders_are_copied_synced_and_verified_through_a_group(daemon, godwit, tmp_path):
+    daemon.configure().start()
+    tree = {"small": b"1", "sub/large": os.urandom(300_000)}
+    for name, content in tree.items():
+        write_file(tmp_path / "tree" / name, content)
+    assert summary(godwit, "cp", "tree", "g:in")["replicated"] == 2
+    assert summary(godwit, "sync", "tree", "g:in")["skipped"] == 2
+    godwit("cp", "g:in", "out", "--multipart-threshold", "100KiB", "--part-size", "100KiB")
+    assert read_tree(tmp_path / "out") == tree
+    assert sorted(os.listdir(tmp_path / "out")) == ["small", "sub"]
+    assert summary(godwit, "sync", "g:in", "out")["skipped"] == 2
+
+    daemon.put("in/small", b"2")
+    daemon.put("in/extra")
+    verify = ("verify", "--level", "content", "tree", "g:in")
+    godwit(*verify, expect=1)
+    godwit(*verify, "--repair", "--delete")
+    godwit(*verify)
+    daemon.wait_settled()
+    assert read_tree(tmp_path / "b/in") == tree
+    assert godwit("ls").stdout == "g:\n"
+    assert "would_delete" not in godwit("prune", "backups", "g:in", "--keep-last", "1", "-n").stdout
+    assert "upload_expiry" in godwit("prune", "uploads", "g:", expect=2).stderr
 
 
 def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, tmp_path):
@@ -35,7 +61,7 @@ def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, t
     primary = daemon.status()["primary"]
     for store in "abc":
         break_store(tmp_path / store)
-    failed = godwit("get", "g:k", "--json", expect=4)
+    failed = godwit("cp", "g:k", ".", "--json", expect=4)
     error = json.loads(failed.stdout)
     assert error["error"]["store"] == f"file://{tmp_path / primary}"
     assert error["key"] == "k"
@@ -46,7 +72,7 @@ def test_prune_removes_old_backups_from_the_targets_too(daemon, tmp_path):
     daemon.configure().start()
     for key in ("db/1", "db/2", "db/3", "db/more/1", "db2"):
         daemon.put(key)
-    prune = ("prune", "db", "--group", "g", "--keep-last", "2")
+    prune = ("prune", "backups", "db", "--group", "g", "--keep-last", "2")
     assert "would_delete" in daemon.cli(*prune, "-n").stdout
     assert daemon.cli(*prune, "--yes").stdout.endswith("1\n")
     daemon.wait_settled()
@@ -121,8 +147,8 @@ def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
     for body in (b"first", b"the second"):
         daemon.put(key, body)
         instant_between_writes()
-    assert re.search(r"10 B .*\(current\)\n.* 5 B ", cli("versions", f"g:{key}").stdout)
-    second, first = map(json.loads, cli("versions", key, "--json").stdout.splitlines())
+    assert re.search(r"10 B .*\(current\)\n.* 5 B ", cli("ls", "--versions", f"g:{key}").stdout)
+    second, first = map(json.loads, cli("ls", "--versions", key, "--json").stdout.splitlines())
     assert f"would restore  {key}" in cli("restore", key, "--version", first["id"], "-n").stdout
     assert stored.read_bytes() == b"the second"
     cli("restore", key, "--version", first["id"])
@@ -131,7 +157,7 @@ def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
     assert stored.read_bytes() == b"the second"
     cli("restore", key, "--at", "30m ago", expect=4)
     assert "is not a valid time" in cli("restore", key, "--at", "noon", expect=2).stderr
-    cli("versions", "nothing", expect=1)
+    cli("ls", "--versions", "nothing", expect=1)
 
 
 @pytest.mark.slow
@@ -152,8 +178,8 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
         cli(*restore).stdout)
     assert (tmp_path / "a" / keys[2]).read_text() == "damaged"
     done = cli(*restore, "--yes", "--json", "--progress")
-    summary = json.loads(done.stdout.splitlines()[-1])
-    assert summary.items() >= {"dry_run": False, "restored": 129, "removed": 1, "failed": 0}.items()
+    totals = json.loads(done.stdout.splitlines()[-1])
+    assert totals.items() >= {"dry_run": False, "restored": 129, "removed": 1, "failed": 0}.items()
     assert "\x1b[Krestored " in done.stderr
     daemon.wait_settled()
     for store in "abc":
@@ -164,5 +190,6 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
     assert "restored 0 objects" in cli(*restore, "--yes").stdout, "a restore is idempotent"
     assert "check the prefix and the time" in cli("restore", "--prefix", "report/", *at).stdout
     assert "use --prefix" in cli("restore", "reports/", *at, expect=4).stderr
-    assert "'g' is a group" in godwit("copy", "g:reports/", "out", expect=2).stderr
+    godwit("cp", "g:reports/", "out")
+    assert len(os.listdir(tmp_path / "out")) == len(keys)
     assert "no problems" in cli("jobs", "verify").stdout

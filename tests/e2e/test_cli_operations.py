@@ -47,8 +47,8 @@ def test_status_reports_problems_in_its_output_and_exit_code(daemon):
     assert cli("status", "--ready").stdout == "ready\n"
     cli("targets", "resume", "b")
     daemon.wait_settled()
-    assert "write_replicated" in cli("events").stdout
-    other_events = cli("events", "--no-writes").stdout
+    assert "write_replicated" in cli("status", "--events").stdout
+    other_events = cli("status", "--events", "--no-writes").stdout
     assert "write_replicated" not in other_events
     assert "target_healthy" in other_events
     assert cli("review").stdout == "Nothing needs review.\n"
@@ -76,7 +76,7 @@ def test_events_follow_outlives_a_daemon_restart(daemon):
         return next_line_with("write_replicated")
 
     daemon.configure().start()
-    with follow(daemon, "events", "--follow", "--json") as next_line_with:
+    with follow(daemon, "status", "--events", "--follow", "--json") as next_line_with:
         assert json.loads(eventually(write_and_find_event))["group"] == "g"
         daemon.kill()
         assert json.loads(eventually(lambda: next_line_with("no_answer_since")))
@@ -86,17 +86,17 @@ def test_events_follow_outlives_a_daemon_restart(daemon):
 
 def test_drill_proves_each_store_or_names_the_one_that_fails(daemon, tmp_path):
     cli = daemon.configure().start().wait_settled().cli
-    proven = cli("drill").stdout
+    proven = cli("doctor", "--drill").stdout
     assert "Drill of g: proven" in proven
     assert proven.count(" proven\n") == 3
     assert list(tmp_path.glob("[abc]/godwit-drill/*")) == []
     cli("targets", "pause", "b")
-    paused = cli("drill", "g", "--within", "100s", expect=3).stdout
+    paused = cli("doctor", "--drill", "g", "--within", "100s", expect=3).stdout
     assert "b: paused by an operator" in paused
     assert "  godwit targets resume b --group g\n" in paused
     cli("targets", "resume", "b")
     break_store(tmp_path / "c")
-    failed = json.loads(cli("drill", "--within", "1s", "--json", expect=1).stdout)
+    failed = json.loads(cli("doctor", "--drill", "--within", "1s", "--json", expect=1).stdout)
     assert failed["report"]["result"] == "failed"
     assert "problems remain" in cli("jobs").stdout
     assert "there is no job 99" in cli("jobs", "cancel", "99", expect=4).stderr
@@ -111,8 +111,8 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     cli = daemon.start().wait_settled().cli
     first = cli("doctor", expect=3).stdout
     assert "WARNING   g: no drill has been run  [drill]\n" in first
-    assert "          do:  godwit drill g\n" in first
-    cli("drill")
+    assert "          do:  godwit doctor --drill g\n" in first
+    cli("doctor", "--drill")
     cli("jobs", "verify")
     status, body = daemon.request("POST", "/api/v1/doctor")
     assert status == 200, body
@@ -142,7 +142,7 @@ def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     assert daemon.status()["primary"] == "a"
     assert "switchover: a -> b done" in cli("switchover", "b", "--yes").stdout
     assert daemon.status()["primary"] == "b"
-    assert "b -> a done" in cli("failback", "--yes").stdout
+    assert "b -> a done" in cli("switchover", "--back", "--yes").stdout
     assert daemon.status()["primary"] == "a"
     eventually(lambda: daemon.status()["primary_health"] == "healthy")
     plan = cli("failover", "c", "--dry-run", "--yes").stdout
@@ -153,7 +153,7 @@ def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     assert daemon.status()["primary"] == "c"
     daemon.wait_settled()
     assert re.search(
-        r"\n  last failover: 20\S+Z; `godwit failback --group g` moves the primary back to a\n",
+        r"\n  last failover: 20\S+Z; `godwit switchover --back --group g` moves the primary back to a\n",
         cli("status", expect=1).stdout)
 
 
@@ -161,7 +161,7 @@ def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):
     cli, target = daemon.configure().start().cli, tmp_path / "b"
     daemon.put("k?mode=sync")
     cli("targets", "remove", "b", "--yes")
-    added = cli("targets", "add", "b", "--region", "far", "--priority", "7")
+    added = cli("targets", "add", "b", "--priority", "7")
     assert "also add the target to the config" not in added.stdout
     assert "did you mean 'c'?" in cli("targets", "add", "cc", expect=2).stderr
     daemon.wait_settled()

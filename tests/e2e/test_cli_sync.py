@@ -1,4 +1,4 @@
-"""`godwit sync`, `verify`, `repair` and `prune` between buckets and directories."""
+"""`godwit sync`, `verify` and `prune backups` between buckets and directories."""
 import json
 import os
 import random
@@ -107,7 +107,7 @@ def test_verify_finds_exactly_the_planted_differences(godwit, source, target):
     assert [found[name] for name in ("missing", "different", "extra", "same")] == [25, 50, 25, 225]
     assert found["requests"] <= 4
 
-    assert summary(godwit, "repair", source, target)["replicated"] == 75
+    assert summary(godwit, "verify", "--repair", source, target)["replicated"] == 75
     found = summary(godwit, "verify", "--level", "content", source, target, expect=1)
     assert (found["same"], found["extra"]) == (300, 25)
 
@@ -136,15 +136,15 @@ def test_prune_uses_the_creation_time_and_not_the_upload_time(godwit, target, tm
         os.utime(write_file(tmp_path / f"t/{age}.bak"), (now - age * 86400,) * 2)
     os.utime(write_file(tmp_path / "t/deeper/old"), (0, 0))
     godwit("sync", "t", target)
-    assert_error(godwit("prune", target, "--yes", expect=2), "no retention rule specified")
-    assert_error(godwit("prune", target, "--keep-daily", "3", expect=2), "--dry-run")
+    assert_error(godwit("prune", "backups", target, "--yes", expect=2), "no retention rule specified")
+    assert_error(godwit("prune", "backups", target, "--keep-daily", "3", expect=2), "--dry-run")
 
-    plan = godwit("prune", target, "--keep-daily", "3", "-n", "--json").stdout
+    plan = godwit("prune", "backups", target, "--keep-daily", "3", "-n", "--json").stdout
     verdicts = {each["key"]: each["verdict"] for each in map(json.loads, plan.splitlines())}
     assert verdicts == {f"{age}.bak": "keep" if age < 3 else "would_delete" for age in range(10)}
     assert len(target.keys()) == 11
 
-    godwit("prune", target, "--keep-daily", "3", "--include", "[5-9].bak", "--yes")
+    godwit("prune", "backups", target, "--keep-daily", "3", "--include", "[5-9].bak", "--yes")
     assert target.keys() == [f"{age}.bak" for age in range(8)] + ["deeper/old"]
-    godwit("prune", "t", "--keep-daily", "3", "--yes")
+    godwit("prune", "backups", "t", "--keep-daily", "3", "--yes")
     assert set(os.listdir(tmp_path / "t")) - {".godwit"} == {"0.bak", "1.bak", "2.bak", "deeper"}

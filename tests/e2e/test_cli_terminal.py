@@ -9,15 +9,15 @@ from support.buckets import MIB, only_on_ceph
 from support.commands import run_tool, write_file
 
 
-@pytest.mark.parametrize("command", ["sync", "copy", "verify", "repair", "gc", "ls", "cat", "get",
-                                     "put", "head", "rm", "bench-store", "completions"])
+@pytest.mark.parametrize("command", ["sync", "cp", "verify", "prune uploads", "ls", "cat", "rm",
+                                     "doctor", "bucket link", "config certificate"])
 def test_help_has_examples(godwit, command):
-    assert "Examples:" in godwit(command, "--help").stdout
+    assert "Examples:" in godwit(*command.split(), "--help").stdout
 
 
 def test_shell_completion(godwit):
     for shell in ("bash", "zsh", "fish"):
-        assert "godwit complete" in godwit("completions", shell).stdout
+        assert "godwit complete" in godwit("--completions", shell).stdout
     assert "--max-delete" in godwit("complete", "--", "sync", "--max").stdout
 
 

@@ -111,7 +111,7 @@ class Cluster:
         eventually(is_settled)
 
     def switch_to(self, name):
-        self.cli("nyc3", *(["failback"] if name == "sgp1" else ["switchover", name]), "--yes")
+        self.cli("nyc3", *(["switchover", "--back"] if name == "sgp1" else ["switchover", name]), "--yes")
         self.primary = name
         self.wait_for([name for name, node in self.nodes.items() if node.is_running()])
 
@@ -125,7 +125,7 @@ class Cluster:
 
     def configure_syd1(self):
         host = self["syd1"].host
-        printed = self.godwit("certificate", f"syd1={host}").stdout
+        printed = self.godwit("config", "certificate", f"syd1={host}").stdout
         tables = printed[printed.index("[nodes."):].replace("STORE", "syd1/objects")
         self.edit("[groups.main]", tables + "[groups.main]")
         self.edit("[nodes.syd1]", f'[nodes.syd1]\napi_listen = "{host}:7070"\ns3_listen = "{host}:9000"')
@@ -208,7 +208,7 @@ def test_the_generated_cluster_survives_the_loss_of_its_primary(cluster):
     client.put_object(Bucket="docs", Key="before", Body=b"1")
     # A region that was added but never started must not block the failover.
     cluster.configure_syd1()
-    cluster.cli("nyc3", "reload", "--all")
+    cluster.cli("nyc3", "config", "reload", "--all")
     cluster["sgp1"].kill()
     eventually(lambda: client.put_object(Bucket="docs", Key="after", Body=b"2"),
                ignoring=(client.exceptions.ClientError,))
@@ -231,7 +231,7 @@ def test_a_region_is_added_and_removed_without_a_failed_request(cluster, kind):
     with s3_load(cluster) as progress:
         progress()
         cluster.configure_syd1()
-        cluster.cli("nyc3", "reload", "--all")
+        cluster.cli("nyc3", "config", "reload", "--all")
         progress()
         cluster.launch("syd1")
         cluster.wait_logged(REGIONS, "a store has joined the group")
@@ -239,7 +239,7 @@ def test_a_region_is_added_and_removed_without_a_failed_request(cluster, kind):
         eventually(lambda: all((cluster.home / "syd1/objects/docs" / key).exists() for key in keys))
 
         cluster.config.write_text(three_regions)
-        cluster.cli("fra1", "reload", "--all")
+        cluster.cli("fra1", "config", "reload", "--all")
         cluster.wait_logged(REGIONS, "a store has left the group")
         progress()
         cluster["syd1"].kill()
@@ -260,24 +260,24 @@ def test_a_store_acknowledges_only_while_all_nodes_list_it(cluster):
     cluster.init("--mode", "sync").start()
     three_regions = cluster.config.read_text()
     cluster.configure_syd1()
-    cluster.cli("sgp1", "reload")
-    cluster.cli("nyc3", "reload")
+    cluster.cli("sgp1", "config", "reload")
+    cluster.cli("nyc3", "config", "reload")
     cluster.launch("syd1")
     eventually(lambda: "joining" in str(cluster.targets("sgp1")["syd1"]))
     assert acknowledgers() == {"nyc3", "fra1"}
-    cluster.cli("fra1", "reload")
+    cluster.cli("fra1", "config", "reload")
     cluster.wait_for(cluster.nodes)
     assert acknowledgers() == {"nyc3", "fra1", "syd1"}
 
     cluster.switch_to("syd1")
     cluster.config.write_text(three_regions)
-    assert "'syd1' is the primary" in cluster.cli("nyc3", "reload", expect=3)
+    assert "'syd1' is the primary" in cluster.cli("nyc3", "config", "reload", expect=3)
     cluster.switch_to("sgp1")
-    cluster.cli("nyc3", "reload")
+    cluster.cli("nyc3", "config", "reload")
     assert "syd1" in acknowledgers()
     assert "leaving" in str(cluster.targets("nyc3")["syd1"])
     cluster["syd1"].kill()
-    cluster.cli("nyc3", "reload", "--all")
+    cluster.cli("nyc3", "config", "reload", "--all")
     cluster.wait_for(REGIONS)
     assert acknowledgers() == {"nyc3", "fra1"}
 
@@ -288,7 +288,7 @@ def test_a_sync_group_keeps_its_last_target_until_the_replacement_joins(cluster)
     cluster.configure_syd1()
     cluster.drop("nyc3")
     cluster.drop("fra1")
-    cluster.cli("sgp1", "reload")
+    cluster.cli("sgp1", "config", "reload")
     status, body = cluster["sgp1"].request("PUT", MAIN + "/objects/docs/key", b"1")
     assert status == 200 and b'"acknowledged"' in body
     cluster.launch("syd1")
@@ -301,7 +301,7 @@ def test_the_first_primary_is_retired_while_the_primary_settings_differ(cluster)
     cluster.init().start()
     cluster.edit('primary = "sgp1"', 'primary = "nyc3"')
     cluster.edit('{ store = "nyc3" }', '{ store = "sgp1" }')
-    assert "godwit switchover nyc3" in cluster.cli("fra1", "reload", expect=3)
+    assert "godwit switchover nyc3" in cluster.cli("fra1", "config", "reload", expect=3)
     cluster["fra1"].kill()
     cluster.launch("fra1")
     eventually(lambda: "primary is 'nyc3' here" in cluster.cli("fra1", "status", expect=1))
@@ -310,7 +310,7 @@ def test_the_first_primary_is_retired_while_the_primary_settings_differ(cluster)
     cluster.primary = "nyc3"
     cluster.wait_for(REGIONS)
     cluster.drop("sgp1")
-    assert "'sgp1' stays in the group" in cluster.cli("nyc3", "reload", "--all")
+    assert "'sgp1' stays in the group" in cluster.cli("nyc3", "config", "reload", "--all")
     cluster.wait_for(["nyc3", "fra1"])
     cluster["sgp1"].kill()
     cluster["fra1"].put("docs/key", group=MAIN)
@@ -327,7 +327,8 @@ def test_every_admin_command_works_through_a_target(cluster):
     cluster.edit('store = "fra1" }', 'store = "fra1", max_retry_attempts = 1, retry_delay = "1h" }')
     cluster.start()
     nyc3, at_fra1 = cluster["nyc3"], cluster.home / "fra1/objects"
-    for command in ("targets", "events", "drill", "bucket list", "key list", "reload --all",
+    for command in ("targets", "status --events", "doctor --drill", "bucket list", "key list",
+                    "config reload --all",
                     "failover --pause", "failover --resume", "failover --history"):
         cli(*command.split())
     assert "fra1" in cli("doctor", "--at", "fra1", expect=(0, 1, 3))
@@ -336,11 +337,11 @@ def test_every_admin_command_works_through_a_target(cluster):
     for body in (b"old", b"new"):
         nyc3.put("docs/key", body, MAIN)
     old = nyc3.get_json(MAIN + "/versions?key=docs/key")["versions"][-1]["id"]
-    assert old in cli("versions", "main:docs/key")
+    assert old in cli("ls", "--versions", "main:docs/key")
     cli("restore", "main:docs/key", "--version", old, "--yes")
     assert cli("cat", "main:docs/key") == "old"
-    cli("purge", "--prefix", "main:docs/", "--before", "0s", "--yes")
-    assert old not in cli("versions", "main:docs/key")
+    cli("prune", "versions", "--prefix", "main:docs/", "--before", "0s", "--yes")
+    assert old not in cli("ls", "--versions", "main:docs/key")
     assert nyc3.request("POST", MAIN + "/replicate", {"key": "docs/key"})[0] == 202
 
     # Commands that run on another target's node.
@@ -415,4 +416,4 @@ new_buckets_in = "g"
     daemon.put("docs/k", b"1")
     url = daemon.get_json("/api/v1/node")["s3"]["url"]
     assert url.startswith("http://a.example:")
-    assert daemon.godwit("link", "g:docs/k", "--node", "a").stdout.startswith(f"{url}/docs/k?")
+    assert daemon.godwit("bucket", "link", "g:docs/k", "--node", "a").stdout.startswith(f"{url}/docs/k?")

@@ -84,7 +84,7 @@ def test_switchover_to_an_encrypted_store_and_back(daemon, godwit, ceph, bucket,
         for key, body in bodies.items():
             assert read_from_both_stores(daemon, key).count(body) == 2, key
 
-    keys = write_private(tmp_path / "keys", godwit("key", "new", "k1").stdout)
+    keys = write_private(tmp_path / "keys", godwit("key", "create", "--encryption", "k1").stdout)
     config = daemon.configure(stores=stores).config_path.read_text()
     daemon.write_config(config.replace(
         "[stores.b]\n", f'[stores.b]\ncompression = "zstd"\nencryption_key_file = "{keys}"\n'))

@@ -150,7 +150,7 @@ def test_the_compose_file_replicates_between_three_regions(tool, network, tmp_pa
     for container in nodes + members:
         container.start()
     assert_replicates(nodes, "/etc/godwit/ca.pem", secret)
-    eventually(lambda: nodes[0].run("godwit", "drill"), interval=0.5)
+    eventually(lambda: nodes[0].run("godwit", "doctor", "--drill"), interval=0.5)
 
 
 def project_volume(objects, volume, directory, owner):

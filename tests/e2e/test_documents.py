@@ -46,7 +46,7 @@ def test_manual_pages_pass_lint(godwit, tmp_path):
 
 def test_bash_completion_escapes_file_names(godwit, tmp_path):
     script = tmp_path / "completions.bash"
-    script.write_text(godwit("completions", "bash").stdout)
+    script.write_text(godwit("--completions", "bash").stdout)
     run("bash", "-n", script)
     (tmp_path / "a b").touch()
     env = {**os.environ, "PS1": "", "HISTFILE": "", "INPUTRC": os.devnull, "TERM": "dumb"}

@@ -261,7 +261,7 @@ def test_a_backup_survives_the_loss_of_the_primary_and_each_store_restores_it(
         assert "no errors were found" in debian.run(*restic, "check", "--read-data")
         assert gateway.daemon.wait_settled().stop() == 0
 
-    godwit("copy", gateway.stores["rocks"], tmp_path / "rocks-copy")
+    godwit("cp", gateway.stores["rocks"], tmp_path / "rocks-copy")
     for number, repository in enumerate((f"s3:{ceph.b.endpoint}/{bucket}", "dir", "rocks-copy")):
         debian.run("restic", "-r", repository, "--no-lock", "--no-cache", "restore", "latest",
                    "--target", f"back-{number}", **credentials_of(ceph.b))

@@ -240,7 +240,7 @@ def test_an_object_that_the_targets_reject_blocks_no_switchover_once_it_is_purge
             gateway.put("folder/", b"")
     gateway.s3.delete_object(Bucket="bucket", Key="folder/")
     now = instant_between_writes().isoformat(timespec="milliseconds")
-    gateway.daemon.cli("purge", "--prefix", "folder/", "--before", now, "--yes")
+    gateway.daemon.cli("prune", "versions", "--prefix", "folder/", "--before", now, "--yes")
     gateway.daemon.cli("switchover", "dir", "--yes")
 
 

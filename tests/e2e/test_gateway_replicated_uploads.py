@@ -108,7 +108,7 @@ def test_a_target_that_missed_parts_gets_the_object(gateway):
 def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
     upload = gateway.start().create_upload("k")
     etags = send_parts(gateway, upload)
-    godwit("gc", gateway.stores["dir"], "--older-than", "0s")
+    godwit("prune", "uploads", gateway.stores["dir"], "--older-than", "0s")
     gateway.assert_replicated("k", BODY, gateway.complete_upload(upload, etags))
 
 

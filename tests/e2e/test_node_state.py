@@ -46,11 +46,11 @@ def test_a_served_certificate_is_reported_until_its_renewal_is_loaded(gateway):
 
     issue("3")
     assert problems(daemon, "certificate") == [("certificate_expired", None)]
-    command(daemon, "reload")
+    command(daemon, "config reload")
     assert problems(daemon, "certificate") == [("certificate_expiring", None)]
     assert "[certificate_expiring]" in command(daemon, "doctor --no-probe", expect=None)
     issue("90")
-    command(daemon, "reload")
+    command(daemon, "config reload")
     assert problems(daemon, "certificate") == []
     assert metric(daemon, series) >= expired + 91 * 86400
 
@@ -81,7 +81,7 @@ def test_a_wrong_secret_is_reported_and_a_reload_corrects_it(gateway):
     assert metric(daemon, "godwit_secret_unreadable_records") == 1
 
     secret.write_text(OLD)
-    command(daemon, "reload")
+    command(daemon, "config reload")
     assert problems(daemon, "secret") == []
     client_of(gateway.endpoint, "app", key["secret"]).put_object(Bucket="bucket", Key="k")
 

@@ -61,7 +61,7 @@ def test_a_killed_or_frozen_primary_is_replaced_and_rejoins(regions, etcd):
     def check_rejoin_and_fail_back(body):
         assert eventually(lambda: read("sgp1", "after")) == body
         regions.wait_healthy()
-        eventually(lambda: "-> sgp1 done" in regions.cli("fra1", "failback", "--yes"))
+        eventually(lambda: "-> sgp1 done" in regions.cli("fra1", "switchover", "--back", "--yes"))
         regions.wait_healthy()
 
     regions.start(etcd)
@@ -193,9 +193,9 @@ def test_a_node_that_is_missing_from_the_other_configs_is_rejected(regions):
 def test_a_drill_at_any_daemon_covers_every_store(regions):
     regions.start(group=LONG_LEASE + SLOW_PRIMARY_TOLERANCE)
     for region in ("sgp1", "nyc3"):
-        assert regions.cli(region, "drill").count(" proven\n") == 3
+        assert regions.cli(region, "doctor", "--drill").count(" proven\n") == 3
     regions.cli("fra1", "targets", "pause", "fra1")
-    eventually(lambda: "fra1: paused by an operator" in regions.cli("sgp1", "drill"))
+    eventually(lambda: "fra1: paused by an operator" in regions.cli("sgp1", "doctor", "--drill"))
 
 
 def test_every_gateway_serves_a_multipart_upload_that_survives_a_failover(regions, etcd):

@@ -1,4 +1,4 @@
-"""`godwit purge`, which deletes older versions before they expire."""
+"""`godwit prune versions`, which deletes older versions before they expire."""
 import json
 
 from support.wait import eventually
@@ -17,13 +17,13 @@ def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
         daemon.put(key, b"current")
     daemon.wait_settled()
 
-    plan = daemon.cli("purge", "--before", "0s", "--prefix", "logs/").stdout
+    plan = daemon.cli("prune", "versions", "--before", "0s", "--prefix", "logs/").stdout
     assert "would delete 2 older versions (6 B per store)" in plan and "add --yes" in plan
-    assert "deleted 0 older versions" in daemon.cli("purge", "--before", "1h", "--yes").stdout
-    assert "deleted 0" in daemon.cli("purge", "--before=0s", "--prefix=report/", "--yes").stdout
+    assert "deleted 0 older versions" in daemon.cli("prune", "versions", "--before", "1h", "--yes").stdout
+    assert "deleted 0" in daemon.cli("prune", "versions", "--before=0s", "--prefix=report/", "--yes").stdout
     assert older_versions(daemon, "a") == ["logs/1", "logs/2", "report"]
 
-    done = daemon.cli("purge", "--before", "0s", "--prefix", "g:logs/", "--yes", "--json")
+    done = daemon.cli("prune", "versions", "--before", "0s", "--prefix", "g:logs/", "--yes", "--json")
     assert json.loads(done.stdout)["versions"] == 2
     daemon.wait_settled()
     for store in "abc":
@@ -32,7 +32,7 @@ def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
 
     assert daemon.stop() == 0
     daemon.configure().start()  # Without keep_versions, no version expires any more.
-    assert "deleted 1 older version " in daemon.cli("purge", "--before", "0s", "--yes").stdout
+    assert "deleted 1 older version " in daemon.cli("prune", "versions", "--before", "0s", "--yes").stdout
     assert older_versions(daemon, "a") == []
 
 
@@ -42,7 +42,7 @@ def test_a_target_that_missed_the_purge_does_not_bring_the_versions_back(daemon)
     daemon.wait_settled()
     daemon.cli("targets", "pause", "b")
     daemon.put("k", b"current")
-    assert "deleted 1 older version " in daemon.cli("purge", "--before", "0s", "--yes").stdout
+    assert "deleted 1 older version " in daemon.cli("prune", "versions", "--before", "0s", "--yes").stdout
     daemon.cli("targets", "resume", "b")
     daemon.wait_settled()
     assert older_versions(daemon, "b") == []

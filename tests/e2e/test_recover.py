@@ -39,7 +39,7 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
     with serving(godwit, *re.search("`godwit serve (--.*?)`", page)[1].split(), *ports) as access:
         wait_until_well(godwit, access)
         # Create the buckets in a later epoch than the first.
-        for command in (("switchover", "objects-2"), ("failback",)):
+        for command in (("switchover", "objects-2"), ("switchover", "--back")):
             godwit(*command, "--yes", "--config", access["config"])
         keys = fill(godwit, access)
         client_for(access).put_object(Bucket="site", Key="a", Body=b"file")

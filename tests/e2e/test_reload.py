@@ -1,4 +1,4 @@
-"""`godwit reload`, and the spellings of secrets, with a running daemon."""
+"""`godwit config reload`, and the spellings of secrets, with a running daemon."""
 import json
 
 from support.wait import eventually
@@ -14,17 +14,17 @@ def stores(daemon, names):
 
 def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     daemon.configure().start().wait_settled()
-    assert daemon.cli("reload").stdout == "The config is unchanged.\n"
+    assert daemon.cli("config", "reload").stdout == "The config is unchanged.\n"
     daemon.configure(stores=stores(daemon, "abd"), group='mode = "sync"\n',
                      api='operate_token = "the-operate-token"\n')
-    lines = daemon.cli("reload", "--dry-run", expect=1).stdout.splitlines()
+    lines = daemon.cli("config", "reload", "--dry-run", expect=1).stdout.splitlines()
     assert {"would apply    api.operate_token", "needs restart  groups.g.mode"} <= set(lines)
     assert lines[-1].startswith("note           'c' stays in the group")
-    plan = json.loads(daemon.cli("reload", "--dry-run", "--json", expect=1).stdout)
+    plan = json.loads(daemon.cli("config", "reload", "--dry-run", "--json", expect=1).stdout)
     assert targets_of(daemon) == ["b", "c"]
     assert "reloaded" not in daemon.log()
 
-    assert json.loads(daemon.cli("reload", "--json", expect=1).stdout) == {**plan, "dry_run": False}
+    assert json.loads(daemon.cli("config", "reload", "--json", expect=1).stdout) == {**plan, "dry_run": False}
     daemon.token = "the-operate-token"
     eventually(lambda: targets_of(daemon) == ["b", "d"])
 
@@ -32,18 +32,18 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
 def test_a_dry_run_revokes_no_access_key(gateway):
     daemon = gateway.start().daemon
     daemon.write_config(daemon.config_path.read_text().replace('secret_key = "', 'secret_key = "x'))
-    assert "would apply    s3.keys." in daemon.cli("reload", "--dry-run").stdout
+    assert "would apply    s3.keys." in daemon.cli("config", "reload", "--dry-run").stdout
     gateway.put("key")
 
 
 def test_each_kind_of_error_has_its_exit_code(daemon):
     daemon.configure(stores=stores(daemon, "ab")).start()
     daemon.configure(group='mod = "sync"\n')
-    assert "'mod' is not a key" in daemon.cli("reload", expect=2).stderr
+    assert "'mod' is not a key" in daemon.cli("config", "reload", expect=2).stderr
     daemon.configure(stores={**stores(daemon, "a"), "renamed": f"file://{daemon.home}/b"})
-    assert "failed         groups.g.targets.renamed." in daemon.cli("reload", expect=3).stdout
+    assert "failed         groups.g.targets.renamed." in daemon.cli("config", "reload", expect=3).stdout
     daemon.kill()
-    daemon.cli("reload", expect=4)
+    daemon.cli("config", "reload", expect=4)
     assert daemon.cli("status", "--ready", expect=1).stdout.startswith("not ready: ")
 
 
@@ -51,17 +51,17 @@ def test_the_first_primary_is_retired_after_a_switchover(daemon):
     group = 'mode = "semi_sync"\n'
     daemon.configure(group=group).start().wait_settled()
     daemon.configure(stores=stores(daemon, "bc"), group=group)
-    assert "godwit switchover b" in daemon.cli("reload", expect=3).stdout
+    assert "godwit switchover b" in daemon.cli("config", "reload", expect=3).stdout
     assert targets_of(daemon) == ["b", "c"]
 
     daemon.cli("switchover", "b", "--yes")
-    plan = json.loads(daemon.cli("reload", "--dry-run", "--json").stdout)
+    plan = json.loads(daemon.cli("config", "reload", "--dry-run", "--json").stdout)
     assert daemon.status()["configured_primary"] == "a"
-    assert json.loads(daemon.cli("reload", "--json").stdout) == {**plan, "dry_run": False}
+    assert json.loads(daemon.cli("config", "reload", "--json").stdout) == {**plan, "dry_run": False}
     assert daemon.status()["configured_primary"] == "b"
     eventually(lambda: targets_of(daemon) == ["c"])
     daemon.put("key")
-    assert daemon.cli("reload").stdout == "The config is unchanged.\n"
+    assert daemon.cli("config", "reload").stdout == "The config is unchanged.\n"
     daemon.stop()
     daemon.start().put("key")
 
@@ -70,7 +70,7 @@ def test_the_first_primary_can_stay_as_a_target(daemon):
     daemon.configure().start().wait_settled().cli("switchover", "b", "--yes")
     daemon.configure(primary="b")
     daemon.write_config(daemon.config_path.read_text().replace('"a" }', '"a", workers = 3 }'))
-    daemon.cli("reload")
+    daemon.cli("config", "reload")
     assert [target["workers"] for target in daemon.status()["targets"]] == [3, 768]
     eventually(lambda: daemon.cli("status"))
 
@@ -79,5 +79,5 @@ def test_a_new_primary_setting_needs_a_restart_with_detect_changes(daemon):
     group = 'detect_changes = "scan"\n'
     daemon.configure(group=group).start().wait_settled().cli("switchover", "b", "--yes")
     daemon.configure(stores=stores(daemon, "bc"), group=group)
-    assert "because `detect_changes`" in daemon.cli("reload", expect=1).stdout
+    assert "because `detect_changes`" in daemon.cli("config", "reload", expect=1).stdout
     assert targets_of(daemon) == ["a", "c"]

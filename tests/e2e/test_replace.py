@@ -93,4 +93,4 @@ def test_a_target_is_replaced_with_another_store(daemon):
     assert "Edit the config" in daemon.cli("targets", "replace", "b", "--with", "c", "--yes").stdout
     put_eventually(daemon, "after")
     eventually(lambda: list(targets_of(daemon)) == ["c"] and (daemon.home / "c/before").exists())
-    daemon.configure(stores=stores(daemon, "ac"), group=SEMI_SYNC).cli("reload")
+    daemon.configure(stores=stores(daemon, "ac"), group=SEMI_SYNC).cli("config", "reload")

@@ -67,7 +67,7 @@ source_profile = process
 
     def put(expect=0, **variables):
         unset = dict.fromkeys(("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_CONFIG_FILE"))
-        return godwit("put", "keys.json", minio.store_url.replace("?", "/k?"), expect=expect,
+        return godwit("cp", "keys.json", minio.store_url.replace("?", "/k?"), expect=expect,
                       env={**unset, "AWS_ENDPOINT_URL_STS": minio.url, **variables})
 
     put(AWS_PROFILE="process")

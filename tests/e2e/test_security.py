@@ -151,7 +151,7 @@ def test_a_stalled_upload_does_not_block_a_switchover(gateway, hold, port):
                         headers={**daemon.authorization(), "Content-Length": 1 << 30})
             connection = api.sock
         connection.sendall(bytes(30 * MIB))  # More than the buffers hold, so the write has begun.
-        move = {"to": "dir2", "dry_run": False, "patience": "1s"}
+        move = {"to": "dir2", "dry_run": False, "max_wait": "1s"}
         eventually(lambda: daemon.request("POST", f"{GROUP}/switchover", move)[0] == 200)
         assert connection.recv(12) == b"HTTP/1.1 503"
     with raises_s3_error(404, "NoSuchKey"):

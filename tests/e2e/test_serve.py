@@ -31,6 +31,20 @@ def test_a_store_that_is_appended_later_is_filled_and_the_credentials_stay(godwi
         assert client_for(access).list_buckets()["Buckets"] == []
 
 
+def test_other_commands_find_the_daemon_without_a_variable(godwit, ports):
+    with serving(godwit, "a", "b", "--data-dir", "elsewhere", *ports) as access:
+        godwit("bucket", "create", "photos")
+        godwit("cp", "-", "main:photos/k", input="1")
+        assert read(access, "k") == b"1"
+        assert godwit("ls").stdout == "main:\n"
+        others = [f"--{name}=127.0.0.1:{reserve_port()}" for name in ("listen", "api-listen")]
+        with godwit.background("serve", "--json", "c", *others, stderr=subprocess.DEVNULL) as second:
+            second.stdout.readline()
+            assert_error(godwit("rm", "main:photos/k", expect=2), "--config", access["config"])
+        assert godwit("cat", "main:photos/k").stdout == "1", "a killed daemon is forgotten"
+    godwit("cat", "main:photos/k", expect=2)
+
+
 def read(access, key):
     return client_for(access).get_object(Bucket="photos", Key=key)["Body"].read()
 
@@ -109,8 +123,8 @@ def test_the_certificates_of_all_nodes_cover_the_shared_name(godwit):
     assert "is not a DNS name" in godwit(*init, "s3.test,DNS:other", expect=2).stderr
     assert not (godwit.home / "ca.key").exists()
     godwit(*init, "s3.test")
-    godwit("certificate", "a=a.test")  # A renewal keeps the name, and a new node gets it too.
-    godwit("certificate", "d=d.test")
+    godwit("config", "certificate", "a=a.test")  # A renewal keeps the name, and a new node gets it too.
+    godwit("config", "certificate", "d=d.test")
     for node in "abcd":
         assert covers(f"{node}/node.pem", "s3.test") and covers(f"{node}/node.pem", f"{node}.test")
     assert covers("a/etcd.pem", "a.test") and not covers("a/etcd.pem", "s3.test")

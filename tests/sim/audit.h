@@ -56,7 +56,8 @@ struct Known {
 [[nodiscard]] std::vector<std::string> judge(const Audit& audit, const Sides& sides,
                                              const Known& known);
 
-/// The incomplete uploads and temporary files before and after a garbage collection (`godwit gc`).
+/// The incomplete uploads and temporary files before and after a garbage collection (`godwit prune
+/// uploads`).
 struct Sweep {
   transfer::Run run = transfer::Run::real;
   WallTime surely_old{};    ///< uploads started by this time are old enough to collect

@@ -58,7 +58,7 @@ struct Audits {
   double damage = 0;  ///< external writers corrupt, change and delete target objects
   double verify = 0;
   double repair = 0;
-  double gc = 0;             ///< `godwit gc` of abandoned uploads; half overlap a `godwit sync`
+  double gc = 0;  ///< `godwit prune uploads` of abandoned uploads; half overlap a `godwit sync`
   Duration longest_pause{};  ///< maximum pause between runs, so that uploads get old enough for gc
 };
 

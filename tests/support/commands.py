@@ -48,4 +48,4 @@ def read_tree(root):
 
 def write_key_file(godwit, key_name):
     """Writes an encryption key file with one new key, and returns its path."""
-    return write_private(godwit.home / "keys", godwit("key", "new", key_name).stdout)
+    return write_private(godwit.home / "keys", godwit("key", "create", "--encryption", key_name).stdout)

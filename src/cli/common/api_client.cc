@@ -32,6 +32,8 @@ Error error_of(const Program& program, unsigned status, const ApiClient::Json& r
   }
   const auto text = [&reply](const char* name) { return reply.value(name, ""); };
   Error error(enum_from_name(text("code"), Code::internal, Code::internal), text("message"));
+  // The keys of older versions, upload parts and settings mean nothing to a user.
+  const std::string key = text("key");
   // Replace the API's hint about the Authorization header with one for CLI users.
   const bool no_token = status == 401;
   return std::move(error)
@@ -42,7 +44,7 @@ Error error_of(const Program& program, unsigned status, const ApiClient::Json& r
       .at({.region = text("region"),
            .store = text("store"),
            .operation = text("operation"),
-           .key = text("key")});
+           .key = key.starts_with(".godwit/") ? "" : key});
 }
 
 Result<std::string> find_token(World& world, const Program& program, const std::string& file) {

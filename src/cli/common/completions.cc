@@ -89,7 +89,7 @@ Candidates candidates_of(const CLI::App& app, const ConfiguredNames& names,
 // Without candidates, the shells fall back to file name completion, which handles quoting.
 
 constexpr const char* kBash =
-    R"(# bash completion of @NAME@: @NAME@ completions bash > /etc/bash_completion.d/@NAME@
+    R"(# bash completion of @NAME@: @NAME@ --completions bash > /etc/bash_completion.d/@NAME@
 _@NAME@() {
   COMPREPLY=()
   # An object key follows "STORE:". bash splits words at the colon.
@@ -140,14 +140,14 @@ Task<int> complete(Invocation& session, const CLI::App& app, ConfiguredNames nam
   co_return kDone;
 }
 
-Task<int> print_completion_script(Invocation& session, std::string shell) {
+std::string completion_script(const std::string& program, const std::string& shell) {
   constexpr std::string_view kName = "@NAME@";
   std::string script = shell == "bash" ? kBash : shell == "zsh" ? kZsh : kFish;
   for (std::size_t at = 0; (at = script.find(kName)) != std::string::npos;) {
-    script.replace(at, kName.size(), session.program().name);
+    script.replace(at, kName.size(), program);
   }
-  print(session, script);
-  co_return kDone;
+  script.pop_back();
+  return script;
 }
 
 }  // namespace godwit::cli

@@ -24,22 +24,20 @@ using ConfiguredNames =
 /// Prints the completions of the last of `words`.
 [[nodiscard]] Task<int> complete(Invocation& session, const CLI::App& app, ConfiguredNames names,
                                  std::vector<std::string> words);
-[[nodiscard]] Task<int> print_completion_script(Invocation& session, std::string shell);
+/// Returns the script for bash, zsh or fish, without its final line break.
+[[nodiscard]] std::string completion_script(const std::string& program, const std::string& shell);
 
-/// Adds `completions` and the hidden command `complete`.
+/// Adds the option `--completions` and the hidden command `complete`.
 template <class S>
 void add_completions(CLI::App& app, std::function<Task<int>(S&)>& chosen,
                      Candidates (*names)(S&, const CLI::App&, const CLI::Option&)) {
-  const auto shell = std::make_shared<std::string>();
-  CLI::App& command = *app.add_subcommand("completions", "print a shell completion script");
-  command.add_option("SHELL", *shell, "bash, zsh or fish")
-      ->required()
+  // As for --version, CLI11 prints the text and requires no command.
+  const auto print_script = [&app](const std::string& shell) {
+    throw CLI::CallForVersion(completion_script(app.get_name(), shell), 0);
+  };
+  app.add_option_function<std::string>("--completions", print_script,
+                                       "print the completion script for bash, zsh or fish")
       ->check(CLI::IsMember({"bash", "zsh", "fish"}));
-  command.footer(fmt::format("\nExamples:\n  {0} completions bash > /etc/bash_completion.d/{0}",
-                             app.get_name()));
-  command.callback([&chosen, shell] {
-    chosen = [shell](S& session) { return print_completion_script(session, *shell); };
-  });
 
   const auto words = std::make_shared<std::vector<std::string>>();
   CLI::App& hidden = *app.add_subcommand("complete", "print the completions of the last word");

@@ -7,7 +7,7 @@
 
 namespace godwit::cli {
 
-/// Process exit codes, documented in `--help` and docs/reference/cli.md.
+/// Process exit codes, documented in `godwit help exit-codes` and docs/reference/cli.md.
 enum ExitCode : int {
   kDone = 0,         ///< success, or no differences
   kDifferences = 1,  ///< verify found differences, or a daemon needs attention

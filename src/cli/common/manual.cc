@@ -58,7 +58,7 @@ std::string usage(const CLI::App& command) {
   if (!commands_of(command).empty()) text += " COMMAND";
   for (const CLI::Option* option : command.get_options()) {
     if (!option->get_positional()) continue;
-    const std::string name = option->get_name();
+    const std::string name = option->get_name(/*positional=*/true);
     text += option->get_required() ? " " + name : fmt::format(" [{}]", name);
   }
   return text;

@@ -14,41 +14,36 @@
 namespace godwit::cli {
 namespace {
 
-/// Rewrites CLI11's "argument not expected" error to name the unknown word and suggest a fix.
+/// Returns an error with a suggestion if parsing found an unknown word in the place of a command.
+std::optional<std::string> unknown_command(const CLI::App& app) {
+  const std::vector<std::string> unknown = app.remaining(/*recurse=*/true);
+  std::vector<std::string> commands;
+  for (const CLI::App* command : parsed_command(app).get_subcommands({})) {
+    if (!command->get_group().empty()) commands.push_back(command->get_name());
+  }
+  if (commands.empty() || unknown.empty() || unknown.front().starts_with('-')) return std::nullopt;
+  return fmt::format("'{}' is not a command ({})", unknown.front(),
+                     suggest(unknown.front(), commands));
+}
+
+/// Rewrites CLI11's "argument not expected" error to name the unknown option and suggest a fix.
 std::string explain(const CLI::App& app, const CLI::ParseError& error,
                     const std::vector<std::string>& arguments) {
-  std::string text = error.what();
-  const CLI::App* used = &app;
-  std::size_t after = 0;  // index of the argument after the name of `used`
-  for (std::size_t i = 0; i < arguments.size(); ++i) {
-    if (const CLI::App* command = find_subcommand(*used, arguments[i])) {
-      used = command;
-      after = i + 1;
-    }
-  }
-  std::vector<std::string> commands;
-  for (const CLI::App* command : used->get_subcommands({})) commands.push_back(command->get_name());
+  const CLI::App& used = parsed_command(app);
   std::vector<std::string> flags;
-  for (const CLI::App* source : {&app, used}) {
+  for (const CLI::App* source : {&app, &used}) {
     for (const CLI::Option* option : source->get_options()) {
       for (const std::string& name : option->get_lnames()) flags.push_back("--" + name);
     }
   }
   for (const std::string& argument : arguments) {
-    if (!argument.starts_with("--")) {
-      const bool first = !commands.empty() && &argument == arguments.data() + after;
-      if (first)
-        return fmt::format("'{}' is not a command ({})", argument, suggest(argument, commands));
-      continue;
-    }
     const std::string name = argument.substr(0, argument.find('='));
-    if (std::ranges::find(flags, name) == flags.end()) {
-      const auto near = nearest(name, flags);
-      text = fmt::format("'{}' is not an option of {}", name, used->get_name());
-      return near ? fmt::format("{} (did you mean '{}'?)", text, *near) : text;
-    }
+    if (!name.starts_with("--") || std::ranges::count(flags, name) > 0) continue;
+    const auto near = nearest(name, flags);
+    const std::string text = fmt::format("'{}' is not an option of {}", name, used.get_name());
+    return near ? fmt::format("{} (did you mean '{}'?)", text, *near) : text;
   }
-  return text;
+  return error.what();
 }
 
 }  // namespace
@@ -102,11 +97,15 @@ std::optional<int> parse_arguments(CLI::App& app, const std::vector<std::string>
     return kUsage;
   }
   std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
+  if (reversed.back() == "version") reversed.back() = "--version";
+  if (reversed.back() == "help") reversed.back() = "--help";
   try {
     app.parse(reversed);
   } catch (const CLI::ParseError& error) {
-    if (error.get_exit_code() == 0) return app.exit(error, streams.out, streams.err);
-    streams.err << app.get_name() << ": " << explain(app, error, arguments) << "\n";
+    const std::optional<std::string> unknown = unknown_command(app);
+    if (!unknown && error.get_exit_code() == 0) return app.exit(error, streams.out, streams.err);
+    streams.err << app.get_name() << ": " << unknown.value_or(explain(app, error, arguments))
+                << "\n";
     return kUsage;
   }
   return std::nullopt;
@@ -122,8 +121,13 @@ int finish_output(const Program& program, int exit_code, const Streams& streams)
 
 const CLI::App* find_subcommand(const CLI::App& parent, const std::string& name) {
   const std::vector<const CLI::App*> commands = parent.get_subcommands({});
-  const auto found = std::ranges::find(commands, name, &CLI::App::get_name);
+  const auto found = std::ranges::find_if(
+      commands, [&name](const CLI::App* command) { return command->check_name(name); });
   return found == commands.end() ? nullptr : *found;
+}
+
+const CLI::App& parsed_command(const CLI::App& app) {
+  return app.get_subcommands().empty() ? app : parsed_command(*app.get_subcommands().front());
 }
 
 }  // namespace godwit::cli

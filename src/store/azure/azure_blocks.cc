@@ -202,7 +202,8 @@ Task<PutResult> complete_upload(const Context& context, Client& client, const Up
   call.headers.add(fmt::format("x-ms-meta-{}", kPartsEtagName), etag.to_text());
   GODWIT_CO_CHECK(co_await client.add_condition(context, options, call));
   GODWIT_CO_TRY(PutResult stored, co_await commit(context, client, call, blocks, etag.etag));
-  // The object exists, so a failure must not fail the call. `godwit gc` removes a leftover record.
+  // The object exists, so a failure must not fail the call. `godwit prune uploads` removes a
+  // leftover record.
   std::ignore = co_await delete_record(context, client, upload.id);
   co_return stored;
 }

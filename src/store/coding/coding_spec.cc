@@ -40,7 +40,8 @@ const std::vector<OptionInfo>& coding_options() {
        {}},
       {"compression_min_size", "smaller objects are not compressed", "4KiB", {}},
       {"encryption_key_file",
-       "key file (`godwit key new`): the first key encrypts new objects, and every key in the "
+       "key file (`godwit key create --encryption`): the first key encrypts new objects, and every "
+       "key in the "
        "file can decrypt; a relative path is resolved against "
        "`$CREDENTIALS_DIRECTORY`",
        "no encryption",

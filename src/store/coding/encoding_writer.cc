@@ -215,7 +215,8 @@ Task<PutResult> EncodingWriter::put_coded(const Context& context, const std::str
   }
   if (stored) co_return plaintext_result(*stored, options.content_etag, coded.md5());
   if (stored.error().outcome() != Outcome::unknown) {
-    // Abort the multipart upload even after cancellation. On failure, `godwit gc` cleans up later.
+    // Abort the multipart upload even after cancellation. On failure, `godwit prune uploads` cleans
+    // up later.
     const Context last = Context(world_).with_timeout(kAbortTimeout);
     (void)co_await coded.abort(last);
   }

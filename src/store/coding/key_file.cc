@@ -23,7 +23,7 @@ Result<MasterKey> parse_key(const std::string& line) {
   const auto bytes = from_base64(base64);
   if (!bytes || bytes->size() != kKeySize || !more.empty()) {
     return fail(Error(Code::invalid_argument, fmt::format("key '{}' is not 32 bytes in Base64", id))
-                    .with_hint("`godwit key new` prints a valid line"));
+                    .with_hint("`godwit key create --encryption` prints a valid line"));
   }
   MasterKey key;
   key.id = id;
@@ -73,7 +73,7 @@ Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
   }
   if (!ring.keys_.empty()) return ring;
   return fail(Error(Code::invalid_argument, file + " has no key")
-                  .with_hint("add the line that `godwit key new` prints"));
+                  .with_hint("add the line that `godwit key create --encryption` prints"));
 }
 
 Result<const MasterKey*> KeyRing::find(const std::string& id) const {
@@ -91,8 +91,10 @@ Result<KeyRing> load_keys(World& world, const std::string& file) {
   const auto read = guarded ? read_file_if_there : read_secret_if_there;
   GODWIT_TRY(const auto text, read(world.disk(), path, kLargestFile));
   if (!text) {
-    return fail(Error(Code::invalid_argument, path + " does not exist")
-                    .with_hint("create the file with `godwit key new > FILE` and keep a backup"));
+    return fail(
+        Error(Code::invalid_argument, path + " does not exist")
+            .with_hint(
+                "create the file with `godwit key create --encryption > FILE` and keep a backup"));
   }
   return KeyRing::parse(*text, path);
 }

@@ -205,7 +205,7 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: the primary was replaced"
-              action: "`godwit events --group g` lists the writes at risk. Once the old primary is back and has caught up, run `godwit failback --group g`."
+              action: "`godwit status --events --group g` lists the writes at risk. Once the old primary is back and has caught up, run `godwit switchover --back --group g`."
       - {eval_time: 40m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 8m
         alertname: GodwitPrimaryUnhealthy
@@ -317,7 +317,7 @@ tests:
           - exp_labels: {severity: ticket, setting: s3.certificate_file}
             exp_annotations:
               summary: "the certificate of s3.certificate_file expires within 14 days"
-              action: "Renew the certificate, then run `godwit reload`."
+              action: "Renew the certificate, then run `godwit config reload`."
       - {eval_time: 90m, alertname: GodwitCertificateExpired, exp_alerts: []}
       - eval_time: 125m
         alertname: GodwitCertificateExpired
@@ -325,7 +325,7 @@ tests:
           - exp_labels: {severity: page, setting: s3.certificate_file}
             exp_annotations:
               summary: "the certificate of s3.certificate_file has expired"
-              action: "Renew the certificate, then run `godwit reload`."
+              action: "Renew the certificate, then run `godwit config reload`."
   - name: a node gets a wrong cluster secret
     interval: 1m
     input_series:
@@ -339,7 +339,7 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations:
               summary: "the cluster secret does not match the stored access keys, policies or ACLs"
-              action: "Add the original secret to `cluster_secret`, then run `godwit reload`."
+              action: "Add the original secret to `cluster_secret`, then run `godwit config reload`."
       - {eval_time: 5m, alertname: GodwitClusterSecretDiffers, exp_alerts: []}
       - eval_time: 10m
         alertname: GodwitClusterSecretDiffers
