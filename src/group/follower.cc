@@ -278,7 +278,7 @@ bool Follower::may_start() const {
 /// Returns true if the peer's change feed has unread entries and a page should be read now.
 bool Follower::should_read() const {
   // A window that has grown would run empty during the round trip for the next page.
-  const std::size_t ahead = window_.size() - kMinCopyWindow;
+  const std::size_t ahead = std::max(window_.size(), kMinCopyWindow) - kMinCopyWindow;
   if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now(), ahead);
   return !is_provisional_ && queue_.empty() && !covers_clock_of(member_, peer_);
 }

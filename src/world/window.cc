@@ -14,6 +14,10 @@ constexpr double kNoQueueing = 1.25;
 constexpr double kWantedQueueing = 1.5;
 /// An operation may hold two connections or files, and several windows share a process.
 constexpr std::size_t kOpenFilesPerSlot = 16;
+/// A small operation that takes this long shows a queue in which later ones may time out. Their
+/// repetitions would lengthen that queue, so the window shrinks at once, down to `kCongestedSize`.
+constexpr Duration kCongestedDuration = std::chrono::seconds(10);
+constexpr std::size_t kCongestedSize = 8;
 
 /// The state of one call of Window::for_each.
 struct WindowedCalls {
@@ -45,7 +49,7 @@ std::size_t Window::max_size(World& world) {
 }
 
 bool Window::has_room() const {
-  return in_flight_ < min_size_ || (in_flight_ < size_ && buffered_ < kBudget);
+  return in_flight_ < size_ && (in_flight_ < min_size_ || buffered_ < kBudget);
 }
 
 Window::Slot Window::begin(Bytes size) {
@@ -58,9 +62,16 @@ void Window::end(const Slot& slot, const Result<void>& result) {
   buffered_ -= std::min(slot.size, kMaxBuffer);
   --in_flight_;
   if (slot.size > kMaxBuffer) return;  // the duration depends on the size, and shows no queueing
+  const Duration elapsed = world_.mono_now() - slot.begun;
+  // A failure proves no congestion, because a few keys that hang must not hold up the others.
+  if (result && elapsed > kCongestedDuration) {
+    size_ = std::max(size_ / 2, std::min(size_, kCongestedSize));
+    round_ = Round();
+    return;
+  }
   if (result) {
     ++round_.succeeded;
-    round_.elapsed += world_.mono_now() - slot.begun;
+    round_.elapsed += elapsed;
   } else if (result.error().code() == Code::throttled || result.error().code() == Code::timed_out) {
     round_.was_refused = true;
   }
@@ -73,9 +84,13 @@ void Window::resize(const Round& round) {
     const Duration mean =
         std::max(round.elapsed / static_cast<Duration::rep>(round.succeeded), Duration(1));
     // If the link or the kind of work becomes slower, the window shrinks and then measures again.
-    unloaded_ = size_ == min_size_ ? mean : std::min(unloaded_, mean);
+    unloaded_ = size_ <= min_size_ ? mean : std::min(unloaded_, mean);
     const double slowdown = std::chrono::duration<double>(mean) / unloaded_;
     factor = slowdown < kNoQueueing ? 2 : std::max(factor, kWantedQueueing / slowdown);
+  }
+  if (size_ < min_size_) {
+    size_ = std::min(min_size_, 2 * size_);  // the congestion has ended
+    return;
   }
   if (factor > 1 && !round.was_full) return;
   const auto wanted = static_cast<std::size_t>(static_cast<double>(size_) * factor);

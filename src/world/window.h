@@ -27,7 +27,7 @@ class Window {
   /// Returns the maximum size of a window: `kMaxSize`, unless the process may open few files.
   [[nodiscard]] static std::size_t max_size(World& world);
 
-  /// The window starts at `min_size`, and never becomes smaller.
+  /// The window starts at `min_size`, and is smaller only while operations take over 10 seconds.
   explicit Window(World& world, std::size_t min_size = kMinSize)
       : world_(world), min_size_(min_size), size_(min_size) {}
 

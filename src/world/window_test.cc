@@ -66,6 +66,20 @@ TEST_F(WindowTest, grows_again_after_the_link_has_become_slower) {
   EXPECT_GE(peak_, 256U);
 }
 
+TEST_F(WindowTest, a_queue_that_nears_the_timeouts_shrinks_the_window_below_its_usual_size) {
+  Window copies(world_, 64);
+  const auto work = [this](std::size_t) { return request(); };
+  threads_.set_limit(1);
+  latency_ = 1500ms;  // the last of 64 requests would wait for 96 seconds
+  ASSERT_TRUE(test::run_task(world_, copies.for_each(100, work)));
+  peak_ = 0;
+  ASSERT_TRUE(test::run_task(world_, copies.for_each(100, work)));
+  EXPECT_LE(peak_ * latency_, 30s);
+  threads_.set_limit(10'000);
+  ASSERT_TRUE(test::run_task(world_, copies.for_each(200, work)));
+  EXPECT_GE(peak_, 64U);
+}
+
 TEST_F(WindowTest, does_not_grow_without_enough_work) {
   for (int i = 0; i < 10; ++i) ASSERT_TRUE(send(10));
   EXPECT_EQ(window_.size(), Window::kMinSize);
