@@ -39,9 +39,11 @@ void finish_import(Fields& fields, const Fields& before,
                    const std::vector<std::string>& not_imported) {
   if (import_field(fields, kImportField) == import_field(before, kImportField))
     fields[kImportField] = kImportDone;
+  const std::string losses = fmt::to_string(fmt::join(not_imported, "\n"));
+  if (losses == import_field(fields, kLossesField)) return;  // they stay accepted
   fields.erase(kAcceptedField);
   fields.erase(kLossesField);
-  if (!not_imported.empty()) fields[kLossesField] = fmt::to_string(fmt::join(not_imported, "\n"));
+  if (!losses.empty()) fields[kLossesField] = losses;
 }
 
 std::vector<std::string> not_imported_of(const Fields& fields) {

@@ -144,6 +144,10 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     old.put_object_legal_hold(Bucket="locked", Key="free", LegalHold={"Status": "ON"})
     daemon.cli("bucket", "import", "locked")
     eventually(lambda: s3.head_object(Bucket="locked", Key="free").get("ObjectLockLegalHoldStatus") == "ON")
+    # That import has found no new loss, so the old ones stay accepted.
+    daemon.cli("bucket", "import", "versioned", "--accept")
+    eventually(lambda: "importing" not in (now := attention(daemon))
+               and "for 'public', 'restricted'" in now["not_imported"] and "'versioned'" not in now["not_imported"])
 
 
 def test_a_client_that_creates_an_adopted_bucket_does_not_prevent_its_import(daemon, minio, old):
