@@ -30,7 +30,8 @@ constexpr const char* kExitCodesTopic = R"(Exit codes:
   0    success
   1    verify found differences, or status found a problem
   2    usage error
-  3    partial success: some objects failed, a listing was aborted or deletes were refused
+  3    partial success: some objects failed, a listing was aborted or deletes were refused;
+       doctor has warnings
   4    fatal error, or standard output could not be written
   5    serve or run: another process holds the port, the data_dir or the group
   6    verify found no difference, but could not prove every object equal

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <tuple>
 #include <utility>
 
@@ -112,9 +113,17 @@ void add_rclone(Config& config, World& world) {
 
 /// Makes the daemon that `read` describes the daemon of `config`.
 Result<void> use_daemon(Config& config, const config::Config& read) {
-  config.remotes.insert(read.stores.begin(), read.stores.end());
   config.groups.clear();
-  for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
+  for (const ReplicationConfig& group : read.groups) {
+    config.groups.push_back(group.name);
+    std::vector<std::string>& urls = config.store_urls[group.name] = {group.primary.url};
+    for (const ReplicaTarget& target : group.targets) urls.push_back(target.url);
+    for (const StoreConfig& replica : group.replicas) urls.push_back(replica.url);
+    std::erase(urls, "");
+  }
+  for (const auto& [name, spec] : read.stores) {
+    if (std::ranges::count(config.groups, name) == 0) config.remotes.emplace(name, spec);
+  }
   GODWIT_TRY(config.api, api_url(read.api));
   config.token = read.api.operate_token.empty() ? read.api.read_token : read.api.operate_token;
   const bool generates_token = read.s3 && read.api.operate_token.empty();
@@ -146,6 +155,33 @@ std::vector<std::string> served_configs(World& world) {
   return files;
 }
 
+/// Prefers the user's running `godwit serve` to the daemon of `found`, a config that the user has
+/// not chosen. If that daemon has run on this machine too, the user must choose.
+Result<void> prefer_served(Config& config, World& world, const config::Config& found,
+                           const std::string& working_directory) {
+  for (const std::string& file : served_configs(world)) {
+    // A service whose data_dir is gone must not break the commands that need no daemon.
+    const auto served = config::load_config(world, file, working_directory);
+    if (!served) continue;
+    if (config.served.empty()) GODWIT_CHECK(use_daemon(config, *served));
+    config.served.push_back(file);
+  }
+  const auto has_run = [&world](const ReplicationConfig& group) {
+    return world.disk().stat(group.data_dir).has_value();
+  };
+  if (std::ranges::any_of(found.groups, has_run)) config.served.push_back(found.file);
+  return {};
+}
+
+void disable_ambiguous_remotes(Config& config) {
+  for (const std::string& name : config.groups) {
+    if (config.remotes.erase(name) + config.unusable.erase(name) == 0) continue;
+    config.unusable.emplace(
+        name, Error(Code::invalid_argument, fmt::format("'{}' is both a group and a remote", name))
+                  .with_hint("rename the remote, or choose the group with --group"));
+  }
+}
+
 }  // namespace
 
 std::string user_state_directory(World& world) {
@@ -174,16 +210,10 @@ Result<Config> load_config(World& world, const std::string& explicit_path,
   add_rclone(config, world);
   const bool is_named =
       !explicit_path.empty() || !world.environment("GODWIT_CONFIG").value_or("").empty();
-  const bool is_here =
-      !read.groups.empty() && world.disk().stat(working_directory + "/godwit.toml");
-  if (is_named || is_here) return config;
-  for (const std::string& file : served_configs(world)) {
-    // A service whose data_dir is gone must not break the commands that need no daemon.
-    const auto served = config::load_config(world, file, working_directory);
-    if (!served) continue;
-    if (config.served.empty()) GODWIT_CHECK(use_daemon(config, *served));
-    config.served.push_back(file);
-  }
+  const bool has_daemon = !read.groups.empty() || read.settings.contains("api.listen");
+  const bool is_here = has_daemon && world.disk().stat(working_directory + "/godwit.toml");
+  if (!is_named && !is_here) GODWIT_CHECK(prefer_served(config, world, read, working_directory));
+  disable_ambiguous_remotes(config);
   return config;
 }
 

@@ -16,20 +16,22 @@ struct Config {
   /// Errors for unusable rclone remotes, by name; "" holds an error for the whole file. An error is
   /// reported only when a command refers to the remote.
   std::map<std::string, Error> unusable;
-  std::vector<std::string> groups;   ///< group names from godwit.toml
+  std::vector<std::string> groups;                             ///< group names from godwit.toml
+  std::map<std::string, std::vector<std::string>> store_urls;  ///< of this node, by group
   std::string file;                  ///< path of godwit.toml; empty if there is none
   std::string api;                   ///< URL of the daemon's API on this machine
   std::string token;                 ///< the best configured token for `api`; never printed
   std::string generated_token_file;  ///< set if the daemon generates its operate token
   std::string ca_file;
-  std::vector<std::string> served;  ///< configs of running `godwit serve`; `api` is the first's
+  std::vector<std::string> served;  ///< configs of the daemons that a command may mean
 };
 
 /// Loads godwit.toml (see `config::load_config`), then adds the remotes from $RCLONE_CONFIG or
 /// ~/.config/rclone/rclone.conf. godwit.toml wins if both define a name. An unreadable or encrypted
 /// rclone.conf is recorded in `unusable` and is not an error.
 /// The user's running `godwit serve` supplies the daemon and its groups, unless the config was
-/// named or ./godwit.toml has groups.
+/// named or ./godwit.toml describes a daemon. A group hides a store of the same name in its own
+/// config, and any other remote with a group's name is unusable.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& explicit_path,
                                          const std::string& working_directory,
                                          const std::string& node = {});

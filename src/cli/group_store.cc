@@ -7,6 +7,8 @@
 
 #include "base/text.h"
 #include "http/url.h"
+#include "store/apart.h"
+#include "store/coding/coding_spec.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
 #include "store/schemes/schemes.h"
@@ -187,7 +189,7 @@ std::optional<GroupLocation> group_location(Session& session, const ServiceOptio
   const GroupLocation location{text.substr(0, colon), text.substr(colon + 1)};
   if (!service.group.empty()) return location;
   const Config& config = session.config();
-  if (config.remotes.contains(location.group) ||
+  if (config.remotes.contains(location.group) || config.unusable.contains(location.group) ||
       std::ranges::count(scheme_names(), location.group) > 0)
     return std::nullopt;
   if (std::ranges::count(config.groups, location.group) == 0 && !names_daemon(session, service))
@@ -233,6 +235,33 @@ asio::awaitable<bool> is_folder(Session& session, const OpenObject& object) {
   const std::unique_ptr<Listing> listing = object.store->list(below);
   const auto page = co_await listing->next(session.context());
   co_return page && !page->empty();
+}
+
+Task<void> check_not_an_object(Session& session, const ServiceOptions& service,
+                               const std::string& text) {
+  const Result<OpenObject> object = open_object(session, service, text);
+  if (!object || object->key.ends_with('/')) co_return Result<void>();
+  const Result<ObjectInfo> info = co_await object->store->head(session.context(), object->key);
+  if (!info) co_return Result<void>();
+  co_return usage_error(fmt::format("'{}' is an object, not a folder", text),
+                        "godwit cp, cat and rm without -r take a single object");
+}
+
+Result<void> check_outside_group(Session& session, const ServiceOptions& service,
+                                 const std::string& text, const Store& other) {
+  const auto in_group = group_location(session, service, text);
+  const auto& urls = session.config().store_urls;
+  if (!in_group || !urls.contains(in_group->group)) return {};
+  for (const std::string& url : urls.at(in_group->group)) {
+    GODWIT_TRY(StoreSpec spec, parse_store_url(url, "/"));
+    if (spec.scheme != other.identity().scheme) continue;
+    GODWIT_CHECK(coding::take_coding(spec));  // this user may be unable to read the key file
+    GODWIT_TRY(const auto store, session.open(std::move(spec), Role::source));
+    if (const auto apart = check_apart(store->identity(), other.identity()); !apart) {
+      return fail(Error(apart.error()).with_context("a store of the group " + in_group->group));
+    }
+  }
+  return {};
 }
 
 Task<int> print_object(Session& session, const OpenObject& object) {

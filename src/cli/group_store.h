@@ -21,7 +21,7 @@ struct GroupLocation {
 };
 
 /// Parses GROUP:KEY, or KEY if `service` has a group. Returns nullopt if `text` is a URL or a path,
-/// or names a store; stores take precedence over groups. If the user has given the daemon's URL,
+/// or names a remote. If the user has given the daemon's URL,
 /// any other name counts as a group.
 [[nodiscard]] std::optional<GroupLocation> group_location(Session& session,
                                                           const ServiceOptions& service,
@@ -54,6 +54,13 @@ struct OpenObject {
                                              const std::string& text);
 /// Returns true if `object` names a folder with at least one key. Errors count as false.
 [[nodiscard]] asio::awaitable<bool> is_folder(Session& session, const OpenObject& object);
+/// Fails with a usage error if `text`, which a command has found empty, names an object.
+[[nodiscard]] Task<void> check_not_an_object(Session& session, const ServiceOptions& service,
+                                             const std::string& text);
+/// If `text` is in a group, fails with invalid_argument if `other` overlaps a store of that group.
+/// Knows only the stores in the config.
+[[nodiscard]] Result<void> check_outside_group(Session& session, const ServiceOptions& service,
+                                               const std::string& text, const Store& other);
 /// Writes an object to standard output.
 [[nodiscard]] Task<int> print_object(Session& session, const OpenObject& object);
 

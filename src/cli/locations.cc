@@ -47,7 +47,7 @@ std::unexpected<Error> no_such_remote(const std::string& text, const std::string
   std::vector<std::string> candidates = scheme_names();
   for (const auto& [remote, spec] : config.remotes) candidates.push_back(remote);
   std::string message =
-      fmt::format("'{}' is neither a store type nor a remote in godwit.toml", name);
+      fmt::format("'{}' is not a store type, a remote, or a group of a running daemon", name);
   const auto rclone = config.unusable.find("");
   if (rclone != config.unusable.end()) message += "; " + rclone->second.message();
   return usage_error(std::move(message), fmt::format("{}; for a file with that name, write './{}'",

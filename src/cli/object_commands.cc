@@ -187,8 +187,10 @@ Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
   options.page_size = kRemoveBatch;
   const std::unique_ptr<Listing> listing = store->list(options);
   std::size_t failed = 0;
-  for (;;) {
+  for (bool is_first = true;; is_first = false) {
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(session.context()));
+    if (page.empty() && is_first)
+      GODWIT_CO_CHECK(co_await check_not_an_object(session, a.service, a.location));
     if (page.empty()) break;
     std::vector<std::string> keys;
     for (const ListEntry& entry : page) keys.push_back(entry.key);

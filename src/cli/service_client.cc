@@ -34,7 +34,7 @@ std::string group_path(const std::string& group, const std::string& rest) {
 Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions& options) {
   const std::vector<std::string>& served = session.config().served;
   if (served.size() > 1 && !names_daemon(session, options)) {
-    return usage_error("several `godwit serve` are running",
+    return usage_error("this machine has several daemons",
                        fmt::format("choose with --config {}", fmt::join(served, " or ")));
   }
   const LocalDaemon local{.url = session.config().api,

@@ -264,35 +264,41 @@ Task<std::optional<FoundObject>> find_object(Session& session, const SyncArgumen
   co_return found;
 }
 
+/// Rejects a copy between a group and one of its own stores, which could delete its source.
+Result<void> check_sides_apart(Session& session, const SyncArguments& a, const StorePair& stores) {
+  GODWIT_CHECK(check_outside_group(session, a.service, a.source, stores.target));
+  return check_outside_group(session, a.service, a.target, stores.source);
+}
+
 Task<int> run_sync(Session& session, const SyncArguments& a) {
   GODWIT_CO_CHECK(check_places_of(session, a));
   GODWIT_CO_TRY(const auto source, open_folder(session, a.service, a.source, Role::source));
   GODWIT_CO_TRY(const auto target, open_folder(session, a.service, a.target, Role::target));
+  GODWIT_CO_CHECK(check_sides_apart(session, a, {*source, *target}));
   GODWIT_CO_TRY(const SyncOptions options, parse_sync(session, a));
   Task<SyncSummary> task =
       transfer::sync(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const SyncSummary summary, co_await with_progress(session, std::move(task)));
-  if (summary.progress.total == 0) {
-    const auto object = co_await find_object(session, a);
-    if (object && *object) {
-      co_return usage_error(fmt::format("'{}' is an object, not a folder", a.source),
-                            "use godwit cp for a single object");
-    }
-  }
+  if (summary.progress.total == 0)
+    GODWIT_CO_CHECK(co_await check_not_an_object(session, a.service, a.source));
   session.output().summary(summary, session.traffic(), options.run);
   co_return exit_code_of_sync(summary);
 }
 
 /// Opens the target of a single object. In a folder, the object gets the name `name`.
-Result<OpenObject> open_destination(Session& session, const SyncArguments& a,
-                                    const std::string& name) {
+Task<OpenObject> open_destination(Session& session, const SyncArguments& a, std::string name) {
   if (const auto to = group_location(session, a.service, a.target)) {
-    GODWIT_TRY(auto store, open_group(session, a.service, to->group, ""));
-    return OpenObject{std::move(store), to->key == to->folder() ? to->key + name : to->key};
+    GODWIT_CO_TRY(auto store, open_group(session, a.service, to->group, ""));
+    OpenObject object{std::move(store), to->key};
+    bool names_folder = to->key == to->folder();
+    // Users write a bucket without a slash.
+    if (!names_folder && !to->key.contains('/')) names_folder = co_await is_folder(session, object);
+    if (names_folder) object.key = to->folder() + name;
+    co_return object;
   }
-  GODWIT_TRY(const Location to, session.locate_destination(a.target, name));
-  GODWIT_TRY(auto store, session.open(to.spec, Role::target));
-  return OpenObject{std::move(store), to.key};
+  GODWIT_CO_TRY(const Location to, session.locate_destination(a.target, name));
+  GODWIT_CO_TRY(auto store, session.open(to.spec, Role::target));
+  co_return OpenObject{std::move(store), to.key};
 }
 
 Result<Metadata> parse_metadata(const SyncArguments& a) {
@@ -328,7 +334,7 @@ class InputBody final : public Body {
 Task<int> copy_input(Session& session, const SyncArguments& a) {
   PutOptions options;
   GODWIT_CO_TRY(options.metadata, parse_metadata(a));
-  GODWIT_CO_TRY(const OpenObject to, open_destination(session, a, "stdin"));
+  GODWIT_CO_TRY(const OpenObject to, co_await open_destination(session, a, "stdin"));
   if (a.content_type.empty() && !to.store->capabilities().keeps_modified)
     options.metadata.content_type = content_type_of(to.key);
   InputBody input(session);
@@ -346,7 +352,7 @@ Task<int> copy_input(Session& session, const SyncArguments& a) {
 Task<int> copy_object(Session& session, const SyncArguments& a, const FoundObject& from) {
   const std::string& key = from.object.key;
   GODWIT_CO_TRY(const Metadata given, parse_metadata(a));
-  GODWIT_CO_TRY(const OpenObject to, open_destination(session, a, base_name(key)));
+  GODWIT_CO_TRY(const OpenObject to, co_await open_destination(session, a, base_name(key)));
   GODWIT_CO_TRY(const TransferOptions options, parse_transfer(session, a));
   const MonoTime start = session.world().mono_now();
   SyncSummary summary;
@@ -488,12 +494,17 @@ Task<int> run_verify(Session& session, const SyncArguments& a) {
     Task<VerifySummary> task =
         transfer::verify(session.context(), *source, *target, options.verify, session.output());
     GODWIT_CO_TRY(const VerifySummary found, co_await with_progress(session, std::move(task)));
+    if (found.total == 0)
+      GODWIT_CO_CHECK(co_await check_not_an_object(session, a.service, a.source));
     session.output().summary(found, session.traffic());
     co_return exit_code_of_verify(found);
   }
+  GODWIT_CO_CHECK(check_sides_apart(session, a, {*source, *target}));
   Task<RepairSummary> task =
       transfer::repair(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const RepairSummary summary, co_await with_progress(session, std::move(task)));
+  if (summary.found.total == 0)
+    GODWIT_CO_CHECK(co_await check_not_an_object(session, a.service, a.source));
   session.output().summary(summary, session.traffic(), options.run);
   if (summary.found.interrupted) co_return kInterrupted;
   const bool partial = summary.found.listing_error || summary.delete_refused ||
@@ -525,9 +536,9 @@ void add_cp(CLI::App& app, ChosenCommand& chosen) {
   CLI::App& command = add_service_command(app, chosen, a, "cp",
                                           "upload, download or copy an object or a folder", run_cp);
   command.footer(R"(
-An object keeps its name if TARGET ends in '/' or is an existing directory. A folder's new and
-changed objects are copied into TARGET, and nothing is deleted. The comparison and filter options,
---listers and --order apply only to a folder.
+An object keeps its name if TARGET ends in '/', or is an existing directory or a group's bucket.
+A folder's new and changed objects are copied into TARGET, and nothing is deleted. The comparison
+and filter options, --listers and --order apply only to a folder.
 
 Examples:
   godwit cp cat.jpg main:photos/

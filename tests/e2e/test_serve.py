@@ -45,6 +45,50 @@ def test_other_commands_find_the_daemon_without_a_variable(godwit, ports):
     godwit("cat", "main:photos/k", expect=2)
 
 
+def test_a_config_that_may_mean_another_daemon_is_not_overridden(godwit, ports):
+    with serving(godwit, "a", "b", *ports):
+        (godwit.home / "godwit.toml").write_text(f'[api]\nlisten = "127.0.0.1:{reserve_port()}"\n')
+        assert godwit("ls", expect=None).returncode != 0
+        (godwit.home / "godwit.toml").unlink()
+        write_file(godwit.home / ".config/godwit/godwit.toml").write_text(
+            f'node.data_dir = "{godwit.home}/state"\nstores.c.url = "c"\ngroups.main.primary = "c"\n')
+        godwit("ls")  # That daemon has never run.
+        (godwit.home / "state/main").mkdir(parents=True)
+        assert_error(godwit("ls", expect=2), "--config")
+
+
+def test_the_name_of_a_group_never_bypasses_the_daemon(godwit, ports):
+    with serving(godwit, "main", "b", *ports) as access:  # The first store is named after its directory.
+        godwit("bucket", "create", "photos")
+        godwit("cp", "-", "main:photos/k", input="1")
+        assert read(access, "k") == b"1"
+        write_file(godwit.home / ".config/rclone/rclone.conf", b"[main]\ntype = local\n")
+        assert_error(godwit("rm", "-r", "-n", "main:b", expect=2), "both a group and a remote", "--group")
+        assert godwit("ls", "--group", "main", "photos").stdout == "k\n"
+
+
+def test_a_group_is_not_synced_with_its_own_store(godwit, ports):
+    with serving(godwit, "a", "b", *ports) as access:
+        godwit("bucket", "create", "photos")
+        godwit("cp", "-", "main:photos/sub/k", input="1")
+        for pair in (("a/photos/sub", "main:photos"), ("main:photos/sub", "a")):
+            assert_error(godwit("sync", "--delete", *pair, expect=2), "a store of the group main")
+            assert_error(godwit("verify", "--repair", "--delete", *pair, expect=2), "a store of the group main")
+        assert read(access, "sub/k") == b"1"
+        assert "1 objects" in godwit("verify", "main:photos", "a/photos", expect=6).stdout  # unproven by listings
+
+
+def test_objects_and_folders_of_a_group_are_not_confused(godwit, ports):
+    write_file(godwit.home / "k", b"1")
+    with serving(godwit, "a", "b", *ports) as access:
+        godwit("bucket", "create", "photos")
+        godwit("cp", "k", "main:photos")
+        assert read(access, "k") == b"1"
+        godwit("cp", "-", "main:photos/other", input="22")
+        for command in (("verify", "main:photos/k", "main:photos/other"), ("rm", "-r", "--yes", "main:photos/k")):
+            assert_error(godwit(*command, expect=2), "is an object, not a folder")
+
+
 def read(access, key):
     return client_for(access).get_object(Bucket="photos", Key=key)["Body"].read()
 
