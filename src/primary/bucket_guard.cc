@@ -20,8 +20,17 @@ std::uint64_t settings_generation(const Member& primary) {
          primary.replica->generation(replica::kPolicyFolder);
 }
 
+/// Waits until the catalog has the outcome of the last write of `key`. Even an acknowledged write
+/// is in doubt again after its result has failed to commit.
+Task<void> resolve_pending(const Context& context, const Member& primary, const std::string& key) {
+  if (!primary.replica->status().pending.contains(key)) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await primary.replica->read_resolved_key(context, key));
+  co_return Result<void>();
+}
+
 /// Returns true if `folder` has an object, which may be the folder's own empty object.
 Task<bool> has_objects(const Context& context, const Member& primary, const std::string& folder) {
+  GODWIT_CO_CHECK(co_await resolve_pending(context, primary, folder));
   GODWIT_CO_TRY(const catalog::Usage usage, co_await primary.replica->usage(context, folder));
   if (usage.objects > 0) co_return true;
   GODWIT_CO_TRY(const catalog::Entry own, co_await primary.replica->entry_of(context, folder));
@@ -55,9 +64,7 @@ std::unexpected<Error> with_outcome(Result<T> failed, Outcome outcome) {
 /// Returns a bucket's record or a versioning policy, once the outcome of its last write is known.
 Task<BucketGuard::Row> BucketGuard::find(const Context& context, const Member& primary,
                                          const std::string& key) {
-  if (primary.replica->status().pending.contains(key)) {
-    GODWIT_CO_CHECK(co_await primary.replica->read_resolved_key(context, key));
-  }
+  GODWIT_CO_CHECK(co_await resolve_pending(context, primary, key));
   if (std::exchange(epoch_, node_.role.epoch()) != node_.role.epoch()) rows_.clear();
   const std::uint64_t generation = settings_generation(primary);
   const auto cached = rows_.find(key);

@@ -1,4 +1,4 @@
-// Changes of access keys and bucket settings are pushed to the nodes.
+// Changes of access keys and buckets take effect, and are pushed to the nodes.
 #include <fmt/format.h>
 
 #include "sim/swarm/script_fixture.h"
@@ -81,6 +81,30 @@ TEST_P(PushedRecords, a_key_that_is_rolled_back_is_never_accepted) {
   fail_over();
   bring_back();
   for (const std::string& store : cluster_.options().stores) EXPECT_FALSE(accepts(store, "lost"));
+}
+
+class RecreatedBucket : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, RecreatedBucket,
+                         testing::Values(Variant{
+                             .stores = 2, .has_node_per_store = false, .degrades = true}),
+                         testing::PrintToStringParamName());
+
+TEST_P(RecreatedBucket, exists_although_a_step_of_its_deletion_failed_to_commit) {
+  double& no_space = primary_node().engine.faults().no_space;
+  std::vector<std::string> recreated;
+  for (int round = 0; round < 40; ++round) {
+    const std::string bucket = fmt::format("bucket{}", round);
+    if (send({Verb::create_bucket, bucket}).status != Status::ok) continue;
+    start({Verb::delete_bucket, bucket});
+    if (until_changed(cluster_.primary())) no_space = 0.3;
+    const Response removed = finish();
+    no_space = 0;
+    const Response created = send({Verb::create_bucket, bucket});
+    if (removed.status == Status::ok && created.status == Status::ok) recreated.push_back(bucket);
+  }
+  wait(10s);
+  ASSERT_FALSE(recreated.empty());
+  for (const std::string& bucket : recreated) must({Verb::head_bucket, bucket});
 }
 
 }  // namespace
