@@ -403,7 +403,9 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_whose_store_was_renamed) {
     return json["targets"][0]["state"] == "failed";
   })) << "a store keeps its name in the group";
   close();
-  targets = R"({ store = "nyc3", name = "b" }, { store = "c" })";
+  stores = {"a", "b", "c"};
+  api = "";
+  targets = R"({ store = "b" }, { store = "c" })";
   open();
   EXPECT_TRUE(settled());
 }
