@@ -13,6 +13,7 @@ namespace godwit::cli {
 namespace {
 
 constexpr std::array kRightNames{"read", "write", "delete", "list"};
+constexpr std::size_t kRecommendedSecretLength = 16;
 
 struct KeyArguments {
   ServiceOptions service;
@@ -57,10 +58,19 @@ Task<ServiceJson> call_for_keys(Session& session, const KeyArguments& a, Service
   co_return co_await client.call(call);
 }
 
+void warn_of_short_secret(Session& session, const std::string& id, const std::string& secret) {
+  if (secret.size() >= kRecommendedSecretLength) return;
+  session.streams().err << fmt::format(
+      "godwit: the secret of '{}' has fewer than {} characters and may be guessed; "
+      "rotate to a key from `godwit key create`\n",
+      escape_key(id), kRecommendedSecretLength);
+}
+
 /// Adds a key. The daemon generates an empty `secret`.
 Task<int> add_access_key(Session& session, const KeyArguments& a, std::string secret) {
   const ServiceCall call{"POST", "/api/v1/keys", {{"name", a.id}, {"secret", secret}}};
   GODWIT_CO_TRY(const ServiceJson key, co_await call_for_keys(session, a, call));
+  if (!secret.empty()) warn_of_short_secret(session, a.id, secret);
   std::string text = fmt::format("Access key  {}\n", text_of(key, "name"));
   if (secret.empty())
     text += fmt::format("Secret key  {}  (shown only once)\n", text_of(key, "secret"));
@@ -123,7 +133,10 @@ Task<int> import_minio_keys(Session& session, const KeyArguments& a) {
       GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
       GODWIT_CO_CHECK(co_await create_minio_key(client, found, result));
     }
-    if (found.is_usable) rows.push_back({key.id, rights_text(result)});
+    if (found.is_usable) {
+      rows.push_back({key.id, rights_text(result)});
+      warn_of_short_secret(session, key.id, key.secret);
+    }
     for (const std::string& warning : found.warnings) {
       warnings += fmt::format("{:<14}{}: {}\n", found.is_usable ? "DIFFERS" : "NOT IMPORTED",
                               escape_key(key.id), escape_key(warning));

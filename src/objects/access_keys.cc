@@ -14,7 +14,8 @@ namespace godwit::objects {
 namespace {
 
 constexpr std::size_t kMaxCredentialLength = 128;
-constexpr std::size_t kMinSecretLength = 16;
+/// MinIO has the same minimum, so migrated applications can keep their credentials.
+constexpr std::size_t kMinSecretLength = 8;
 /// The record of a revoked key. A deleted record could return if `data_dir` is lost while a store
 /// lags, whereas the newer of two records always wins.
 constexpr std::string_view kRevoked = "revoked";
@@ -217,7 +218,7 @@ Result<void> check_credentials(const std::string& id, const std::string& secret)
                     .with_hint("use up to 128 letters, digits and the characters -_.@"));
   }
   if (secret.size() < kMinSecretLength || secret.size() > kMaxCredentialLength) {
-    return fail(Code::invalid_argument, "the secret must have 16 to 128 characters");
+    return fail(Code::invalid_argument, "the secret must have 8 to 128 characters");
   }
   return {};
 }

@@ -125,7 +125,7 @@ def test_bad_input_changes_nothing(cli):
                           ("bucket quota missing --max-size 1", "there is no bucket"),
                           ("key create app", "already exists"),
                           ("key create a/b", "not a valid key ID"),
-                          ("key import short", "16 to 128 characters"),
+                          ("key import short", "8 to 128 characters"),
                           ("key allow app bucket", "no right is given"),
                           ("key allow app bucket/* --all", "not a valid pattern"),
                           ("key revoke nobody", "there is no access key"),
@@ -211,6 +211,15 @@ def test_object_commands_work_on_a_group(gateway, cli):
     cli("rm g:bucket/top")
     cli("rm -r --yes g:bucket")
     assert cli("bucket info bucket")[0]["objects"] == 0
+
+
+def test_a_short_secret_is_imported_with_a_warning(gateway, cli):
+    godwit = gateway.daemon.godwit
+    assert "rotate" in godwit("key", "import", "app", input="12345678\n").stderr
+    cli("key allow app bucket --list")
+    client_of(gateway.endpoint, "app", "12345678").list_objects_v2(Bucket="bucket")
+    assert "rotate" not in godwit("key", "import", "long", input="0123456789abcdef\n").stderr
+    assert "8 to 128" in cli("key import tiny", input="1234567\n", expect=2)
 
 
 def test_the_commands_of_the_guide_work(gateway, cli):

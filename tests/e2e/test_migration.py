@@ -229,16 +229,16 @@ def test_users_are_imported_without_gaining_rights(daemon, minio, tool, tmp_path
                 for key in daemon.get_json("/api/v1/keys")["keys"] if not key["configured"]}
 
     report = daemon.cli("key", "import", "--minio", export, "--dry-run", expect=1).stdout
-    for line in ("gone: the key is disabled", "short: the secret must have", "'limited' has a Deny",
-                 "'homes/*.tmp'"):
+    for line in ("gone: the key is disabled", "'limited' has a Deny", "'homes/*.tmp'"):
         assert line in report
     assert secret not in report and rights() == {}
 
     eventually(lambda: "importing" not in attention(daemon))
-    daemon.wait_settled().cli("key", "import", "--minio", export, expect=1)
+    imported = daemon.wait_settled().cli("key", "import", "--minio", export, expect=1)
+    assert "'short' has fewer than 16" in imported.stderr
     home = ["homes/alice/"]
     assert rights() == {"alice": [home, home, [], home], "bob": [["*"]] * 4, "carol": [[]] * 4,
-                        "robot": [home, [], [], []]}
+                        "robot": [home, [], [], []], "short": [[]] * 4}
     when_served(client_of(endpoint, "bob", secret).list_objects_v2, Bucket=minio.BUCKET)
 
     daemon.cli("key", "deny", "bob", "*", "--delete")
