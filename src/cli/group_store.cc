@@ -264,6 +264,27 @@ Result<void> check_outside_group(Session& session, const ServiceOptions& service
   return {};
 }
 
+Task<void> check_bucket_exists(Session& session, const ServiceOptions& service,
+                               const std::string& text) {
+  const auto in_group = group_location(session, service, text);
+  if (!in_group) co_return Result<void>();
+  const std::string bucket = in_group->key.substr(0, in_group->key.find('/'));
+  if (bucket.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, service));
+  GODWIT_CO_TRY(const auto role, co_await client.get("/api/v1/role"));
+  if (role.value("new_buckets_in", "") != in_group->group) co_return Result<void>();
+  auto found = co_await client.get("/api/v1/buckets/" + url_encode(bucket));
+  if (found) co_return Result<void>();
+  if (found.error().code() != Code::not_found) co_return fail(std::move(found).error());
+  // An existing folder whose name is invalid for a bucket is not a typo.
+  OpenObject folder{.key = bucket};
+  GODWIT_CO_TRY(folder.store, open_group(session, service, in_group->group, ""));
+  const bool has_keys = co_await is_folder(session, folder);
+  if (has_keys) co_return Result<void>();
+  co_return fail(std::move(found).error().with_hint(
+      fmt::format("see `godwit bucket list`, or run `godwit bucket create {}`", bucket)));
+}
+
 Task<int> print_object(Session& session, const OpenObject& object) {
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await object.store->get(session.context(), object.key, options));

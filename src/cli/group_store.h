@@ -61,6 +61,10 @@ struct OpenObject {
 /// Knows only the stores in the config.
 [[nodiscard]] Result<void> check_outside_group(Session& session, const ServiceOptions& service,
                                                const std::string& text, const Store& other);
+/// Fails with not_found if `text` names a missing top-level folder of the group `new_buckets_in`,
+/// where a write would create a bucket. Also returns the errors of the daemon's API.
+[[nodiscard]] Task<void> check_bucket_exists(Session& session, const ServiceOptions& service,
+                                             const std::string& text);
 /// Writes an object to standard output.
 [[nodiscard]] Task<int> print_object(Session& session, const OpenObject& object);
 

@@ -276,6 +276,7 @@ Task<int> run_sync(Session& session, const SyncArguments& a) {
   GODWIT_CO_TRY(const auto target, open_folder(session, a.service, a.target, Role::target));
   GODWIT_CO_CHECK(check_sides_apart(session, a, {*source, *target}));
   GODWIT_CO_TRY(const SyncOptions options, parse_sync(session, a));
+  GODWIT_CO_CHECK(co_await check_bucket_exists(session, a.service, a.target));
   Task<SyncSummary> task =
       transfer::sync(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const SyncSummary summary, co_await with_progress(session, std::move(task)));
@@ -288,6 +289,7 @@ Task<int> run_sync(Session& session, const SyncArguments& a) {
 /// Opens the target of a single object. In a folder, the object gets the name `name`.
 Task<OpenObject> open_destination(Session& session, const SyncArguments& a, std::string name) {
   if (const auto to = group_location(session, a.service, a.target)) {
+    GODWIT_CO_CHECK(co_await check_bucket_exists(session, a.service, a.target));
     GODWIT_CO_TRY(auto store, open_group(session, a.service, to->group, ""));
     OpenObject object{std::move(store), to->key};
     bool names_folder = to->key == to->folder();
@@ -500,6 +502,7 @@ Task<int> run_verify(Session& session, const SyncArguments& a) {
     co_return exit_code_of_verify(found);
   }
   GODWIT_CO_CHECK(check_sides_apart(session, a, {*source, *target}));
+  GODWIT_CO_CHECK(co_await check_bucket_exists(session, a.service, a.target));
   Task<RepairSummary> task =
       transfer::repair(session.context(), *source, *target, options, session.output());
   GODWIT_CO_TRY(const RepairSummary summary, co_await with_progress(session, std::move(task)));

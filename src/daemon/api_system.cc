@@ -32,8 +32,11 @@ Task<Reply> readyz(Call& call) {
 
 Task<Reply> role(Call& call) {
   const auto access = granted_access(call.service, call.exchange.head());
+  const auto& s3 = call.service.config().s3;
+  const std::string new_buckets_in = s3 ? s3->gateway.new_buckets_in : "";
   co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"},
-                           {"s3", call.service.config().s3.has_value()}}};
+                           {"s3", s3.has_value()},
+                           {"new_buckets_in", new_buckets_in}}};
 }
 
 Json s3_traffic_json(const http::Endpoint& address, const gateway::RequestMetrics& counts) {

@@ -222,6 +222,17 @@ def test_a_short_secret_is_imported_with_a_warning(gateway, cli):
     assert "8 to 128" in cli("key import tiny", input="1234567\n", expect=2)
 
 
+def test_a_copy_to_a_mistyped_bucket_fails(gateway, cli):
+    (gateway.home / "tree").mkdir()
+    (gateway.home / "tree/k").write_text("1")
+    for line in ("cp tree/k g:bukcet/k", "cp tree/k g:bukcet", "cp - g:bukcet/k", "cp tree g:bukcet",
+                 "sync tree g:bukcet/sub", "verify --repair tree g:bukcet"):
+        assert "there is no bucket 'bukcet'" in cli(line, input="", expect=4), line
+    assert [entry["key"] for entry in cli("ls g:")] == ["bucket/"]
+    cli("cp tree g:bucket")
+    assert gateway.get("k") == b"1"
+
+
 def test_the_commands_of_the_guide_work(gateway, cli):
     guide = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/buckets-and-keys.md"
     script = "".join(re.findall(r"```sh\n(.*?)```", guide.read_text(encoding="utf-8"), re.DOTALL))
