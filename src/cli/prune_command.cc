@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/duration.h"
+#include "cli/common/json_fields.h"
 #include "cli/group_store.h"
 #include "cli/service_command.h"
 #include "cli/service_view.h"
@@ -158,19 +159,48 @@ Task<int> run_prune(Session& session, const PruneArguments& a) {
   co_return exit_code;
 }
 
-Task<int> run_prune_uploads(Session& session, const PruneArguments& a) {
-  if (group_location(session, a.service, a.location)) {
-    co_return usage_error("a group aborts its unfinished uploads after upload_expiry",
-                          "to abort them now, name s3://BUCKET?endpoint=URL of the S3 endpoint");
+/// Like `transfer::gc`, for the uploads that S3 clients have started in a group.
+Task<transfer::GcSummary> prune_group_uploads(Session& session, const PruneArguments& a,
+                                              const GroupLocation& location, Duration older_than) {
+  using transfer::EventKind;
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
+  const std::string path = group_path(location.group, "/uploads");
+  GODWIT_CO_TRY(const ServiceJson reply,
+                co_await client.get(path + "?prefix=" + url_encode(location.folder())));
+  const EventKind done = a.dry_run ? EventKind::would_delete : EventKind::deleted;
+  transfer::GcSummary summary;
+  for (const ServiceJson& upload : list_of(reply, "uploads")) {
+    ++summary.found;
+    if (std::chrono::milliseconds(upload.value("age_ms", std::int64_t{0})) < older_than) continue;
+    const std::string id = upload.value("id", "");
+    const std::string key = upload.value("key", "");
+    const ServiceCall call{.method = "DELETE", .path = fmt::format("{}/{}", path, url_encode(id))};
+    Result<ServiceJson> aborted;
+    if (!a.dry_run) aborted = co_await client.call(call);
+    GODWIT_CO_CHECK(session.context().check());
+    ++(aborted ? summary.removed : summary.failed);
+    session.output().on_event({.kind = aborted ? done : EventKind::failed,
+                               .key = key,
+                               .error = aborted ? nullptr : &aborted.error(),
+                               .message = id});
   }
-  GODWIT_CO_TRY(const Location location, session.locate(a.location, LocationKind::tree));
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
+  co_return summary;
+}
+
+Task<int> run_prune_uploads(Session& session, const PruneArguments& a) {
+  GODWIT_CO_CHECK(check_api_options(session, a.service, a.location));
   GODWIT_CO_TRY(const Duration age, parse_duration(a.older_than));
   const transfer::Run run = a.dry_run ? transfer::Run::dry : transfer::Run::real;
-  const std::string prefix;  // the store is already opened at the location's prefix
-  GODWIT_CO_TRY(
-      const transfer::GcSummary summary,
-      co_await transfer::gc(session.context(), *store, prefix, age, run, session.output()));
+  transfer::GcSummary summary;
+  if (const auto in_group = group_location(session, a.service, a.location)) {
+    GODWIT_CO_TRY(summary, co_await prune_group_uploads(session, a, *in_group, age));
+  } else {
+    GODWIT_CO_TRY(const Location location, session.locate(a.location, LocationKind::tree));
+    GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
+    const std::string prefix;  // the store is already opened at the location's prefix
+    GODWIT_CO_TRY(summary, co_await transfer::gc(session.context(), *store, prefix, age, run,
+                                                 session.output()));
+  }
   session.output().summary(summary, run);
   co_return summary.failed > 0 ? kPartial : kDone;
 }
@@ -222,14 +252,15 @@ Examples:
 
 void add_prune_uploads(CLI::App& parent, ChosenCommand& chosen) {
   const auto a = std::make_shared<PruneArguments>();
-  CLI::App& command = add_command(parent, chosen, a, "uploads",
-                                  "abort unfinished multipart uploads", run_prune_uploads);
-  command.add_option("STORE", a->location, "store to clean up")->required();
+  CLI::App& command = add_service_command(parent, chosen, a, "uploads",
+                                          "abort unfinished multipart uploads", run_prune_uploads);
+  command.add_option("LOCATION", a->location, "store, group or folder to clean up")->required();
   command.add_option("--older-than", a->older_than, "abort only uploads older than this age")
       ->capture_default_str();
   command.add_flag("-n,--dry-run", a->dry_run, "print the uploads without aborting them");
   command.footer(
       "\nExamples:\n  godwit prune uploads --older-than 7d -n s3://b\n"
+      "  godwit prune uploads main:    # the uploads of S3 clients in the group main\n"
       "  godwit prune uploads sgp1:    # the store of that name in the config file");
 }
 

@@ -56,6 +56,7 @@ struct Route {
 [[nodiscard]] std::vector<Route> review_routes();
 [[nodiscard]] std::vector<Route> version_routes();
 [[nodiscard]] std::vector<Route> object_routes();
+[[nodiscard]] std::vector<Route> upload_routes();
 [[nodiscard]] std::vector<Route> bucket_routes();
 [[nodiscard]] std::vector<Route> key_routes();
 [[nodiscard]] std::vector<Route> job_routes();

@@ -12,6 +12,7 @@
 #include "node/objects.h"
 #include "objects/registry.h"
 #include "objects/restore.h"
+#include "objects/uploads_table.h"
 #include "store/objects.h"
 
 namespace godwit::daemon {
@@ -419,6 +420,55 @@ Task<Reply> usage_reply(node::Session& session, const Call& call) {
 
 Task<Reply> count_objects(Call& call) { return call_group(call, usage_reply, call); }
 
+/// Runs on the group's thread.
+Task<Reply> list_open_uploads(const objects::Bucket& keys, const Call& call) {
+  const objects::UploadTable table(keys);
+  GODWIT_CO_TRY(const auto records,
+                co_await table.read_below(std::string(replica::kUploadRecords)));
+  const std::string prefix = call.argument("prefix");
+  const WallTime now = keys.context.world().wall_now();
+  Json uploads = Json::array();
+  for (const auto& [key, text] : records) {
+    GODWIT_CO_TRY(const auto record, replica::decode_upload(text));
+    if (!record.is_open() || !record.key.starts_with(prefix)) continue;
+    const auto age = std::chrono::floor<std::chrono::milliseconds>(now - record.changed);
+    uploads.push_back({{"id", replica::upload_id_in(key)},
+                       {"key", record.key},
+                       {"age_ms", std::max<std::int64_t>(age.count(), 0)}});
+  }
+  co_return Reply{.body = {{"uploads", std::move(uploads)}}};
+}
+
+/// Runs on the group's thread.
+Task<Reply> abort_open_upload(const objects::Bucket& keys, const Call& call) {
+  const objects::UploadTable table(keys);
+  const std::string& id = call.path.at("upload");
+  GODWIT_CO_TRY(const auto record, co_await table.find(id));
+  // A target may still need the parts of a completed upload.
+  if (record && record->is_open()) {
+    GODWIT_CO_CHECK(co_await table.remove(replica::upload_record_key(id)));
+    GODWIT_CO_CHECK(co_await table.remove_parts(id));
+  }
+  co_return Reply{.status = 204};
+}
+
+using UploadHandler = Task<Reply> (*)(const objects::Bucket&, const Call&);
+
+template <UploadHandler handler>
+Task<Reply> upload_reply(node::Session& session, const Call& call, const Topology& topology) {
+  objects::Bucket keys = whole_group(session, {.request_id = call.id});
+  keys.has_primary = topology == Topology::primary_replica;
+  co_return co_await handler(keys, call);
+}
+
+/// Runs `handler` on the group's thread, with all of the group's keys as one bucket.
+template <UploadHandler handler>
+Task<Reply> on_uploads(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  const Topology topology = group->config->topology;
+  co_return co_await group->host->call(upload_reply<handler>, call, topology);
+}
+
 }  // namespace
 
 std::vector<Route> object_routes() {
@@ -490,6 +540,20 @@ std::vector<Route> object_routes() {
            .summary = "Removes an object from all stores",
            .response = "Receipt",
            .query = writes}};
+}
+
+std::vector<Route> upload_routes() {
+  return {{.method = "GET",
+           .path = "/api/v1/groups/{group}/uploads",
+           .handler = on_uploads<list_open_uploads>,
+           .summary = "Lists the unfinished multipart uploads of S3 clients",
+           .response = "Uploads",
+           .query = {{.name = "prefix", .help = "only uploads of keys with this prefix"}}},
+          {.method = "DELETE",
+           .path = "/api/v1/groups/{group}/uploads/{upload}",
+           .access = Access::operate,
+           .handler = on_uploads<abort_open_upload>,
+           .summary = "Aborts a multipart upload, unless the upload has already ended"}};
 }
 
 }  // namespace godwit::daemon

@@ -80,6 +80,7 @@ const Json kValid = {{"cluster", "p"},
                      {"workers", 1},
                      {"store", "c"},
                      {"target", "b"},
+                     {"upload", "ended"},
                      {"before", "1h"},
                      {"bucket", "all"},
                      {"access_key", "app"},
@@ -175,6 +176,7 @@ void add_names(const Operation& operation, Table& table) {
     table.push_back({"bad escape in " + name, operation.target(name, "%zz"), operation.body()});
     // A PUT creates a missing key, and a DELETE of a missing key succeeds.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
+    if (name == "upload") continue;  // aborting is idempotent
     const InvalidValue& wrong = kInvalid.at(name);
     const std::string query = operation.needs_key() ? "?key=k" : "";
     table.push_back({"unknown " + name, operation.target(name, wrong.value) + query,
@@ -311,6 +313,8 @@ class ResponsesTest : public ServiceTest {
     succeed("POST", "/api/v1/buckets", R"({"name": "docs"})");
     succeed("POST", "/api/v1/buckets/docs/versioning", R"({"enabled": true})");
     EXPECT_EQ(succeed("GET", "/api/v1/buckets/docs/settings").json()["versioning"], "enabled");
+    succeed("GET", kGroup + "/uploads");
+    succeed("DELETE", kGroup + "/uploads/ended");
     get_all(kGroup, {"/deleted", "/locations?key=k"});
     succeed("POST", kGroup + "/undelete", R"({"prefix": "", "since": "1h"})");
   }

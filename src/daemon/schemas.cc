@@ -126,6 +126,8 @@ std::vector<Schema> object_schemas() {
   return {{"Objects", {{"objects", "[Object]"}, {"more", "boolean"}}},
           derive(ListEntry()),
           {"Usage", {{"objects", "integer"}, {"bytes", "integer"}}},
+          {"Uploads", {{"uploads", "[Upload]"}}},
+          {"Upload", {{"id", "string"}, {"key", "string"}, {"age_ms", "integer"}}},
           {"ObjectTags", {{"tagging", "string", "S3's Tagging document"}}},
           {"Link", {{"url", "string"}}},
           {"Locations", {{"locations", "[Location]"}}},

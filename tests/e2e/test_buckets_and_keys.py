@@ -233,6 +233,23 @@ def test_a_copy_to_a_mistyped_bucket_fails(gateway, cli):
     assert gateway.get("k") == b"1"
 
 
+def test_prune_uploads_works_on_a_group(gateway, cli):
+    def prune(arguments):
+        summary = cli(f"prune uploads {arguments}")[-1]
+        uploads = gateway.s3.list_multipart_uploads(Bucket="bucket").get("Uploads", [])
+        return summary["removed"], sorted(upload["Key"] for upload in uploads)
+
+    for key in ("a/k", "ab"):
+        gateway.upload_part(gateway.create_upload(key), 1, b"1")
+    done = gateway.create_upload("done")
+    gateway.complete_upload(done, {1: gateway.upload_part(done, 1, b"1")})
+    assert prune("g:") == (0, ["a/k", "ab"])
+    assert prune("g: --older-than 0s --dry-run") == (2, ["a/k", "ab"])
+    assert prune("g:bucket/a --older-than 0s") == (1, ["ab"])
+    assert prune("g: --older-than 0s") == (1, [])
+    assert gateway.get("done") == b"1"
+
+
 def test_the_commands_of_the_guide_work(gateway, cli):
     guide = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/buckets-and-keys.md"
     script = "".join(re.findall(r"```sh\n(.*?)```", guide.read_text(encoding="utf-8"), re.DOTALL))

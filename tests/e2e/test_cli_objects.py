@@ -51,7 +51,7 @@ def test_folders_are_copied_synced_and_verified_through_a_group(daemon, godwit, 
     assert read_tree(tmp_path / "b/in") == tree
     assert godwit("ls").stdout == "g:\n"
     assert "would_delete" not in godwit("prune", "backups", "g:in", "--keep-last", "1", "-n").stdout
-    assert "upload_expiry" in godwit("prune", "uploads", "g:", expect=2).stderr
+    assert "0 unfinished uploads" in godwit("prune", "uploads", "g:").stdout
 
 
 def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, tmp_path):
