@@ -156,14 +156,19 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
   co_return failed;
 }
 
+/// Returns true if a group's `key` is the marker of a top-level folder. Such a marker stands for a
+/// bucket, which `godwit bucket delete` removes.
+bool is_bucket_marker(std::string_view key) {
+  return key.ends_with('/') && std::ranges::count(key, '/') == 1;
+}
+
 /// Deletes the empty object named "FOLDER/" that web consoles create to represent a folder.
 Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
   std::string marker;
   std::unique_ptr<Store> store;
   if (const auto in_group = group_location(session, a.service, a.location)) {
     marker = in_group->folder();
-    // The marker of a top-level folder stands for a bucket, which `godwit bucket delete` removes.
-    if (std::ranges::count(marker, '/') < 2) co_return std::size_t{0};
+    if (marker.empty() || is_bucket_marker(marker)) co_return std::size_t{0};
     GODWIT_CO_TRY(store, open_group(session, a.service, in_group->group, ""));
   } else {
     GODWIT_CO_TRY(Location folder, session.locate(a.location, LocationKind::tree));
@@ -183,6 +188,7 @@ Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
       check_consent(a.yes, a.dry_run, "rm --recursive deletes all objects under " + a.location));
   GODWIT_CO_TRY(const std::unique_ptr<Store> store,
                 open_folder(session, a.service, a.location, Role::source));
+  const auto in_group = group_location(session, a.service, a.location);
   ListOptions options;
   options.page_size = kRemoveBatch;
   const std::unique_ptr<Listing> listing = store->list(options);
@@ -193,7 +199,9 @@ Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
       GODWIT_CO_CHECK(co_await check_not_an_object(session, a.service, a.location));
     if (page.empty()) break;
     std::vector<std::string> keys;
-    for (const ListEntry& entry : page) keys.push_back(entry.key);
+    for (const ListEntry& entry : page) {
+      if (!in_group || !is_bucket_marker(in_group->folder() + entry.key)) keys.push_back(entry.key);
+    }
     GODWIT_CO_TRY(const std::size_t failures,
                   co_await remove_batch(session, *store, std::move(keys), a));
     failed += failures;

@@ -250,6 +250,14 @@ def test_prune_uploads_works_on_a_group(gateway, cli):
     assert gateway.get("done") == b"1"
 
 
+def test_removing_all_objects_of_a_group_keeps_the_buckets(gateway, cli):
+    cli("bucket create empty")
+    gateway.put("folder/", b"")
+    gateway.put("folder/k")
+    cli("rm -r --yes g:")
+    assert [entry["key"] for entry in cli("ls -r g:")] == ["bucket/", "empty/"]
+
+
 def test_the_commands_of_the_guide_work(gateway, cli):
     guide = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/buckets-and-keys.md"
     script = "".join(re.findall(r"```sh\n(.*?)```", guide.read_text(encoding="utf-8"), re.DOTALL))
