@@ -95,6 +95,7 @@ asio::awaitable<ReloadReport> Reload::run() {
   running_.config.node.drain_timeout = new_config_.node.drain_timeout;
   mark_applied("node.drain_timeout");
   apply_credential_files();
+  co_await apply_unused_nodes();
   apply_definitions("nodes.");
   apply_definitions("stores.");
   running_.config.stores.insert(new_config_.stores.begin(), new_config_.stores.end());
@@ -160,6 +161,31 @@ void Reload::apply_credential_files() {
       if (!secret.ends_with("_file") || !is_same) continue;
       mark_applied(fmt::format("stores.{}.{}", name, secret.substr(0, secret.rfind('_'))));
     }
+  }
+}
+
+/// Marks the URLs of the other nodes that no running group uses as applied. A group reads a node's
+/// URL when a store of that node joins. Call before changing the stores or the groups.
+asio::awaitable<void> Reload::apply_unused_nodes() {
+  if (!has_changed("nodes.")) co_return;
+  std::set<std::string> stores;
+  for (const auto& [name, group] : running_.groups.all()) {
+    stores.merge(remote_names(*group.config));
+    if (!group.host) continue;
+    // A leaving store is no longer configured, but its link keeps the old URL.
+    const Result<GroupStatus> status = co_await group.host->status();
+    if (!status) co_return;  // any node may be in use, so the changes need a restart
+    for (const TargetStatus& target : status->targets) stores.insert(target.name);
+  }
+  const auto& settings = running_.config.settings;
+  std::set<std::string> used{"nodes." + running_.config.node.name};
+  for (const std::string& store : stores) {
+    const auto node = settings.find(fmt::format("stores.{}.node", store));
+    if (node != settings.end()) used.insert("nodes." + node->second);
+  }
+  for (const std::string& key : std::set(changed_)) {
+    if (key.starts_with("nodes.") && !used.contains(key.substr(0, key.rfind('.'))))
+      mark_applied(key);
   }
 }
 

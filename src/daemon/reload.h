@@ -33,6 +33,7 @@ class Reload : private CommonReload {
   [[nodiscard]] asio::awaitable<void> apply_s3();
   [[nodiscard]] asio::awaitable<void> apply_cluster_secret();
   void apply_credential_files();
+  [[nodiscard]] asio::awaitable<void> apply_unused_nodes();
   void apply_definitions(const std::string& section);
   [[nodiscard]] asio::awaitable<void> apply_group(const ReplicationConfig& wanted);
   void apply_hook_secret(ServedGroup& group, const std::string& name);

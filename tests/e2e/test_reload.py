@@ -1,6 +1,7 @@
 """`godwit config reload`, and the spellings of secrets, with a running daemon."""
 import json
 
+from support.ports import reserve_port
 from support.wait import eventually
 
 
@@ -27,6 +28,28 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     assert json.loads(daemon.cli("config", "reload", "--json", expect=1).stdout) == {**plan, "dry_run": False}
     daemon.token = "the-operate-token"
     eventually(lambda: targets_of(daemon) == ["b", "d"])
+
+
+def test_only_the_url_of_a_node_in_use_needs_a_restart(make_daemon):
+    sites = {name: make_daemon(name) for name in "ab"}
+    first = sites["a"]
+    urls = {name: f'"http://127.0.0.1:{reserve_port()}"' for name in "abc"}
+    shared = "".join(f'[nodes.node-{name}]\nurl = {urls[name]}\n'
+                     f'[stores.{name}]\nnode = "node-{name}"\nurl = "{url}"\n'
+                     for name, url in stores(first, "abc").items())
+    shared += '[groups.g]\nprimary = "a"\ntargets = [{ store = "b" }]\n'
+    for name, site in sites.items():
+        site.write_config(site.base_config() + shared).launch("--node", f"node-{name}")
+    first.wait_ready()
+
+    def move(name, expect):
+        url = f'"http://127.0.0.1:{reserve_port()}"'
+        first.write_config(first.config_path.read_text().replace(urls[name], url))
+        return first.cli("config", "reload", expect=expect).stdout
+
+    assert "applied        nodes.node-c.url" in move("c", expect=0)
+    for name in "ba":
+        assert f"needs restart  nodes.node-{name}.url" in move(name, expect=1)
 
 
 def test_a_dry_run_revokes_no_access_key(gateway):
