@@ -149,7 +149,7 @@ Task<KeyState> Catalog::find(const std::string& key) const {
   };
   Result<Entry> entry;
   if (const auto cached = database_->get_cached(record_key(key))) {
-    entry = decode_entry(*cached);
+    if (cached->value) entry = decode_entry(*cached->value);
   } else {
     entry = co_await threads_->run_to_end(Traffic::reads, std::move(work));
   }
@@ -243,7 +243,7 @@ Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) co
   if (prefix.empty()) co_return self_.usage;
   if (prefix == first_segment(prefix)) {
     if (const auto cached = database_->get_cached(usage_key(prefix)))
-      co_return decode_usage(cached);
+      co_return decode_usage(cached->value);
     auto work = [&]() -> Result<Usage> {
       GODWIT_TRY(const auto row, database_->get(usage_key(prefix)));
       return decode_usage(row);

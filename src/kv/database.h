@@ -90,8 +90,11 @@ class Database {
   virtual ~Database() = default;  ///< closes the database, keeping its data
 
   [[nodiscard]] virtual Result<std::optional<std::string>> get(std::string_view key) = 0;
-  /// Returns a non-empty value from memory, without blocking. nullopt means unknown: call `get`.
-  [[nodiscard]] virtual std::optional<std::string> get_cached(std::string_view /*key*/) {
+  struct Cached {
+    std::optional<std::string> value;  ///< nullopt if the row does not exist
+  };
+  /// Returns the result of `get` from memory, without blocking. nullopt means unknown: call `get`.
+  [[nodiscard]] virtual std::optional<Cached> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }
   [[nodiscard]] virtual Result<void> write(const Batch& batch, Durability durability) = 0;

@@ -106,13 +106,33 @@ TEST_P(DatabaseContract, rows_survive_a_restart) {
 TEST_P(DatabaseContract, the_cache_returns_the_current_row) {
   ASSERT_TRUE(database_->write(rows({{"b", "old"}}), Durability::now));
   reopen();
-  EXPECT_EQ(database_->get_cached("b").value_or("old"), "old");
+  EXPECT_EQ(database_->get_cached("b").value_or(Database::Cached{"old"}).value, "old");
   ASSERT_TRUE(database_->write(rows({{"b", "new"}}), Durability::now));
-  EXPECT_EQ(database_->get_cached("b"), "new");
+  EXPECT_EQ(database_->get_cached("b").value().value, "new");
   Batch gone;
   gone.erase("b");
   ASSERT_TRUE(database_->write(gone, Durability::now));
-  EXPECT_FALSE(database_->get_cached("b"));
+  EXPECT_FALSE(database_->get_cached("b").value().value);
+}
+
+TEST_P(DatabaseContract, a_row_that_is_not_cached_is_neither_absent_nor_outdated) {
+  constexpr int kRows = 20'000;
+  const auto key = [](int i) { return std::to_string(i) + std::string(100, 'b'); };
+  // Each round leaves a table with many index partitions and blocks, and some values in blob files.
+  const auto value = [](int i, char round) {
+    return std::string(i % 1000 == 0 ? 20'000 : 50, round);
+  };
+  for (const char round : {'1', '2'}) {
+    Batch batch;
+    for (int i = 0; i < kRows; ++i) batch.put(key(i), value(i, round));
+    ASSERT_TRUE(database_->write(batch, Durability::now));
+    reopen();
+  }
+  for (int i = 0; i < kRows; ++i) {
+    const Database::Cached current{value(i, '2')};
+    ASSERT_EQ(database_->get_cached(key(i)).value_or(current).value, current.value) << i;
+    if (i % 499 == 0) ASSERT_TRUE(database_->get(key(i)));
+  }
 }
 
 TEST_P(DatabaseContract, a_directory_cannot_be_opened_twice) {

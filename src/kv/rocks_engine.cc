@@ -98,16 +98,18 @@ class RocksDatabase final : public Database {
     return value;
   }
 
-  /// Returns a cached value only if non-empty: RocksDB's `KeyMayExist` also returns false after an
-  /// error, and may report "found" with an empty value when a block is not cached.
-  [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
+  /// Treats an empty value as unknown, because RocksDB also reports a block that is not cached in
+  /// that way. `KeyMayExist` is of no use here: it does not tell an error from an absent row.
+  [[nodiscard]] std::optional<Cached> get_cached(std::string_view key) override {
     const std::shared_lock lock(use_, std::try_to_lock);
     if (!lock.owns_lock() || !check_open()) return std::nullopt;
     std::string value;
-    bool is_found = false;
-    const bool may_exist = db_->KeyMayExist({}, slice(key), &value, &is_found);
-    if (!may_exist || !is_found || value.empty()) return std::nullopt;
-    return value;
+    rocksdb::ReadOptions options;
+    options.read_tier = rocksdb::kBlockCacheTier;
+    const rocksdb::Status status = db_->Get(options, slice(key), &value);
+    if (status.IsNotFound()) return Cached();
+    if (!status.ok() || value.empty()) return std::nullopt;
+    return Cached{std::move(value)};
   }
 
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {

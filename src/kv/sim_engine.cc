@@ -50,11 +50,10 @@ class SimDatabase final : public Database {
   }
 
   /// Treats half of the keys as cached, so that tests cover both cache hits and cache misses.
-  [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
+  [[nodiscard]] std::optional<Cached> get_cached(std::string_view key) override {
     if (generation_ != engine_.generation_ || key.empty() || key.back() % 2 != 0)
       return std::nullopt;
-    auto value = find(key);
-    return value == "" ? std::nullopt : value;
+    return Cached{find(key)};
   }
 
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {
