@@ -256,6 +256,15 @@ TEST_F(CostTest, a_versioned_overwrite_costs_one_head_per_store) {
   for (const std::string& store : kStores) EXPECT_EQ(bills_[store].heads, 1U) << store;
 }
 
+TEST_F(CostTest, a_conditional_overwrite_costs_one_head) {
+  start();
+  const Version first = put("k", "1").value().version;
+  wait(1s);
+  bills_["sgp1"] = {};
+  ASSERT_TRUE(put("k", "2", {.expected = Expected{first}}));
+  EXPECT_EQ(bills_["sgp1"].heads, 1U);
+}
+
 TEST_F(CostTest, listings_do_not_keep_the_primary_from_becoming_idle) {
   start();
   for (int second = 0; second < 420; ++second) {

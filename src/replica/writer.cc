@@ -289,10 +289,14 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   }
   if (!expected && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  auto reconciled = co_await reconciler_.reconcile(context, held);
+  std::optional<ObjectInfo> object;
+  const ReconcileOptions options{.matched = &object};
+  auto reconciled = co_await reconciler_.reconcile(context, held, options);
   if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
   if (!expected) co_return held;
-  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
+  if (!object) {
+    GODWIT_CO_TRY(object, co_await head_if_exists(context, core_.store, key));
+  }
   GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object ? &*object : nullptr));
   // A late write may have arrived since the key was reconciled.
   if (!version && core_.exposed.contains(key)) co_return core_.in_doubt_error(key);
