@@ -87,7 +87,7 @@ class CatalogTables {
   /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.
   void forget(ReplicaId peer);
   /// Maximum number of tombstones per call of `collect`, because all writes wait for the batch.
-  static constexpr std::size_t kMaxCollected = 500;
+  static constexpr std::size_t kMaxCollected = 100;
   struct Collected {
     FeedPosition waiting = 0;  ///< the last tombstone that waits for `settled`, or 0
     FeedPosition next = 0;     ///< `after` for the next call; 0 after the last tombstone
