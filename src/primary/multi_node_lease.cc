@@ -257,7 +257,10 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
   /// Blocks a failover if unreachable nodes may be the only holders of acknowledged writes.
-  Result<void> check_quorum(const StoreNames& unreachable) const override {
+  Result<void> check_quorum(const StoreNames& unreachable,
+                            const std::string& successor) const override {
+    const Neighbour* const other = find(successor);
+    const StoreNames reached = other == nullptr ? reached_stores() : other->response.reached;
     const group::GroupOptions& options = replicas_.options();
     const GroupState& state = role_.state();
     StoreNames missing;
@@ -269,12 +272,15 @@ class MultiNodeLease final : public PrimaryLease {
       const bool votes = options.mode == Mode::sync || !replicas_.role_of(name).is_read_replica;
       if (name == state.primary || !may_hold_commits || !votes) continue;
       ++targets;
-      if (unreachable.contains(name) || replicas_.peer(name) == nullptr) missing.insert(name);
+      if (unreachable.contains(name) || !reached.contains(name)) missing.insert(name);
     }
     // In an `async` group, a protection commits on one target.
     const std::size_t acks = options.mode == Mode::async ? 1 : options.min_sync_replicas;
     const bool may_hide_writes = options.mode != Mode::sync && missing.size() >= acks;
-    if (missing.empty() || (2 * missing.size() < targets && !may_hide_writes)) return {};
+    // Only the node that decides needs a majority, unless the targets may lack earlier commits.
+    const bool lacks_majority =
+        (successor.empty() || state.inherits_commits) && 2 * missing.size() >= targets;
+    if (missing.empty() || (!lacks_majority && !may_hide_writes)) return {};
     return fail(
         Code::unavailable,
         *missing.begin() + " is also unreachable and may hold writes that no other store has");
@@ -388,7 +394,17 @@ class MultiNodeLease final : public PrimaryLease {
         .is_reconfiguring = role_.delays_large_writes(),
         .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()},
         .forwards_streams = role_.forwarded_streams() > 0,
-        .time = std::max(node_.group.replicas().clock().last(), HybridTime::at(world_.wall_now()))};
+        .time = std::max(node_.group.replicas().clock().last(), HybridTime::at(world_.wall_now())),
+        .reached = reached_stores()};
+  }
+
+  /// Returns Heartbeat::reached. A node reaches only the stores that its config lists.
+  StoreNames reached_stores() const {
+    StoreNames stores{own_.name()};
+    for (const Neighbour& other : others_) {
+      if (!other.failure) stores.insert(other.store());
+    }
+    return stores;
   }
 
   /// Adopts the sender's group state. If that names an unknown primary, `renew` reports the error.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ struct Heartbeat {
   ClockReading clock = {};        ///< the sender's time
   bool forwards_streams = false;  ///< see PrimaryRole::forwarded_streams
   HybridTime time = {};           ///< the timestamp that the sender would give a write
+  /// The stores whose writes the sender could read as a new primary, including its own.
+  std::set<std::string> reached = {};
   // In a response only: see TargetStatus.
   Duration primary_round_trip{};
   bool reads_locally = false;

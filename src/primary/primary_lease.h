@@ -113,9 +113,11 @@ class PrimaryLease {
   /// Returns the targets whose store or node does not respond. A switchover may ping only one.
   [[nodiscard]] virtual asio::awaitable<StoreNames> unreachable_targets(
       const Context& context, const MoveOptions& options) = 0;
-  /// Checks that an automatic failover cannot hide writes that only the `unreachable` targets have
-  /// acknowledged. Errors: unavailable.
-  [[nodiscard]] virtual Result<void> check_quorum(const StoreNames& unreachable) const = 0;
+  /// Checks that a failover to `successor` cannot hide acknowledged writes. The successor can read
+  /// neither the `unreachable` targets nor those that its own node does not reach. An empty
+  /// `successor` stands for this node's store. Errors: unavailable.
+  [[nodiscard]] virtual Result<void> check_quorum(const StoreNames& unreachable,
+                                                  const std::string& successor) const = 0;
   /// Returns the deadline for a failover, starting now, to ask the targets which keys they hold.
   [[nodiscard]] virtual MonoTime query_deadline() const = 0;
   /// Makes `to` the primary. Errors: coordinator errors; precondition_failed if a remote primary is

@@ -185,7 +185,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
     if (unreachable.size() == replicas_.peers().size() - 1) {
       co_return fail(Code::unavailable, "no target is reachable either");
     }
-    GODWIT_CO_CHECK(lease_.check_quorum(unreachable));
+    GODWIT_CO_CHECK(lease_.check_quorum(unreachable, ""));
   }
   GODWIT_CO_TRY(replica::Peer* const to, choose_candidate(options, unreachable));
   report.to = to->name();
@@ -227,6 +227,7 @@ Result<replica::Peer*> PrimaryMover::choose_candidate(const MoveOptions& options
   std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
     return std::tuple(group::sync_progress_of(replicas_, *store).has_value(),
                       !role_.state().member(store->name()).is_in_sync(),
+                      !lease_.check_quorum(unreachable, store->name()),
                       store->self().clock.lacks_of(all_writes),
                       replicas_.role_of(store->name()).priority, store->name());
   });
@@ -270,6 +271,8 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (state.is_behind()) return "is behind: it may lack acknowledged writes";
   const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
   if (!is_complete || !state.is_in_sync()) return "is still syncing";
+  if (!lease_.check_quorum(unreachable, target.name()))
+    return "cannot reach another target that may hold acknowledged writes";
   const auto is_out_of_space = [](const group::Follower* follower) {
     return follower->last_error() && follower->last_error()->code() == Code::no_space;
   };
@@ -302,7 +305,7 @@ Duration PrimaryMover::missing_span(const replica::Peer& target) const {
 
 /// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
 Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& options,
-                                  const replica::Peer& to) {
+                                  replica::Peer& to) {
   const PrimaryLocation primary = lease_.locate_primary();
   const auto still_in_flight = [](const Error& error) {
     return fail(Error(error.code(), "a write is still in flight: nothing was changed")
@@ -341,20 +344,30 @@ asio::awaitable<void> PrimaryMover::send_parts(Context context, const replica::P
                               co_await writes_.send_parts(context, *primary, to, sent));
 }
 
-/// If `to` is a former primary, waits until its leftovers are accepted or rolled back. Otherwise
-/// its failed writes would take effect. Does not wait for the objects that the primary cannot
-/// store.
-Task<void> PrimaryMover::until_merged(const Context& context, const replica::Peer& to) const {
-  const PrimaryLocation primary = lease_.locate_primary();
-  while (primary.local != nullptr && role_.state().member(to.name()).is_former) {
-    const group::ReplicationQueue& queue = replicas_.follower(*primary.local, to).queue();
-    if (!queue.empty() && queue.size() == queue.dead_letter_count()) break;
+/// Waits until the primary has accepted or rolled back all that `to` holds from earlier epochs.
+/// Otherwise failed writes would take effect. Does not wait for the objects that the primary cannot
+/// store. REQUIRES: `to` has caught up, which can move its own versions into their histories.
+Task<void> PrimaryMover::until_merged(const Context& context, replica::Peer& to) const {
+  const Member* const primary = lease_.locate_primary().local;
+  if (primary == nullptr || role_.epoch() == catalog::kFirstEpoch) co_return Result<void>();
+  GODWIT_CO_TRY(const auto feed, co_await to.read_feed(context, catalog::kEndOfFeed, 1));
+  const group::Follower& follower = replicas_.follower(*primary, to);
+  const auto is_merged = [&] {
+    const group::ReplicationQueue& queue = follower.queue();
+    if (!queue.empty() && queue.size() == queue.dead_letter_count())
+      return follower.has_tried_up_to(feed.end);
+    // `to` can finish this primary's takeover only if it reaches the stores with the commits.
+    if (role_.state().inherits_commits && !lease_.check_quorum({}, to.name())) return false;
+    return !role_.state().member(to.name()).is_former && follower.has_all_up_to(feed.end);
+  };
+  while (!is_merged()) {
     const Result<void> waited = co_await context.sleep(kRecheckInterval);
     if (waited) continue;
-    co_return fail(Error(waited.error().code(),
-                         fmt::format("'{}' has not caught up (former primary): nothing was changed",
-                                     to.name()))
-                       .with_hint("try again when `godwit status` shows the store as in sync"));
+    co_return fail(
+        Error(waited.error().code(),
+              fmt::format("'{}' has not caught up (after a failover): nothing was changed",
+                          to.name()))
+            .with_hint("try again when `godwit status` shows the store as in sync"));
   }
   co_return Result<void>();
 }

@@ -36,10 +36,10 @@ class PrimaryMover {
                                          const StoreNames& unreachable) const;
   [[nodiscard]] Duration missing_span(const replica::Peer& target) const;
   [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
-                                    const replica::Peer& to);
+                                    replica::Peer& to);
   [[nodiscard]] asio::awaitable<void> send_parts(Context context, const replica::Peer& to,
                                                  catalog::FeedPosition& sent);
-  [[nodiscard]] Task<void> until_merged(const Context& context, const replica::Peer& to) const;
+  [[nodiscard]] Task<void> until_merged(const Context& context, replica::Peer& to) const;
   [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
                                         const StoreNames& unreachable, MoveReport& report) const;
 

@@ -59,7 +59,10 @@ class SingleNodeLease final : public PrimaryLease {
     co_return unreachable;
   }
   // All catalogs are on this node, so even an unreachable store's writes are known at failover.
-  Result<void> check_quorum(const StoreNames& /*unreachable*/) const override { return {}; }
+  Result<void> check_quorum(const StoreNames& /*unreachable*/,
+                            const std::string& /*successor*/) const override {
+    return {};
+  }
   MonoTime query_deadline() const override { return kNoDeadline; }
   Task<void> promote(const Context& context, const std::string& to,
                      const MoveOptions& options) override {

@@ -417,6 +417,25 @@ TEST_P(SecondFailover, a_switchover_waits_for_the_rollback) {
   EXPECT_EQ(read(), "good");
 }
 
+TEST_P(SecondFailover, a_switchover_waits_for_the_rollback_of_an_earlier_primary) {
+  put("good");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "failed"}, "failed");
+  wait(5s);
+  const std::string third = cluster_.primary() == "b" ? "c" : "b";
+  force_failover(third);
+  wait(10s);
+  set_workers(third, 0);
+  reconnect_all();
+  wait(10s);
+  const MoveOptions back{.to = "a"};
+  EXPECT_FALSE(result_of(primary_node().group->move_primary(context_, back)));
+  set_workers(third, 1);
+  EXPECT_TRUE(result_of(primary_node().group->move_primary(context_, back)));
+  bring_back();
+  EXPECT_EQ(read(), "good");
+}
+
 TEST_P(SecondFailover, does_not_finish_a_delete_that_a_crash_left_in_doubt) {
   const std::string id = put("good");
   settle();

@@ -174,6 +174,45 @@ TEST_P(ThreeSites, a_target_that_was_lost_long_ago_does_not_block_a_failover) {
   restart("c");
 }
 
+class Successor : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, Successor, Values(Variant(), Variant{.versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(Successor, must_reach_the_other_targets_itself) {
+  cluster_.network().block("b", "c", true);
+  wait(10s);
+  kill("a", Crash::power);
+  ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
+  EXPECT_EQ(cluster_.primary(), "c") << "b could not read a write that only c has acknowledged";
+  cluster_.network().block("b", "c", false);
+  restart("a");
+}
+
+TEST_P(Successor, is_not_chosen_while_the_targets_are_cut_off_from_each_other) {
+  const auto set_blocked = [this](bool is_blocked) {
+    cluster_.network().block("b", "c", is_blocked);
+    cluster_.network().block("c", "b", is_blocked);
+  };
+  set_blocked(true);
+  for (const std::string absent : {"b", "c"}) {
+    ASSERT_TRUE(node(absent).stores().set_workers(absent, 0));
+    cluster_.network().block("a", absent, true);
+    must({Verb::put, "docs", "not-at-" + absent, "", "acknowledged"});
+    wait(1s);
+    cluster_.network().block("a", absent, false);
+    wait(5s);
+  }
+  cluster_.set_away("a", true);
+  EXPECT_THAT(hold_at("a"), HasSubstr("cannot reach another target"));
+  for (const std::string absent : {"b", "c"}) EXPECT_NE(read("not-at-" + absent), "NoSuchKey");
+  set_blocked(false);
+  for (const std::string store : {"b", "c"})
+    ASSERT_TRUE(node(store).stores().set_workers(store, 1));
+  ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
+  for (const std::string absent : {"b", "c"}) EXPECT_EQ(read("not-at-" + absent), "acknowledged");
+  cluster_.set_away("a", false);
+}
+
 class ResumedTarget : public MembersTest {};
 INSTANTIATE_TEST_SUITE_P(, ResumedTarget, Values(Variant{.mode = Mode::sync, .stores = 2}),
                          PrintToStringParamName());
