@@ -111,9 +111,11 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   constexpr std::string_view kPrimaryPrefix = "primary/";
   if (call.starts_with(kPrimaryPrefix) && served_.with_primary != nullptr) {
     const std::string name = call.substr(kPrimaryPrefix.size());
-    ++forwarded_;
+    // Each node always has a long poll for records waiting here, which must not delay `drain`.
+    const bool is_awaited = name != "records";
+    if (is_awaited) ++forwarded_;
     co_await serve_primary_call(context, exchange, *served_.with_primary, name);
-    --forwarded_;
+    if (is_awaited) --forwarded_;
     forwarded_call_ended_.notify_all();
     co_return;
   }

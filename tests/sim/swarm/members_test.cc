@@ -174,6 +174,15 @@ TEST_P(ThreeSites, a_target_that_was_lost_long_ago_does_not_block_a_failover) {
   restart("c");
 }
 
+TEST_P(ThreeSites, a_stopping_primary_does_not_wait_for_the_long_polls_of_its_targets) {
+  for (int attempt = 0; attempt < 5; ++attempt) {
+    wait(300ms);
+    const Context brief = context_.with_timeout(100ms);
+    run(node("a").server->drain(brief));
+    EXPECT_TRUE(brief.check());
+  }
+}
+
 class Successor : public MembersTest {};
 INSTANTIATE_TEST_SUITE_P(, Successor, Values(Variant(), Variant{.versioning = "Enabled"}),
                          PrintToStringParamName());
