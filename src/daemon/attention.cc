@@ -288,8 +288,10 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
   const std::string coordinator = coordinator_name(config);
   const bool has_not_started = status.epoch == 0 && !status.coordinator_error.empty();
   if (has_not_started && (kind == "primary_away" || kind == "coordinator")) {
-    return fmt::format("make {} reachable: a new group accepts no requests until then",
-                       coordinator);
+    return fmt::format(
+        "make {} reachable, and check that no earlier group has left its state there; this node "
+        "accepts no requests until then",
+        coordinator);
   }
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
@@ -395,8 +397,9 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     if (!found) continue;
     if (found->todo.empty()) found->todo = target_remedy(*found, config.name);
     if (target.is_remote && found->kind == "away") {
-      found->todo = fmt::format("check that the daemon of {} is running and reachable; see its log",
-                                target.name);
+      found->todo = fmt::format(
+          "check that the daemon of {} is running and reachable, and that its store works",
+          target.name);
     }
     if (found->kind == "away" && !status.primary.empty()) {
       found->todo += fmt::format("; if the store is lost: godwit targets replace {} --group {}",

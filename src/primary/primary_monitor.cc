@@ -51,6 +51,12 @@ std::unexpected<Error> failover_forbidden(std::string reason, Duration wait = Du
   return fail(std::move(error).with_retry_after(rounded));
 }
 
+FailoverHold hold_for(const Error& obstacle, WallTime now) {
+  FailoverHold hold{.why = obstacle.message()};
+  if (const auto wait = obstacle.retry_after()) hold.until = now + *wait;
+  return hold;
+}
+
 }  // namespace
 
 asio::awaitable<void> PrimaryMonitor::run(Context context, PrimaryMover& mover) {
@@ -117,6 +123,11 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   // Silence makes a store lost without the series of errors that `health_` waits for.
   if (is_local && is_lost_) status.primary_health = Health::unhealthy;
+  // While the primary's node runs, only that node attempts a failover and records the obstacle.
+  if (!is_local && !is_lost_ && status.primary_health == Health::unhealthy) {
+    if (const Result<void> allowed = check_failover_policy(); !allowed)
+      status.failover_hold = hold_for(allowed.error(), node_.world.wall_now());
+  }
   status.refusal = refusal_;
   const Duration blocked_for = node_.world.mono_now() - blocked_since_;
   if (!refusal_ && blockage_ && (blockage_->store.empty() || blocked_for >= kTargetGracePeriod)) {
@@ -234,8 +245,7 @@ asio::awaitable<void> PrimaryMonitor::fail_over(const Context& context, PrimaryM
   if (!hold_ || hold_->why != obstacle.message()) {
     emit(EventType::failover_failed, role_.primary(), obstacle.to_string());
   }
-  hold_ = {.why = obstacle.message(), .until = {}};
-  if (const auto wait = obstacle.retry_after()) hold_->until = node_.world.wall_now() + *wait;
+  hold_ = hold_for(obstacle, node_.world.wall_now());
   role_.availability().notify_all();
 }
 

@@ -38,9 +38,9 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
 Result<void> PrimaryRole::learn(const GroupState& state) {
   if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
   if (!options_.stores.contains(state.primary)) {
-    return fail(
-        Error(Code::not_found, fmt::format("the primary '{}' is not in the config", state.primary))
-            .with_hint("add the store to the config; switch over before you remove a primary"));
+    return fail(Error(Code::not_found,
+                      fmt::format("the recorded primary '{}' is not in the config", state.primary))
+                    .with_hint("add the store; switch over before you remove a primary"));
   }
   const GroupState before = std::exchange(state_, state);
   // Two nodes without etcd promoted different stores. Start a new epoch for the winner.

@@ -24,11 +24,19 @@ def init(sites, *options, **more):
     return sites[0].godwit("init", "--nodes", nodes, "{node}/objects", *options, **more).stdout
 
 
-def start(*sites):
+def witness_keys(minio):
+    return {"WITNESS_ACCESS_KEY": minio.ACCESS_KEY, "WITNESS_SECRET_KEY": minio.SECRET_KEY}
+
+
+def launch(*sites):
     for site in sites:
         site.trust(site.home / "ca.pem")
         site.token = (site.home / "secrets/api_token").read_text().strip()
         site.launch("--node", site.name, env={"no_proxy": "*"})
+
+
+def start(*sites):
+    launch(*sites)
     for site in sites:
         site.wait_ready()
 
@@ -62,8 +70,7 @@ def wait_in_sync(sites):
 
 def test_with_a_witness_either_site_can_be_lost(sites, minio):
     a, b = sites
-    keys = {"WITNESS_ACCESS_KEY": minio.ACCESS_KEY, "WITNESS_SECRET_KEY": minio.SECRET_KEY}
-    assert "Failover is automatic" in init(sites, "--witness", minio.store_url, env=keys)
+    assert "Failover is automatic" in init(sites, "--witness", minio.store_url, env=witness_keys(minio))
     config = a.home / "godwit.toml"
     assert "etcd" not in config.read_text() and minio.SECRET_KEY not in config.read_text()
     config.write_text(config.read_text().replace("\nmode =", '\nfailover_cooldown = "0s"\nmode ='))
@@ -90,6 +97,34 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
 
     minio.kill()
     eventually(lambda: "because the witness fails" in cli(a, "status", expect=None))
+
+
+def test_both_sites_report_why_a_lost_disk_is_not_failed_over(sites, minio):
+    a, b = sites
+    init(sites, "--witness", minio.store_url, env=witness_keys(minio))
+    start(a, b)
+    write(b, "first")
+    wait_in_sync(sites)
+    cli(a, "failover", "--pause")
+    (a.home / "a/objects").rename(a.home / "a/lost")
+    for site in sites:
+        eventually(lambda: site.request("PUT", f"{MAIN}/objects/docs/second", b"")[0] != 200
+                   and "automatic failover is blocked: an operator" in cli(site, "status", expect=None))
+
+
+def test_a_witness_with_the_state_of_an_earlier_group_is_reported(sites, minio, make_daemon, tmp_path):
+    init(sites, "--witness", minio.store_url, env=witness_keys(minio))
+    start(*sites)
+    write(sites[0], "first")
+    (tmp_path / "rebuilt").mkdir()
+    rebuilt = [make_daemon(name, tmp_path / "rebuilt") for name in "cd"]
+    for new, old in zip(rebuilt, sites):
+        old.kill()
+        new.host, new.port = old.host, old.port
+    init(rebuilt, "--witness", minio.store_url, env=witness_keys(minio))
+    launch(*rebuilt)
+    eventually(lambda: "the recorded primary 'a' is not in the config" in (text := cli(rebuilt[0], "status", expect=None))
+               and "no earlier group has left its state there" in text)
 
 
 def test_an_azure_container_is_a_witness(sites, azurite, monkeypatch):
