@@ -25,7 +25,7 @@ std::string quota_text(const ServiceJson& bucket) {
   return limits.empty() ? "none" : fmt::to_string(fmt::join(limits, ", "));
 }
 
-void print_buckets(Session& session, const ServiceJson& buckets) {
+void print_buckets(Session& session, const ServiceJson& buckets, const std::string& note = "") {
   std::vector<std::vector<std::string>> rows{{"BUCKET", "OBJECTS", "SIZE", "QUOTA", "LOCATION"}};
   std::string losses;
   for (const ServiceJson& bucket : buckets) {
@@ -39,14 +39,15 @@ void print_buckets(Session& session, const ServiceJson& buckets) {
                     quota_text(bucket),
                     text_of(bucket, "group") + ":" + text_of(bucket, "prefix")});
   }
-  print_list(session, buckets, table(rows) + losses);
+  print_list(session, buckets, table(rows) + losses + note);
 }
 
-/// Makes a call that returns one bucket, and prints the bucket.
-Task<int> call_for_bucket(Session& session, const BucketArguments& a, ServiceCall call) {
+/// Makes a call that returns one bucket, and prints the bucket and then `note`.
+Task<int> call_for_bucket(Session& session, const BucketArguments& a, ServiceCall call,
+                          std::string note = "") {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const ServiceJson bucket, co_await client.call(call));
-  print_buckets(session, ServiceJson::array({bucket}));
+  print_buckets(session, ServiceJson::array({bucket}), note);
   co_return kDone;
 }
 
@@ -77,7 +78,10 @@ Task<int> run_bucket_quota(Session& session, const BucketArguments& a) {
 }
 
 Task<int> run_bucket_import(Session& session, const BucketArguments& a) {
-  return call_for_bucket(session, a, {"POST", a.path() + "/import", {{"accept", a.accepts}}});
+  return call_for_bucket(
+      session, a, {"POST", a.path() + "/import", {{"accept", a.accepts}}},
+      a.accepts ? "Accepted. `godwit status` no longer warns about these losses.\n"
+                : "The import has started. `godwit status` shows it until it has finished.\n");
 }
 
 Task<int> run_bucket_delete(Session& session, const BucketArguments& a) {

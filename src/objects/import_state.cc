@@ -19,6 +19,12 @@ std::string import_field(const Fields& fields, const char* name) {
   return found == fields.end() ? "" : found->second;
 }
 
+/// Returns `losses` without the counts, which grow with every write to the bucket.
+std::string kinds_of_losses(std::string losses) {
+  std::erase_if(losses, [](char c) { return c >= '0' && c <= '9'; });
+  return losses;
+}
+
 }  // namespace
 
 bool has_import(const Fields& fields) { return fields.contains(kImportField); }
@@ -40,8 +46,8 @@ void finish_import(Fields& fields, const Fields& before,
   if (import_field(fields, kImportField) == import_field(before, kImportField))
     fields[kImportField] = kImportDone;
   const std::string losses = fmt::to_string(fmt::join(not_imported, "\n"));
-  if (losses == import_field(fields, kLossesField)) return;  // they stay accepted
-  fields.erase(kAcceptedField);
+  if (kinds_of_losses(losses) != kinds_of_losses(import_field(fields, kLossesField)))
+    fields.erase(kAcceptedField);
   fields.erase(kLossesField);
   if (!losses.empty()) fields[kLossesField] = losses;
 }

@@ -142,9 +142,10 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
             if path.is_file() and path.stat().st_size == 1] == [b"3"]
 
     old.put_object_legal_hold(Bucket="locked", Key="free", LegalHold={"Status": "ON"})
-    daemon.cli("bucket", "import", "locked")
+    s3.put_object(Bucket="locked", Key="counted-by-the-next-import", Body=b"")
+    assert "The import has started" in daemon.cli("bucket", "import", "locked").stdout
     eventually(lambda: s3.head_object(Bucket="locked", Key="free").get("ObjectLockLegalHoldStatus") == "ON")
-    # That import has found no new loss, so the old ones stay accepted.
+    # That import has found no new kind of loss, so the old ones stay accepted.
     daemon.cli("bucket", "import", "versioned", "--accept")
     eventually(lambda: "importing" not in (now := attention(daemon))
                and "for 'public', 'restricted'" in now["not_imported"] and "'versioned'" not in now["not_imported"])
