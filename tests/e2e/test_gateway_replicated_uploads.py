@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
+from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store, remove_store
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import (KEY, KEY_SECTION, MIB, Gateway, client_of, etag_of,
                              multipart_etag_of, noise, raises_s3_error)
@@ -74,6 +74,33 @@ def test_an_upload_survives_the_loss_of_the_primary_store(gateway):
     eventually(lambda: gateway.daemon.status()["primary"] != "dir")
     assert gateway.complete_upload(upload, etags) == ETAG
     assert etag_of(gateway.get("k")) == etag_of(BODY)
+
+
+@pytest.mark.parametrize("mode, versioning, is_copied", [
+    ("semi_sync", False, False), ("sync", True, False), ("semi_sync", False, True)])
+def test_a_part_waits_for_a_failover(gateway, mode, versioning, is_copied):
+    s3 = gateway.start(group=f'mode = "{mode}"\n' + SLOW_PRIMARY_TOLERANCE, failover=True).s3
+    if versioning:
+        s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    body = noise(9 * MIB)  # More than the gateway buffers.
+    if is_copied:
+        gateway.put("source", body)
+    upload = gateway.create_upload("k")
+    gateway.daemon.wait_settled()
+
+    def send_part():
+        if not is_copied:
+            return gateway.upload_part(upload, 1, body)
+        copied = s3.upload_part_copy(**upload, PartNumber=1, CopySource="bucket/source")
+        return copied["CopyPartResult"]["ETag"]
+
+    remove_store(gateway.home / "dir")
+    try:
+        etag = send_part()
+    except ClientError:  # The attempt that finds the loss may have consumed its body.
+        etag = send_part()
+    assert gateway.complete_upload(upload, {1: etag}) == multipart_etag_of([body])
+    assert etag_of(gateway.get("k")) == etag_of(body)
 
 
 @pytest.mark.parametrize("primary, mode",
