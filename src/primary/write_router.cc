@@ -108,7 +108,12 @@ asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Membe
   const CancelScope until_abandoned(context, role_.abandoned());
   WriteAttempt attempt;
   attempt.result = co_await commit(until_abandoned.context(), primary, write);
-  if (attempt.result) co_return attempt;
+  if (attempt.result && role_.epoch() == epoch) co_return attempt;
+  if (attempt.result) {
+    // The targets may have acknowledged the state that the new primary's rollback has left.
+    attempt.result = fail(Error(Code::unavailable, "the primary was replaced during the write")
+                              .with(Outcome::applied));
+  }
   if (!fence.has_started()) {
     attempt.result = fail(Error(attempt.result.error()).with(Outcome::not_applied));
   }
