@@ -148,10 +148,13 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
   for (std::size_t i = 0; i < rows.size(); ++i) {
     if (verdicts[i] == Verdict::discard || verdicts[i] == Verdict::roll_back) {
       GODWIT_CO_CHECK(co_await undo(context, primary, rows[i]));
-    } else if (verdicts[i] == Verdict::adopt && is_versioned && rows[i].key == key) {
+    } else if (verdicts[i] == Verdict::adopt && rows[i].key == key) {
       GODWIT_CO_TRY(const bool loses, co_await has_changed_since(context, primary, rows[i]));
-      if (loses)
+      if (loses && is_versioned)
         GODWIT_CO_CHECK(co_await primary.replica->history().join(context, former, rows[i]));
+      // Replicas archive no system record, but an operator must learn of a lost revocation or lock.
+      if (loses && catalog::is_protection(key) && takeover_.is_forced())
+        GODWIT_CO_CHECK(co_await applier.archive(context, rows[i]));
     }
   }
   GODWIT_CO_TRY(const replica::Applied applied,

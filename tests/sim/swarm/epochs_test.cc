@@ -121,6 +121,27 @@ TEST_P(ForcedFailover, a_new_bucket_does_not_inherit_the_object_lock_of_a_hidden
   EXPECT_EQ(send_unjudged({"GET", "/vault?object-lock"}).status, 404);
 }
 
+TEST_P(ForcedFailover, a_hidden_protection_that_a_later_change_replaces_is_listed_for_review) {
+  const auto set_versioning = [this](const std::string& status) {
+    const std::string body =
+        "<VersioningConfiguration><Status>" + status + "</Status></VersioningConfiguration>";
+    return send_unjudged({"PUT", "/vault?versioning", body}).summary();
+  };
+  ASSERT_EQ(send_unjudged({"PUT", "/vault"}).summary(), "200");
+  settle();
+  isolate_targets();
+  wait(10s);
+  ASSERT_EQ(set_versioning("Enabled"), "200");
+  isolate_only_a();
+  force_failover("b");
+  ASSERT_EQ(set_versioning("Suspended"), "200");
+  bring_back();
+  const auto page = result_of(repair::review(context_, cluster_.node_of("b").stores(), {}));
+  EXPECT_THAT(page.value().items,
+              Contains(Field(&ReviewItem::reason, testing::HasSubstr("a forced failover"))));
+  EXPECT_TRUE(until([this] { return cluster_.node_of("b").group->status().conflicts > 0; }));
+}
+
 TEST_P(ForcedFailover, enabling_versioning_does_not_bring_back_a_hidden_object_that_was_deleted) {
   settle();
   isolate_targets();
