@@ -16,6 +16,15 @@ void count_failover(FailoverCount& failovers, WallTime now) {
   failovers.that_day += 1;
 }
 
+/// Prepares `state` for a coordinator that has been empty since this process started, such as a new
+/// witness. The state then comes from a node's disk, and the primary may have dropped any target
+/// while that node was down.
+void record_targets_as_behind(GroupState& state) {
+  for (MemberState& member : state.members) {
+    if (member.is_in_sync() && member.name != state.primary) member.standing = Standing::behind;
+  }
+}
+
 /// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
@@ -67,9 +76,12 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
   for (int attempt = 1;; ++attempt) {
     const Result<GroupSnapshot> stored = co_await coordinator_.read(context, options_.group);
     if (!stored) co_return fail(Error(stored.error()).with(outcome));
-    if (!first_epoch_) first_epoch_ = std::max(stored->state.epoch, 1U);
+    const bool is_inherited = options_.is_shared && !first_epoch_ && !has_swapped_ &&
+                              stored->state.epoch == 0 && state_.epoch > 0;
+    if (!first_epoch_ && !is_inherited) first_epoch_ = std::max(stored->state.epoch, 1U);
     Result<void> edited = learn(stored->state);
     GroupSnapshot next{.state = state_, .revision = stored->revision};
+    if (is_inherited) record_targets_as_behind(next.state);
     if (edited) edited = edit(next.state);
     if (!edited) co_return fail(std::move(edited).error().with(outcome));
     if (next.state == stored->state) {

@@ -1,5 +1,6 @@
 """Two sites from `godwit init --nodes`, as docs/guides/two-sites.md shows. Default timeouts."""
 import json
+import re
 import secrets
 
 import pytest
@@ -125,6 +126,28 @@ def test_a_witness_with_the_state_of_an_earlier_group_is_reported(sites, minio, 
     launch(*rebuilt)
     eventually(lambda: "the recorded primary 'a' is not in the config" in (text := cli(rebuilt[0], "status", expect=None))
                and "no earlier group has left its state there" in text)
+
+
+def test_a_new_witness_does_not_promote_a_site_that_has_missed_a_write(sites, minio):
+    a, b = sites
+    init(sites, "--witness", minio.store_url, env=witness_keys(minio))
+    config = a.home / "godwit.toml"
+    with_witness = config.read_text()
+    config.write_text(re.sub(r"(?m)^coordinator = .*$", "", with_witness))
+    start(a, b)
+    write(a, "first")
+    wait_in_sync(sites)
+    b.kill()
+    write(a, "without-b")
+    a.kill()
+
+    config.write_text(with_witness)
+    launch(b)
+    eventually(lambda: "no target is in sync" in (text := cli(b, "status", expect=None)) or "primary b" in text)
+    start(a)
+    wait_in_sync(sites)
+    assert b.status(MAIN)["primary"] == "a"
+    assert_serves(b, "first", "without-b")
 
 
 def test_an_azure_container_is_a_witness(sites, azurite, monkeypatch):
