@@ -110,6 +110,15 @@ Result<void> check_unused(Disk& disk, const Recovery& recovery) {
                   .with_hint("move that directory aside, or choose another --data-dir"));
 }
 
+/// Returns an epoch later than that of every object in a recovered store, which a rollback needs to
+/// tell new writes from old ones. Reading the epochs would cost a request per object. The number of
+/// minutes since 2026 grows faster than any group's epoch, even across repeated recoveries.
+std::uint32_t epoch_after(const objects::Inventory& inventory, WallTime now) {
+  using namespace std::chrono;
+  const minutes elapsed = floor<minutes>(now - WallTime(sys_days(2026y / January / 1)));
+  return static_cast<std::uint32_t>(std::max<std::int64_t>(inventory.epoch + 1, elapsed.count()));
+}
+
 }  // namespace
 
 Result<Setup> set_up(const config::Starter& starter, const std::string& working_directory) {
@@ -186,11 +195,8 @@ Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& re
   Setup setup;
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
-  // A failover discards writes whose epoch is earlier than that of their bucket.
-  if (recovery.inventory.epoch > 1) {
-    const node::Lineup lineup = lineup_of(setup, placement.manifest, placement.manifest.primary);
-    GODWIT_CHECK(node::begin_in_epoch(lineup, recovery.inventory.epoch));
-  }
+  const node::Lineup lineup = lineup_of(setup, placement.manifest, placement.manifest.primary);
+  GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_after(recovery.inventory, world.wall_now())));
   GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
 }

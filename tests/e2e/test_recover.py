@@ -38,10 +38,10 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
                               for block in re.findall(r"(?ms)^```console\n(.*?)^```$", page)]
     with serving(godwit, *re.search("`godwit serve (--.*?)`", page)[1].split(), *ports) as access:
         wait_until_well(godwit, access)
-        # Create the buckets in a later epoch than the first.
+        keys = fill(godwit, access)
+        # Write objects in a later epoch than that of any bucket or access key.
         for command in (("switchover", "objects-2"), ("switchover", "--back")):
             godwit(*command, "--yes", "--config", access["config"])
-        keys = fill(godwit, access)
         client_for(access).put_object(Bucket="site", Key="a", Body=b"file")
         client_for(access).put_object(Bucket="site", Key="a/b", Body=b"escaped")
         wait_until_well(godwit, access)
@@ -61,7 +61,7 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
         assert json.loads(s3.get_bucket_policy(Bucket="site")["Policy"]) == json.loads(POLICY)
         assert s3.get_object(Bucket="site", Key="a/b")["Body"].read() == b"escaped"
         assert (godwit.home / "disk4/objects/books/ledger").read_bytes() == b"new"
-        assert summary(godwit, "status")["epoch"] == 3
+        assert summary(godwit, "status")["epoch"] > 3
 
 
 def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports):
