@@ -175,10 +175,11 @@ class Judge {
     bool may_stop_versioning = false;
     for (const Operation* const operation : buckets_[bucket]) {
       const auto [verb, value] = std::tie(operation->request.verb, operation->request.value);
-      if (value == "Enabled" || value == kWithLock) {
-        model.may_be_versioned = true;
-        if (operation->is_ok()) versioned_since = std::min(versioned_since, operation->end);
-      }
+      const bool enables = value == "Enabled" || value == kWithLock;
+      // A delete adds a marker even if versioning has only ever been suspended.
+      model.may_be_versioned |= enables || value == "Suspended";
+      if (enables && operation->is_ok())
+        versioned_since = std::min(versioned_since, operation->end);
       may_stop_versioning |= value == "Suspended" || verb == Verb::delete_bucket;
       if (verb == Verb::set_lifecycle && !value.empty() && key.starts_with(value)) {
         model.expires_after = expectations_.lifecycle_day;

@@ -72,6 +72,14 @@ TEST_F(JudgeTest, DeletingTheCurrentVersionUncoversThePrevious) {
   EXPECT_THAT(rules(), ElementsAre("a version returns after its deletion by ID"));
 }
 
+TEST_F(JudgeTest, AFailedDeleteMayLeaveAMarkerIfVersioningWasOnlySuspended) {
+  add({Verb::create_bucket, "plain"}, kOk);
+  add({.verb = Verb::set_versioning, .bucket = "plain", .value = "Suspended"}, kOk);
+  add({Verb::remove, "plain", "k"}, kFailed);
+  add({Verb::list_versions, "plain", "k"}, shows({{kNullId, "", true}})).is_final = true;
+  EXPECT_THAT(rules(), IsEmpty());
+}
+
 TEST_F(JudgeTest, OnlyAConcurrentReadMayMissAWrite) {
   put("1");
   put("2").end += 1s;
