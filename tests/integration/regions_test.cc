@@ -121,12 +121,13 @@ TEST_F(Regions, a_hung_region_is_replaced_and_catches_up_when_it_returns) {
   signal_region(SIGSTOP);
   const auto lost = std::chrono::steady_clock::now();
   const WriteOptions impatient{.timeout = 1s};
-  bool written = test::eventually([&] { return store_->put("first", "1", impatient).has_value(); });
+  // On a busy machine, the gateway's threads can serve a few more requests after the signal.
+  const bool written = test::eventually(
+      [&] { return store_->put("first", "1", impatient) && store_->status()->primary == "b"; });
   const std::chrono::duration<double> silence = std::chrono::steady_clock::now() - lost;
   std::printf("from the loss to the first write: %.1f s\n", silence.count());
   if (written) truth_["first"] = "1";
   EXPECT_TRUE(written);
-  EXPECT_EQ(store_->status()->primary, "b");
   for (int i = 50; i < 150; ++i) put("k/" + std::to_string(i), "2");
   for (int i = 1; i < 100; i += 10) remove("k/" + std::to_string(i));
   put("large", std::string(kLarge, 'y'));
