@@ -317,18 +317,26 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Copy
     const auto stamp = core_.stamp(info, request.key);
     return stamp && stamp->dot == request.version.dot;
   };
-  ObjectInfo object;
+  std::optional<ObjectInfo> object;
   if (known != nullptr && has_stamp(*known)) {
     object = *known;
   } else {
-    GODWIT_CO_TRY(object, co_await core_.store.head(context, request.key));
+    GODWIT_CO_TRY(object, co_await head_if_exists(context, core_.store, request.key));
   }
-  const bool is_stamped = has_stamp(object);
   // If the ETag is unknown or unreliable, identify the version by the write ID in its metadata.
-  const bool is_same = etag.empty() || is_doubtful(object.etag) ? is_stamped : object.etag == etag;
-  if (!is_same) co_return fail(Code::not_found, "the store holds a different version");
-  const Source own{.replica = &self_, .row = row_of(object), .info = &object};
-  co_return co_await copy(context, own, request);
+  const auto is_same = [&](const ObjectInfo& info) {
+    return etag.empty() || is_doubtful(info.etag) ? has_stamp(info) : info.etag == etag;
+  };
+  Result<catalog::StoredObject> copied = fail(Code::not_found, "the store lacks this version");
+  if (object && is_same(*object)) {
+    const Source own{.replica = &self_, .row = row_of(*object), .info = &*object};
+    copied = co_await copy(context, own, request);
+  }
+  // A late write may have replaced or deleted the object.
+  const auto safety_key = core_.exposed.safety_key(request.key, request.version.dot);
+  if (!is_not_found(copied) || !safety_key || *safety_key == request.target_key) co_return copied;
+  const Source safety_copy{.replica = &self_, .row = {.key = *safety_key}};
+  co_return co_await copy(context, safety_copy, request);
 }
 
 /// Copies a version from `source` to this store. Errors: also not_found if `source` lacks it.
