@@ -122,6 +122,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
       Context(world).with_cancel(opened->stopped_.token()).with_request_id("watch");
   opened->tasks_.spawn(opened->lease_->run(background));
   opened->tasks_.spawn(opened->takeover_.run(background));
+  opened->tasks_.spawn(opened->rollback_.run(background));
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
   opened->tasks_.spawn(opened->local_reads_.run(

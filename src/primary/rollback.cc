@@ -13,6 +13,7 @@ namespace godwit::primary {
 namespace {
 
 constexpr Duration kWitnessTimeout = std::chrono::seconds(2);
+constexpr Duration kRetryInterval = std::chrono::seconds(1);
 
 std::uint32_t epoch_of_write(const catalog::FeedEntry& row) {
   return std::max(epoch_of(row.record), catalog::kFirstEpoch);
@@ -166,6 +167,53 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
         co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
   }
   co_return applied;
+}
+
+asio::awaitable<void> Rollback::run(Context context) {
+  std::uint32_t settled_epoch = 0;
+  bool is_due = false;
+  while (context.check()) {
+    const std::uint32_t epoch = node_.role.epoch();
+    is_due = is_due || (epoch != settled_epoch && may_inherit_unsettled_keys());
+    Member* const primary = lease_.locate_primary().local;
+    if (is_due && primary != nullptr && !node_.role.blocks_writes() && takeover_.has_commits()) {
+      const Result<void> settled = co_await settle_all(context, *primary);
+      node_.group.replicas().failures().report({"make the newest versions current", ""}, settled);
+      is_due = !settled;
+      if (settled) settled_epoch = epoch;
+    }
+    co_await node_.role.sleep(context, kRetryInterval);
+  }
+}
+
+/// Returns true if this epoch's predecessor may have failed while it judged a former primary. Both
+/// stores are then behind, unless an operator has promoted the former primary.
+bool Rollback::may_inherit_unsettled_keys() {
+  const GroupState& state = node_.role.state();
+  return state.epoch > catalog::kFirstEpoch + 1 && takeover_.may_miss_writes() &&
+         (state.is_forced || std::ranges::count_if(state.members, &MemberState::is_behind) > 1);
+}
+
+/// Settles each key whose newest version is not current.
+Task<void> Rollback::settle_all(const Context& context, Member& primary) {
+  const auto listing = primary.replica->list({.prefix = std::string(replica::kHistoryKeys)});
+  std::string key;
+  while (true) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+    if (page.empty()) co_return Result<void>();
+    for (const ListEntry& entry : page) {
+      const std::string_view name = std::string_view(entry.key).substr(0, entry.key.find('\0'));
+      if (name.substr(replica::kHistoryKeys.size()) == key) continue;  // an older version
+      key = name.substr(replica::kHistoryKeys.size());
+      if (replica::Label::parse(entry.label).is_latest) continue;
+      node_.world.mark("a new primary settles a key for its predecessor");
+      const std::string bucket = key.substr(0, key.find('/'));
+      GODWIT_CO_TRY(const auto bucket_lock, co_await executor_.buckets().share(context, bucket));
+      GODWIT_CO_TRY(const auto key_lock, co_await executor_.lock_history(context, key));
+      GODWIT_CO_CHECK(
+          co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
+    }
+  }
 }
 
 /// Applies `rows`, about which the primary has decided, and returns the result of the last row.

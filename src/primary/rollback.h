@@ -35,6 +35,10 @@ class Rollback {
   [[nodiscard]] Task<replica::Applied> judge(const Context& context, Member& primary,
                                              replica::Peer& former,
                                              const catalog::FeedEntry& offer);
+  /// Finishes the work of each earlier primary that failed during `judge`, until `context` ends.
+  /// That primary may have added a version to a history without making the version current.
+  /// Cost: a walk of the catalog after a failover, if the previous failover was still incomplete.
+  [[nodiscard]] asio::awaitable<void> run(Context context);
 
  private:
   enum class Verdict : std::uint8_t {
@@ -58,6 +62,8 @@ class Rollback {
   [[nodiscard]] Task<replica::Applied> apply_all(const Context& context, Member& primary,
                                                  replica::Peer& former,
                                                  std::vector<catalog::FeedEntry> rows);
+  [[nodiscard]] bool may_inherit_unsettled_keys();
+  [[nodiscard]] Task<void> settle_all(const Context& context, Member& primary);
   [[nodiscard]] Task<void> undo(const Context& context, Member& primary,
                                 const catalog::FeedEntry& row);
   [[nodiscard]] Task<void> write(const Context& context, Member& primary, std::string key,

@@ -11,7 +11,8 @@ target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulati
 target_precompile_headers(godwit_swarm_client REUSE_FROM godwit_base)
 
 godwit_add_test(scripted_test
-  SOURCES deposed_primary_test.cc epochs_test.cc forwarding_test.cc members_test.cc script_fixture.cc
+  SOURCES deposed_primary_test.cc epochs_test.cc forwarding_test.cc interrupted_return_test.cc
+          members_test.cc script_fixture.cc
   DEPS swarm_client)
 godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc script_fixture.cc
                 DEPS swarm_client)

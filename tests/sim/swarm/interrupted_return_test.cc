@@ -1,0 +1,70 @@
+// An acknowledged `async` version that only a former primary holds must survive a second fault.
+
+#include <gmock/gmock.h>
+
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+class InterruptedReturn : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, InterruptedReturn,
+                         testing::Values(Variant{.mode = Mode::async, .versioning = "Enabled"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(InterruptedReturn, a_late_write_does_not_keep_the_version_from_the_history) {
+  put("old");
+  settle();
+  // Only the PUT is late, and not the copy of the old version that precedes it. The client then
+  // repeats the PUT, so the ETag cannot tell the late write from the acknowledged write.
+  start({Verb::put, "docs", "k", "", "acknowledged"});
+  ASSERT_TRUE(until_changed("a"));
+  cluster_.options().late = 1;
+  finish();
+  cluster_.options().late = 0;
+  isolate_targets();
+  const std::string id = put("acknowledged");
+  const auto metadata = [this] {
+    return result_of(cluster_.store("a").head(context_, "docs/k")).value().metadata.user;
+  };
+  const auto acknowledged = metadata();
+  fail_over();
+  // The former primary follows its successor, which cannot ask for the former primary's writes.
+  for (const char* const other : {"b", "c"}) cluster_.network().block(other, "a", true);
+  reconnect_all();
+  ASSERT_TRUE(until([&] { return metadata() != acknowledged; }));
+  put("successor");
+  ASSERT_TRUE(until([this] { return holds("a", "docs/k", "successor"); }));
+  for (const char* const other : {"b", "c"}) cluster_.network().block(other, "a", false);
+  bring_back();
+  EXPECT_THAT(must({Verb::list_versions, "docs", "k"}).versions,
+              testing::Contains(testing::Field(&ShownVersion::id, id)));
+}
+
+TEST_P(InterruptedReturn, the_next_primary_makes_a_version_current_that_joined_the_history) {
+  isolate_targets();
+  const std::string id = put("acknowledged");
+  fail_over();
+  must({Verb::remove_version, "docs", "k", put("successor")});
+  const std::string second = cluster_.primary();
+  const std::string third = second == "b" ? "c" : "b";
+  const std::string older = ".godwit/versions/docs/k/~" + id;
+  reconnect_all();
+  ASSERT_TRUE(until([&] { return holds(second, older, "acknowledged"); }));
+  cluster_.set_stalled(second, true);
+  ASSERT_TRUE(until([&] { return holds(third, older, "acknowledged"); }));
+  wait(2s);
+  ASSERT_FALSE(holds(second, "docs/k", "acknowledged"));
+  run(cluster_.kill(cluster_.node_of(second), Crash::process));
+  ASSERT_TRUE(until([&] { return cluster_.primary() == third; }));
+  wait(10s);
+  EXPECT_EQ(read(), "acknowledged");
+  cluster_.set_stalled(second, false);
+  run(cluster_.start(cluster_.node_of(second)));
+  settle();
+}
+
+}  // namespace
+}  // namespace godwit::swarm
