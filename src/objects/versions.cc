@@ -17,7 +17,7 @@ using replica::Label;
 
 VersionId version_with(const Label& label, HybridTime time) {
   if (label.id.empty()) return {std::string(kNullVersion), time};
-  return {label.is_null ? std::string(kNullVersion) : label.id, label.written(), label.is_marker};
+  return {label.public_id(), label.written(), label.is_marker};
 }
 
 /// Converts an entry of kHistoryKeys.
@@ -50,10 +50,10 @@ Task<std::string> page_start(const Bucket& bucket, const PageQuery& query, std::
   }
   const Object last{bucket, bucket.prefix + query.after, after_id};
   if (after_id.empty() || query.after.empty()) co_return listed_name(last.key, "\xff");
-  if (after_id == kNullVersion) {
-    // If the null version is gone, its position is unknown. Repeat the key rather than skip it.
-    GODWIT_CO_TRY(const auto null, co_await find_version(last));
-    after_id = null ? null->exact_id : "";
+  if (replica::is_service_id(after_id)) {
+    // If the version is gone, its position is unknown. Repeat the key rather than skip it.
+    GODWIT_CO_TRY(const auto found, co_await find_version(last));
+    after_id = found ? found->exact_id : "";
   }
   co_return listed_name(last.key, after_id);
 }
@@ -112,7 +112,7 @@ VersionId version_of(const Receipt& receipt) {
 }
 
 S3Result<void> check_version_id(std::string_view id) {
-  if (id == kNullVersion || replica::is_version_id(id)) return {};
+  if (replica::is_version_id(id) || replica::is_service_id(id)) return {};
   return refuse(kInvalidArgument, "the version ID is invalid");
 }
 
@@ -186,10 +186,10 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
   if (is_wanted(read) || (!read && !is_not_found(read))) co_return read;
   if (!object.bucket.has_primary) co_return no_such_object();
 
-  if (id == kNullVersion) {
-    GODWIT_CO_TRY(const auto null, co_await find_version(object));
-    if (!null) co_return no_such_object();
-    id = null->exact_id;
+  if (replica::is_service_id(id)) {
+    GODWIT_CO_TRY(const auto found, co_await find_version(object));
+    if (!found) co_return no_such_object();
+    id = found->exact_id;
   }
   const Object older{object.bucket, replica::version_key(object.key, id)};
   auto reading = open ? open(older) : older.head(context);

@@ -41,8 +41,8 @@ struct VersionEntry {
   ListEntry object;  ///< the key lacks the bucket's prefix
   VersionId version = {};
   bool is_latest = false;
-  /// Like `version.id`, but never "null" in a group with a primary. Use it to continue a listing,
-  /// or as `Object::version_id` to address exactly this write.
+  /// Like `version.id`, but never "null" or a service's ID in a group with a primary. Use it to
+  /// continue a listing, or as `Object::version_id` to address exactly this write.
   std::string exact_id = {};
 };
 struct VersionPage {

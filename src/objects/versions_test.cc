@@ -1,6 +1,7 @@
 // Tests S3 versioning and object lock over a primary and two targets, on simulated time.
 #include "objects/versions.h"
 
+#include "objects/tags.h"
 #include "support/primary_fixture.h"
 
 namespace godwit::objects {
@@ -97,6 +98,46 @@ class VersionedBucket : public group::PrimaryReplicaTest {
 
   const std::string key_ = "b/k";
 };
+
+TEST_F(VersionedBucket, an_imported_version_keeps_its_service_id_through_a_failover) {
+  start();
+  add("2");
+  const std::string id = "3fa9c1d2-0b7e-4c55-9e01-7a6b5c4d3e2f";
+  const replica::Label label{.id = "0000000100000000-000000000001", .service_id = id};
+  const std::string older = replica::version_key(key_, label.id);
+  WriteOptions options;
+  options.metadata.user[kVersionMetadata] = Version{.time = {2}, .region = {}}.to_text();
+  EXPECT_FALSE(run(write(older, "1", options)));  // only an import may write to the history
+  options.metadata.user[replica::kLabelMetadata] = label.to_text();
+  ASSERT_TRUE(run(write(older, "1", options)));
+  wait(5s);
+  fail_over();
+  EXPECT_EQ(history() + body_of(id), "2*11");
+  EXPECT_EQ(destroy(id), "ok");
+  EXPECT_EQ(history() + body_of(id), "2*not_found");
+}
+
+TEST_F(VersionedBucket, the_record_of_an_imported_label_lasts_as_long_as_its_version) {
+  open();
+  const HybridTime written = put(key_, "1").value().version.time;
+  ASSERT_EQ(outcome(set_versioning(bucket(), Versioning::enabled)), "ok");
+  const std::string id = "3fa9c1d2-0b7e-4c55-9e01-7a6b5c4d3e2f";
+  const replica::Label label{.id = "0000000100000000-000000000001", .service_id = id};
+  const std::string record = attribute_key(replica::Attribute::label, key_, written);
+  const replica::AttributeRecord value{key_, id, {{replica::kLabelMetadata, label.to_text()}}};
+  ASSERT_TRUE(put(record, value.encode()));
+  const auto survives_sweep = [&] {
+    wait(5s);
+    Bucket whole_group = bucket();
+    whole_group.prefix.clear();
+    EXPECT_TRUE(run(sweep_tags(whole_group, "", world_.wall_now())));
+    return run(whole_group.read_record(record)).value().has_value();
+  };
+  EXPECT_TRUE(survives_sweep());
+  EXPECT_EQ(body_of(id), "1");
+  EXPECT_EQ(destroy(id), "ok");
+  EXPECT_FALSE(survives_sweep());
+}
 
 TEST_F(VersionedBucket, deleting_the_latest_version_promotes_the_previous_one_unchanged) {
   start();

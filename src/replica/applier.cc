@@ -15,15 +15,18 @@ bool is_from_former_primary(const Roles& roles, const Peer& peer, const catalog:
   return offer.own && predates(offer.record, roles.epoch) && peer.name() != roles.primary;
 }
 
-/// Returns true if `before` is a null version with a lock record, and `after` is another program's
-/// object. An object with the same time is the same version, imported again.
+/// Returns true if `before` has a record of a lock or of an imported label, and both versions are
+/// other programs' objects. An object with the same time is the same version, imported again.
 Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
                                 const catalog::Version& before, const catalog::Version& after) {
   if (core.policies.is_empty() || before.time == after.time) co_return false;
   if (!before.label().empty() || !after.label().empty()) co_return false;
-  const std::string record_key = attribute_key(Attribute::lock, key, before.time);
-  GODWIT_CO_TRY(const catalog::Entry lock, co_await core.catalog.find_latest(record_key));
-  co_return !lock.record.versions.empty();
+  for (const Attribute attribute : {Attribute::lock, Attribute::label}) {
+    const std::string record_key = attribute_key(attribute, key, before.time);
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(record_key));
+    if (!entry.record.versions.empty()) co_return true;
+  }
+  co_return false;
 }
 
 /// Returns true if the store holds the object of the row `entry`, or should hold it.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/version_attributes.h"
+
 namespace godwit::replica {
 namespace {
 
@@ -19,11 +21,13 @@ std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
   auto name = parse_version_key(row.key);
   // Several stores may have kept the version. The first to do so knows best when it was replaced.
   const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
-  if (!name || kept == nullptr || Label::of(*kept).is_marker) return std::nullopt;
+  if (!name || kept == nullptr) return std::nullopt;
+  const Label label = Label::of(*kept);
+  if (label.is_marker) return std::nullopt;
   return ObjectVersion{.key = std::move(name->key),
                        .id = std::move(name->id),
                        .size = row.entry.stored.size,
-                       .written = name->written.wall(),
+                       .written = label.is_imported() ? label.modified() : name->written.wall(),
                        .replaced = kept->time.wall()};
 }
 
@@ -32,6 +36,24 @@ catalog::SharedContent content_of_copy(const catalog::Version& version, Label la
   if (label.etag.empty()) label.etag = content.etag;
   content.label = label.to_text();
   return std::make_shared<const catalog::Content>(std::move(content));
+}
+
+Task<void> add_imported_label(ReplicaCore& core, const std::string& key,
+                              catalog::Version& version) {
+  if (!version.label().empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const bool is_versioned, co_await core.policies.is_versioned(key));
+  if (!is_versioned) co_return Result<void>();
+  const std::string record_key = attribute_key(Attribute::label, key, version.time);
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(record_key));
+  const auto stored = core.winner(state.record.versions);
+  if (!stored || !stored->content) co_return Result<void>();
+  // A damaged record must not make the object unreadable.
+  auto record = AttributeRecord::decode(stored->content->value).value_or(AttributeRecord());
+  Label label = Label::parse(record.fields[kLabelMetadata]);
+  if (!label.is_imported()) co_return Result<void>();
+  label.id = version_id(version);
+  version.content = content_of_copy(version, std::move(label));
+  co_return Result<void>();
 }
 
 Task<void> History::keep_current(const Context& context, const Held& held, HybridTime time) {
@@ -52,11 +74,12 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
 Task<void> History::keep(const Context& context, const Held& held, const catalog::Version& version,
                          const std::string& etag, LocalWrite write, Audience audience,
                          const ObjectInfo* known) {
+  catalog::Version named = version;
+  GODWIT_CO_CHECK(co_await add_imported_label(core_, held.key(), named));
   if (audience == Audience::tenants && write.epoch) {
-    write.content =
-        content_of_copy(version, Label::of(version));  // the primary settles the history
+    write.content = content_of_copy(named, Label::of(named));  // the primary settles the history
   } else if (audience == Audience::tenants) {
-    GODWIT_CO_TRY(write.content, co_await labelled_content(held.key(), version));
+    GODWIT_CO_TRY(write.content, co_await labelled_content(held.key(), named));
   } else if (version.content) {
     write.content =
         std::make_shared<const catalog::Content>(catalog::Content{.crc = version.content->crc});
@@ -155,7 +178,7 @@ Task<std::vector<ObjectVersion>> History::versions_of(const Context& context,
     const std::string id = version_id(*current);
     // A failed overwrite may have saved the current version as an older version. List it only once.
     std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
-    all.push_back({key, id, now.stored.size, Label::of(*current).written().wall(), std::nullopt});
+    all.push_back({key, id, now.stored.size, Label::of(*current).modified(), std::nullopt});
   }
   // Sort by when each version was current. A write's own time can mislead after a failover.
   std::ranges::reverse(all);

@@ -10,6 +10,12 @@ namespace godwit::replica {
 /// Returns the content for a copy of `version` that has `label` and keeps the version's ETag.
 [[nodiscard]] catalog::SharedContent content_of_copy(const catalog::Version& version, Label label);
 
+/// Gives `version`, the current version of `key`, the label from its record if an import has
+/// written one (Attribute::label). The version keeps its `version_id`.
+/// Errors: those of the catalog.
+[[nodiscard]] Task<void> add_imported_label(ReplicaCore& core, const std::string& key,
+                                            catalog::Version& version);
+
 /// Who can see an older version.
 enum class Audience : std::uint8_t {
   tenants,   ///< S3 clients; the version has a Label, and stays until a client or a rule deletes it

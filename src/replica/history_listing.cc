@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "replica/catalog_listing.h"
+#include "replica/history.h"
 
 namespace godwit::replica {
 namespace {
@@ -22,7 +23,8 @@ bool is_leftover(const Label& older, const Label& latest) {
 struct HistoryPage {
   const ListOptions& range;
   std::map<std::string, ListEntry> entries = {};
-  std::size_t visited = 0;  ///< entries of the current walk
+  std::map<std::string, catalog::Version> unlabelled = {};  ///< by the name of their entry
+  std::size_t visited = 0;                                  ///< entries of the current walk
 
   kv::WalkStep add(std::string_view name, const catalog::Entry& row,
                    const catalog::Version& version, const Label& label) {
@@ -35,17 +37,33 @@ struct HistoryPage {
         entry.etag = row.stored.etag;
         set_public_attributes(entry, version);
         entry.label = label.to_text();
+        if (version.label().empty()) unlabelled.emplace(name, version);
       }
       entries.try_emplace(std::string(name), std::move(entry));
       if (++visited >= range.page_size) return {.stops = true};
     }
     return {.skip_to = folder.empty() ? "" : folder + '\xff'};
   }
+
+  /// Updates the entries of imported current versions. Runs on the engine's executor.
+  Task<void> add_imported_labels(ReplicaCore& core) {
+    for (auto& [name, version] : unlabelled) {
+      const std::string key(key_in(name));
+      GODWIT_CO_CHECK(co_await add_imported_label(core, key, version));
+      if (version.label().empty()) continue;
+      Label label = Label::of(version);
+      label.is_latest = true;
+      ListEntry& entry = entries.at(name);
+      entry.modified = label.modified();
+      entry.label = label.to_text();
+    }
+    co_return Result<void>();
+  }
 };
 
 }  // namespace
 
-Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions range) {
+Task<std::vector<ListEntry>> list_history(ReplicaCore& core, ListOptions range) {
   range.prefix.erase(0, kHistoryKeys.size());
   range.start_after.erase(0, kHistoryKeys.size());
   HistoryPage page{range};
@@ -69,6 +87,7 @@ Task<std::vector<ListEntry>> list_history(const ReplicaCore& core, ListOptions r
   };
   const std::string key_prefix(key_in(range.prefix));
   GODWIT_CO_CHECK(co_await core.catalog.walk(key_prefix, first_key, add_current));
+  GODWIT_CO_CHECK(co_await page.add_imported_labels(core));
   page.visited = 0;
   // The key in which the page starts has had its latest entry.
   latest.try_emplace(first_key, Label{.id = "~"});

@@ -14,7 +14,9 @@ struct PrefetchedBody;
 /// the Writer of the store that executes it.
 namespace godwit::replica {
 
-/// Writes an object.
+/// Writes an object. A put of a `version_key` adds an imported version or delete marker to the
+/// history, and leaves the client's key alone. Its metadata must hold the version's Label, and as
+/// kVersionMetadata the time at which the version was replaced.
 struct Put {
   transfer::PrefetchedBody* body = nullptr;  ///< must outlive the write
 };

@@ -2,12 +2,29 @@
 
 #include <utility>
 
+#include "replica/history.h"
 #include "replica/history_listing.h"
 
 namespace godwit::replica {
 
 /// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
 constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
+
+namespace {
+
+Task<catalog::KeyState> find_with_imported_labels(ReplicaCore& core, const std::string& key) {
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core.catalog.find(key));
+  for (catalog::Version& version : state.record.versions)
+    GODWIT_CO_CHECK(co_await add_imported_label(core, key, version));
+  co_return state;
+}
+
+/// Returns the state of `key` as clients see it.
+Task<catalog::KeyState> find_public(ReplicaCore& core, const std::string& key) {
+  return core.policies.is_empty() ? core.catalog.find(key) : find_with_imported_labels(core, key);
+}
+
+}  // namespace
 
 Task<ReadResult> Reader::get(const Context& context, const std::string& key,
                              const GetOptions& options) {
@@ -26,7 +43,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
       continue;
     }
     ObjectInfo* const object = response ? &response->info : nullptr;
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
     Checksum checksum;
     std::optional<Version> version = identify(key, object, state, &checksum);
     if (!version) {
@@ -72,7 +89,7 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
     ObjectInfo* const object = response ? &*response : nullptr;
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
     std::optional<Version> version = identify(key, object, state);
     if (version && !response) co_return std::unexpected(response.error());
     if (version) co_return Head{*std::move(response), *std::move(version), core_.options.name};

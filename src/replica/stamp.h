@@ -48,7 +48,7 @@ void set_public_attributes(Object& object, const catalog::Version& version) {
   object.label = version.label();
   if (object.label.empty()) return;
   const Label label = Label::parse(object.label);
-  object.modified = label.written().wall();
+  object.modified = label.modified();
   if (!label.etag.empty()) object.etag = label.etag;
 }
 

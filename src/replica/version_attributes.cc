@@ -17,8 +17,10 @@ std::string lock_records_of(std::string_view key) {
 std::string attribute_key(Attribute attribute, std::string_view key, HybridTime written) {
   if (attribute == Attribute::lock)
     return fmt::format("{}{:016x}", lock_records_of(key), written.value);
+  const char* suffix = attribute == Attribute::acl ? ".acl" : "";
+  if (attribute == Attribute::label) suffix = ".label";
   return fmt::format("{}{}-{:016x}{}", kTagRecords, to_hex(sha256(as_bytes(key))), written.value,
-                     attribute == Attribute::acl ? ".acl" : "");
+                     suffix);
 }
 
 std::string AttributeRecord::encode() const { return pack(key, version_id, fields); }

@@ -15,9 +15,11 @@
 /// so that a change of the tags cannot undo a concurrent change of the ACL or the lock.
 namespace godwit::replica {
 
-enum class Attribute : std::uint8_t { tags, acl, lock };
+/// `label` is the Label of an object that was current when its bucket was imported. The import must
+/// not rewrite that object, so the label cannot be part of its metadata.
+enum class Attribute : std::uint8_t { tags, acl, lock, label };
 
-/// The folder of the records of tags and ACLs. VersionedWrite alone writes and deletes lock
+/// The folder of the records of tags, ACLs and labels. VersionedWrite alone writes and deletes lock
 /// records.
 inline constexpr std::string_view kTagRecords = ".godwit/system/tags/";
 /// The user metadata of an object that was written with a public ACL. Front ends hide it.
@@ -30,11 +32,11 @@ inline constexpr const char* kAclMetadata = "godwit-acl";
 /// Returns the common prefix of the lock records of all versions of `key`.
 [[nodiscard]] std::string lock_records_of(std::string_view key);
 
-/// The value of a record of tags or of an ACL.
+/// The value of a record of tags, of an ACL or of a label.
 struct AttributeRecord {
   std::string key;
   std::string version_id;  ///< as clients see it
-  /// The tags, or the entry `kAclMetadata` of a public object.
+  /// The tags, the entry `kAclMetadata` of a public object, or the entry `kLabelMetadata`.
   std::map<std::string, std::string> fields;
 
   [[nodiscard]] std::string encode() const;
@@ -50,7 +52,7 @@ struct VersionAttributes {
   HybridTime written;
 
   /// Returns `stored`, the metadata of the version's object, with the latest value of `attribute`.
-  /// REQUIRES: `attribute` is not the lock, which is part of the version's Label.
+  /// REQUIRES: `attribute` is `tags` or `acl`.
   [[nodiscard]] Task<Metadata> latest(Attribute attribute, Metadata stored) const;
   /// Returns the metadata for a new object with the version's data. Like the result of S3's
   /// CopyObject, that object has the latest tags, and is private.

@@ -77,7 +77,13 @@ Task<void> VersionedWrite::find_current() {
   current_ =
       entry.stored.gap == catalog::Gap::none ? core_.winner(entry.record.versions) : std::nullopt;
   current_etag_ = std::move(entry.stored.etag);
-  co_return Result<void>();
+  if (!current_ || !current_->label().empty()) co_return Result<void>();
+  if (policy_.state != Versioning::off && !replica_.trust.is_known()) {
+    // The scan may not have reached the record of the version's label.
+    const std::string record = attribute_key(Attribute::label, key_, current_->time);
+    GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, record));
+  }
+  co_return co_await add_imported_label(core_, key_, *current_);
 }
 
 /// Finishes or undoes an interrupted operation, whose rows this write could make visible.
@@ -122,7 +128,8 @@ Task<std::optional<Label>> VersionedWrite::newest_older(Filter filter) const {
 /// Returns the version or marker `id`, or for an empty `id` the current version.
 Task<std::optional<Label>> VersionedWrite::find_version(const std::string& id) const {
   if (current_ && (id.empty() || Label::of(*current_).is_named(id))) co_return Label::of(*current_);
-  if (id == kNullVersion) co_return co_await newest_older(&Label::is_null);
+  const Filter has_name = [&id](const Label& label) { return label.is_named(id); };
+  if (is_service_id(id)) co_return co_await newest_older(has_name);
   if (!is_version_id(id)) co_return std::nullopt;
   const std::string older = version_key(key_, id);
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(older));
@@ -245,6 +252,9 @@ Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, Hybri
       if (!current_ && request.version == kNullVersion) GODWIT_CO_CHECK(co_await remove_key(time));
     } else if (may_return && is_version_id(request.version)) {
       GODWIT_CO_CHECK(co_await remove(version_key(key_, request.version)));
+    } else if (request_.may_miss_versions && request.version != kNullVersion) {
+      // The tombstone of an imported version needs the ID in its label.
+      co_return fail(Code::unavailable, "only a former primary may hold the imported version");
     }
   }
   if (request.version == kNullVersion && policy_.state != Versioning::off)
@@ -423,8 +433,9 @@ Task<void> VersionedWrite::promote(const Label& version) {
 Task<void> VersionedWrite::copy(const Held& from, const Held& to) {
   GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, from));
   GODWIT_CO_TRY(const auto entry, co_await core_.catalog.find_latest(context_, from.key()));
-  const auto version = core_.winner(entry.record.versions);
+  auto version = core_.winner(entry.record.versions);
   if (!version) co_return core_.in_doubt_error(key_);
+  GODWIT_CO_CHECK(co_await add_imported_label(core_, from.key(), *version));
   LocalWrite write = step(version->time);
   if (const catalog::Version* const original = labelled(entry.record)) {
     write.content = content_of_copy(*original, Label::of(*original));

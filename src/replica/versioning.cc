@@ -77,6 +77,11 @@ HybridTime written_of(std::string_view id) {
 
 HybridTime Label::written() const { return written_of(id); }
 
+std::string Label::public_id() const {
+  if (is_null) return std::string(kNullVersion);
+  return is_imported() ? service_id : id;
+}
+
 std::string Label::to_text() const {
   std::string text = lock_text(lock);
   add_field(text, "id", id);
@@ -84,18 +89,24 @@ std::string Label::to_text() const {
   add_number(text, "marker", is_marker);
   add_number(text, "latest", is_latest);
   if (!etag.contains(',')) add_field(text, "etag", etag);
+  add_field(text, "service", service_id);
+  add_number(text, "date", service_date.time_since_epoch() / std::chrono::milliseconds(1));
   return text;
 }
 
 Label Label::parse(std::string_view text) {
   const std::string_view found = field_in(text, "id");
   if (!is_version_id(found)) return {};
+  constexpr std::int64_t kMaxDate = INT64_MAX / 1'000'000;  // a WallTime counts nanoseconds
+  const std::string_view service_id = field_in(text, "service");
   return {.id = std::string(found),
           .is_null = flag_in(text, "null"),
           .is_marker = flag_in(text, "marker"),
           .is_latest = flag_in(text, "latest"),
           .etag = std::string(field_in(text, "etag")),
-          .lock = parse_lock(text)};
+          .lock = parse_lock(text),
+          .service_id = std::string(is_service_id(service_id) ? service_id : ""),
+          .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate)))};
 }
 
 Label Label::of(const catalog::Version& version) {
@@ -109,6 +120,13 @@ bool is_version_id(std::string_view id) {
   };
   const std::string_view time = take_until(id, '-');
   return time.size() == 16 && id.size() >= 12 && id.size() <= 16 && is_hex(time) && is_hex(id);
+}
+
+bool is_service_id(std::string_view id) {
+  constexpr std::string_view kAllowed =
+      "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ+-./=_";
+  if (id.size() < 16 || id.size() > 128) return id == kNullVersion;
+  return id.find_first_not_of(kAllowed) == std::string_view::npos && !is_version_id(id);
 }
 
 Retention DefaultRetention::starting_at(WallTime now) const {

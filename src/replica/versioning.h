@@ -30,11 +30,22 @@ struct Label {
   bool is_latest = false;  ///< set only in listings of versions
   std::string etag = {};   ///< the original's ETag; set only in copies
   ObjectLock lock = {};    ///< as of the write; see version_attributes.h for changes
+  /// The ID and the date that clients see if the version is imported from an adopted service
+  /// (decision 67). `id` still orders the history. The ID is empty for all other versions.
+  std::string service_id = {};
+  WallTime service_date = {};
 
   [[nodiscard]] HybridTime written() const;
-  /// Returns true if `name` is this version's ID, or is "null" for a null version.
+  [[nodiscard]] bool is_imported() const { return !service_id.empty(); }
+  /// Returns the ID that clients see.
+  [[nodiscard]] std::string public_id() const;
+  /// Returns the modification time that clients see.
+  [[nodiscard]] WallTime modified() const {
+    return is_imported() ? service_date : written().wall();
+  }
+  /// Returns true if `name` is `id` or the ID that clients see.
   [[nodiscard]] bool is_named(std::string_view name) const {
-    return name == id || (is_null && name == kNullVersion);
+    return name == id || name == public_id();
   }
   [[nodiscard]] std::string to_text() const;
   [[nodiscard]] static Label parse(std::string_view text);
@@ -45,6 +56,10 @@ struct Label {
 
 /// Returns true if `id` has the form that `version_id` returns.
 [[nodiscard]] bool is_version_id(std::string_view id);
+
+/// Returns true if `id` can be a Label::service_id: "null", or 16 to 128 letters, digits and
+/// characters of "+-./=_" that differ from the form of `version_id`.
+[[nodiscard]] bool is_service_id(std::string_view id);
 
 /// Returns the time in a version ID, or 0 if `id` is malformed.
 [[nodiscard]] HybridTime written_of(std::string_view id);

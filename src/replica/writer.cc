@@ -17,7 +17,19 @@ namespace {
 
 using catalog::StoredObject;
 
+/// Returns the label and the time of a put that imports an older version (see Put), or nullopt.
+std::optional<Stamp> imported_stamp(const ClientWrite& request) {
+  const auto name = parse_version_key(request.key);
+  if (!name || request.body() == nullptr) return std::nullopt;
+  auto fields = request.options.metadata.user;
+  const Label label = Label::parse(fields[kLabelMetadata]);
+  const auto replaced = Version::parse(fields[kVersionMetadata]);
+  if (!label.is_imported() || label.id != name->id || !replaced) return std::nullopt;
+  return Stamp{.version = *replaced, .label = label.to_text()};
+}
+
 Result<void> check_writable_key(const ClientWrite& request) {
+  if (imported_stamp(request)) return check_key(request.key);
   const catalog::KeyKind& kind = kind_of(request.key);
   return kind.is_addressable && !kind.is_user_data ? check_key(request.key)
                                                    : check_user_key(request.key);
@@ -58,6 +70,8 @@ Task<catalog::SharedContent> content_of(const ReplicaCore& core, const ClientWri
   catalog::Content content;
   if (kind_of(request.key).has_value_in_catalog)
     content = {.value = body.begun, .region = core.options.region};
+  if (auto imported = imported_stamp(request))
+    content = {.region = core.options.region, .label = std::move(imported->label)};
   if (!request.options.merge) content.attributes = request.options.attributes;
   if (body.is_whole) {
     if (!content.attributes.empty())
@@ -209,6 +223,7 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   }
   GODWIT_CO_TRY(write.content, co_await content_of(core_, request));
   write.time = core_.clock.tick(core_.world.wall_now());
+  if (const auto imported = imported_stamp(request)) write.time = imported->version.time;
   if (request.options.time) {
     write.time = exact_time(*request.options.time);
     GODWIT_CO_TRY(const bool is_late, co_await is_superseded(context, held, *write.time));
