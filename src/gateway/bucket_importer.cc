@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -32,7 +33,6 @@ http::ClientOptions options_with_ca(const std::string& ca_file) {
 
 /// Adds the protections of `wanted` that the bucket lacks.
 Task<void> import_versioning(const Bucket& bucket, const VersioningPolicy& wanted) {
-  if (wanted.state == Versioning::off) co_return Result<void>();
   GODWIT_CO_TRY(const VersioningPolicy current, co_await versioning_of(bucket));
   if (current.has_lock) co_return Result<void>();
   if (current.state == Versioning::off || wanted.has_lock)
@@ -98,10 +98,10 @@ Task<void> BucketImporter::start_imports() {
 asio::awaitable<void> BucketImporter::import_until_done(std::string name) {
   const Context& context = group_.context;
   const auto has_room = [this] { return running_ < kConcurrentImports; };
-  std::string locked_until;
+  Progress progress{VersionImporter(context, service_, name)};
   for (Duration pause = kFirstImportRetry; co_await attempt_ended_.wait_until(context, has_room);) {
     ++running_;
-    const Result<void> imported = co_await import_bucket(name, locked_until);
+    const Result<void> imported = co_await import_bucket(name, progress);
     --running_;
     attempt_ended_.notify_all();
     if (group_.failures != nullptr)
@@ -113,8 +113,8 @@ asio::awaitable<void> BucketImporter::import_until_done(std::string name) {
   unfinished_.erase(name);
 }
 
-/// Makes one attempt. `locked_until` is the last key whose lock an earlier attempt has imported.
-Task<void> BucketImporter::import_bucket(const std::string& name, std::string& locked_until) {
+/// Makes one attempt.
+Task<void> BucketImporter::import_bucket(const std::string& name, Progress& progress) {
   S3Result<Bucket> found = co_await buckets_.find(name, kImportRequestId);
   if (!found && found.error().code == kNoSuchBucket) co_return Result<void>();
   GODWIT_CO_TRY(Bucket bucket, to_result(std::move(found)));
@@ -124,8 +124,8 @@ Task<void> BucketImporter::import_bucket(const std::string& name, std::string& l
 
   GODWIT_CO_TRY(ImportPlan plan, co_await plan_import(group_.context, service_, name));
   // Lifecycle rules start at once, so the versions must be protected first.
-  GODWIT_CO_CHECK(co_await import_versioning(bucket, plan.versioning));
-  if (plan.versioning.has_lock) GODWIT_CO_CHECK(co_await import_locks(bucket, locked_until));
+  GODWIT_CO_CHECK(co_await import_versions(bucket, before, progress.versions, plan));
+  if (plan.versioning.has_lock) GODWIT_CO_CHECK(co_await import_locks(bucket, progress));
   for (const ImportPlan::Setting& setting : plan.settings)
     GODWIT_CO_CHECK(co_await import_setting(bucket, setting, plan.not_imported));
   const Buckets::Edit finish = [&](Fields& fields) {
@@ -134,30 +134,53 @@ Task<void> BucketImporter::import_bucket(const std::string& name, std::string& l
   co_return to_result(co_await buckets_.edit(name, kImportRequestId, finish));
 }
 
-Task<void> BucketImporter::import_locks(const Bucket& bucket, std::string& locked_until) {
+/// Imports the versioning state, and in the bucket's first import the versions. A later import
+/// could not tell a missing version from a version that a client has deleted.
+Task<void> BucketImporter::import_versions(const Bucket& bucket, const Fields& before,
+                                           VersionImporter& versions, ImportPlan& plan) {
+  std::ranges::copy_if(not_imported_of(before), std::back_inserter(plan.not_imported),
+                       VersionImporter::is_lasting_loss);
+  if (plan.versioning.state == Versioning::off) co_return Result<void>();
+  if (!has_import(before)) {
+    const Buckets::Edit begin = [&](Fields& fields) {
+      begin_version_import(fields, world_.wall_now());
+    };
+    GODWIT_CO_CHECK(to_result(co_await buckets_.edit(bucket.name, kImportRequestId, begin)));
+  }
+  GODWIT_CO_CHECK(co_await import_versioning(bucket, plan.versioning));
+  const WallTime start = version_import_start(before).value_or(WallTime());
+  auto walking = has_import(before) ? versions.count_later(bucket, start) : versions.import(bucket);
+  GODWIT_CO_CHECK(co_await std::move(walking));
+  versions.report(plan.not_imported);
+  co_return Result<void>();
+}
+
+Task<void> BucketImporter::import_locks(const Bucket& bucket, Progress& progress) {
+  VersionEntry& last = progress.last_locked;
   for (bool has_more = true; has_more;) {
-    const PageQuery query{.after = locked_until};
-    GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, query));
+    const PageQuery query{.after = last.object.key};
+    GODWIT_CO_TRY(const VersionPage page, co_await list_versions(bucket, query, last.exact_id));
     const auto import_one = [&](std::size_t i) { return import_lock(bucket, page.entries[i]); };
     GODWIT_CO_CHECK(
         co_await for_each_index(world_, page.entries.size(), kConcurrentLockImports, import_one));
-    if (!page.entries.empty()) locked_until = page.entries.back().object.key;
+    if (!page.entries.empty()) last = page.entries.back();
     has_more = page.is_truncated;
   }
   co_return Result<void>();
 }
 
-/// Copies the retention and the legal hold of a current object that godwit has not written.
+/// Copies the retention and the legal hold of a version that godwit has not written.
 Task<void> BucketImporter::import_lock(const Bucket& bucket, const VersionEntry& entry) {
-  if (!entry.is_latest || entry.version.is_marker || entry.version.id != kNullVersion)
-    co_return Result<void>();
+  const std::string id = replica::Label::parse(entry.object.label).service_id;
+  const bool is_current_null = entry.is_latest && entry.version.id == kNullVersion;
+  if (entry.version.is_marker || (id.empty() && !is_current_null)) co_return Result<void>();
   const Context& context = group_.context;
   const std::string& key = entry.object.key;
   // A HEAD would omit the lock without an error if the credentials may not read locks.
   GODWIT_CO_TRY(const auto retention_xml,
-                co_await service_.read(context, bucket.name, "retention", key));
+                co_await service_.read(context, bucket.name, "retention", key, id));
   GODWIT_CO_TRY(const auto hold_xml,
-                co_await service_.read(context, bucket.name, "legal-hold", key));
+                co_await service_.read(context, bucket.name, "legal-hold", key, id));
   if (retention_xml) {
     GODWIT_CO_TRY(const Retention retention, to_result(parse_retention(*retention_xml)));
     const replica::SetLock change{.version = entry.exact_id, .retention = retention};

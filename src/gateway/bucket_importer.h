@@ -7,12 +7,14 @@
 #include "gateway/import_plan.h"
 #include "http/client.h"
 #include "objects/registry.h"
+#include "objects/version_importer.h"
 
 namespace godwit::gateway {
 
-/// Imports the settings of the buckets that other programs have created in an adopted S3 service,
-/// which is the configured primary of the group `new_buckets_in` (decision 67). Only reads from the
-/// service. Every step can be repeated, and the last one records the import in the bucket's record.
+/// Imports the settings and versions of the buckets that other programs have created in an adopted
+/// S3 service, which is the configured primary of the group `new_buckets_in` (decision 67). Never
+/// changes those buckets in the service. Every step can be repeated, and the last one records the
+/// import in the bucket's record.
 /// Thread safety: event loop thread only.
 class BucketImporter {
  public:
@@ -25,11 +27,19 @@ class BucketImporter {
   [[nodiscard]] const std::set<std::string>& unfinished() const { return unfinished_; }
 
  private:
+  /// What the earlier attempts to import a bucket have completed.
+  struct Progress {
+    VersionImporter versions;
+    VersionEntry last_locked = {};
+  };
+
   [[nodiscard]] asio::awaitable<void> run();
   [[nodiscard]] Task<void> start_imports();
   [[nodiscard]] asio::awaitable<void> import_until_done(std::string name);
-  [[nodiscard]] Task<void> import_bucket(const std::string& name, std::string& locked_until);
-  [[nodiscard]] Task<void> import_locks(const Bucket& bucket, std::string& locked_until);
+  [[nodiscard]] Task<void> import_bucket(const std::string& name, Progress& progress);
+  [[nodiscard]] Task<void> import_versions(const Bucket& bucket, const Fields& before,
+                                           VersionImporter& versions, ImportPlan& plan);
+  [[nodiscard]] Task<void> import_locks(const Bucket& bucket, Progress& progress);
   [[nodiscard]] Task<void> import_lock(const Bucket& bucket, const VersionEntry& entry);
   [[nodiscard]] Task<void> import_setting(const Bucket& bucket, const ImportPlan::Setting& setting,
                                           std::vector<std::string>& not_imported);

@@ -14,6 +14,7 @@
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
+#include "objects/version_importer.h"
 #include "world/for_each.h"
 
 namespace godwit::gateway {
@@ -66,7 +67,6 @@ class ImportPlanner {
       if (document && document->contains(foreign.text))
         omit(foreign.subresource, foreign.consequence);
     }
-    if (plan_.versioning.state != Versioning::off) GODWIT_CO_CHECK(co_await report_versions());
     if (is_closed_ || unreadable_.contains("versioning") || unreadable_.contains("object-lock")) {
       if (std::erase_if(plan_.settings, is_lifecycle) > 0)
         omit("lifecycle", "the rules could delete objects whose protection is missing");
@@ -85,12 +85,6 @@ class ImportPlanner {
   static bool is_lifecycle(const ImportPlan::Setting& setting) {
     return std::string_view(setting.kind.field) == kLifecycle.field;
   }
-  static bool is_permanent(const Error& error) {
-    if (error.message().starts_with("PermanentRedirect")) return false;
-    // Wrong credentials are permission_denied too, but they say nothing about one setting.
-    return error.message().starts_with("AccessDenied") || error.code() == Code::invalid_argument ||
-           error.code() == Code::unsupported;
-  }
 
   void omit(std::string_view subject, std::string_view why, Role role = Role::convenience) {
     plan_.not_imported.push_back(fmt::format("{}: {}", subject, why.substr(0, 300)));
@@ -100,7 +94,7 @@ class ImportPlanner {
   /// Reads a setting. Reports a setting that the service refuses to show, and returns nullopt.
   Task<std::optional<std::string>> read(const char* subresource) {
     auto document = co_await service_.read(context_, plan_.bucket, subresource);
-    if (document || !is_permanent(document.error())) co_return document;
+    if (document || !is_permanent_refusal(document.error())) co_return document;
     omit(subresource, "cannot be read: " + document.error().message());
     unreadable_.insert(subresource);
     co_return std::nullopt;
@@ -167,25 +161,6 @@ class ImportPlanner {
     co_return Result<void>();
   }
 
-  Task<void> report_versions() {
-    const auto counts = co_await service_.count_versions(context_, plan_.bucket);
-    if (!counts && is_permanent(counts.error())) {
-      omit("older versions", "cannot be listed: " + counts.error().message());
-      co_return Result<void>();
-    }
-    GODWIT_CO_CHECK(counts);
-    const char* const bound = counts->is_partial ? " or more" : "";
-    if (counts->older > 0 || counts->is_partial) {
-      omit(fmt::format("older versions ({}{})", counts->older, bound),
-           "they stay in the service only, and godwit neither lists nor replicates them");
-    }
-    if (counts->current > 0) {
-      omit(fmt::format("version IDs ({}{})", counts->current, bound),
-           "each current object gets the version ID null");
-    }
-    co_return Result<void>();
-  }
-
   /// Replaces the policy with one that denies all requests.
   void close() {
     const auto is_policy = [](const ImportPlan::Setting& setting) {
@@ -231,6 +206,10 @@ Task<std::vector<ImportPlan>> plan_imports(const Context& context, http::Transpo
   const auto plan_one = [&](std::size_t i) -> Task<void> {
     if (check_bucket_name(names[i])) {
       GODWIT_CO_TRY(plans[i], co_await plan_import(context, service, names[i]));
+      if (plans[i].versioning.state == Versioning::off) co_return Result<void>();
+      VersionImporter versions(context, service, names[i]);
+      GODWIT_CO_CHECK(co_await versions.predict());
+      versions.report(plans[i].not_imported);
     } else {
       plans[i].bucket = names[i];
       plans[i].not_imported.emplace_back("the whole bucket: its name breaks S3's naming rules");

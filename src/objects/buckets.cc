@@ -191,14 +191,16 @@ S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings(const std::strin
 S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings_in_force(
     const std::string& name, const std::string& request_id) {
   GODWIT_CO_TRY(const auto known, co_await settings(name));
-  if (!requires_imports_ || config_.buckets.contains(name)) co_return known;
+  // A repeated attempt to import the versions would undo a client's delete at any node.
+  const bool awaits_import = requires_imports_ || (known && version_import_start(known->fields));
+  if (!awaits_import || config_.buckets.contains(name)) co_return known;
   if (known && !lacks_import(known->fields)) co_return known;
   const S3Result<Bucket> found = co_await find(name, request_id);
   if (!found && found.error().code == kNoSuchBucket) co_return nullptr;
   GODWIT_CO_CHECK(found);
   if (!lacks_import(found->state->settings->fields)) co_return found->state->settings;
   import_wanted_.notify_all();
-  co_return refuse(kUnavailable, "the bucket's settings are being imported: see godwit status");
+  co_return refuse(kUnavailable, "the bucket is being imported: see godwit status");
 }
 
 S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {

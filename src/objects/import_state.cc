@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/integer.h"
 #include "base/text.h"
 #include "replica/bucket_record.h"
 
@@ -13,6 +14,7 @@ constexpr const char* kImportField = "import";
 constexpr std::string_view kImportDone = "done";
 constexpr const char* kLossesField = "import_losses";
 constexpr const char* kAcceptedField = "import_accepted";
+constexpr const char* kVersionsStartField = "import_versions";  ///< a HybridTime
 
 std::string import_field(const Fields& fields, const char* name) {
   const auto found = fields.find(name);
@@ -39,6 +41,15 @@ bool wants_import(const Fields& fields) {
 
 void request_import(Fields& fields, const std::string& request_id) {
   if (has_import(fields)) fields[kImportField] = "request " + request_id;
+}
+
+void begin_version_import(Fields& fields, WallTime now) {
+  fields.try_emplace(kVersionsStartField, std::to_string(HybridTime::at(now).value));
+}
+
+std::optional<WallTime> version_import_start(const Fields& fields) {
+  const auto start = parse_integer<std::uint64_t>(import_field(fields, kVersionsStartField));
+  return start ? std::optional(HybridTime{*start}.wall()) : std::nullopt;
 }
 
 void finish_import(Fields& fields, const Fields& before,

@@ -1,8 +1,10 @@
-"""Adopting a MinIO: its buckets' settings and locks, its users, and the report of what is lost."""
+"""Adopting a MinIO: its buckets' settings, versions and locks, its users, and the report of what is lost."""
 import contextlib
 import datetime
 import json
+import shutil
 import subprocess
+import threading
 
 import botocore.exceptions
 import pytest
@@ -17,6 +19,7 @@ UNTIL = datetime.datetime(2090, 1, 1, tzinfo=datetime.timezone.utc)
 LOCK = {"ObjectLockEnabled": "Enabled",
         "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 3}}}
 RULES = [{"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}]
+LONG_KEY = "/".join(["x" * 199] * 5)  # Too long to have older versions in godwit.
 TAGS = [{"Key": "team", "Value": "web"}]
 
 
@@ -71,6 +74,8 @@ def old(minio):
     s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
     for body in (b"1", b"2", b"3"):
         s3.put_object(Bucket="versioned", Key="k", Body=body)
+    for body in (b"1", b"2"):
+        s3.put_object(Bucket="versioned", Key=LONG_KEY, Body=body)
     s3.put_bucket_lifecycle_configuration(Bucket="versioned", LifecycleConfiguration={"Rules": RULES})
 
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
@@ -95,6 +100,10 @@ def history(s3, bucket):
     return listed.get("Versions"), listed.get("DeleteMarkers")
 
 
+def current_id(s3, bucket, key):
+    return s3.head_object(Bucket=bucket, Key=key)["VersionId"]
+
+
 def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio, old):
     before = [history(old, name) for name in ("versioned", "locked", "public")]
     s3 = adopt(daemon, service_url(minio), credentials_of(minio))
@@ -102,7 +111,7 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     # The first response that is not a 503 already has the bucket's protections.
     for key in ("held", "kept a+b"):
         with raises_s3_error(403, "AccessDenied"):
-            when_served(s3.delete_object, Bucket="locked", Key=key, VersionId="null")
+            when_served(s3.delete_object, Bucket="locked", Key=key, VersionId=current_id(old, "locked", key))
     assert s3.get_object_lock_configuration(Bucket="locked")["ObjectLockConfiguration"] == LOCK
     assert s3.get_object_retention(Bucket="locked", Key="kept a+b")["Retention"] == {
         "Mode": "COMPLIANCE", "RetainUntilDate": UNTIL}
@@ -115,11 +124,10 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
         when_served(s3.list_objects_v2, Bucket="restricted")
     assert [history(old, name) for name in ("versioned", "locked", "public")] == before
 
-    assert "older versions (2)" in losses(daemon, "versioned")
+    assert "versions (1): their keys" in losses(daemon, "versioned")
     assert "aws:UserAgent" in daemon.cli("bucket", "info", "restricted").stdout
     assert losses(daemon, "public") == ""
-    eventually(lambda: "'locked', 'restricted', 'versioned'" in attention(daemon).get("not_imported", ""))
-    daemon.cli("bucket", "import", "locked", "--accept")
+    eventually(lambda: "for 'restricted', 'versioned'" in attention(daemon).get("not_imported", ""))
 
     # A restart neither forgets the report nor imports a setting that an owner has deleted.
     s3.delete_bucket_policy(Bucket="public")
@@ -138,17 +146,239 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     # The current object survives a delete at the other site too.
     s3.delete_object(Bucket="versioned", Key="k")
     daemon.wait_settled()
-    assert [path.read_bytes() for path in (daemon.home / "new/.godwit/versions/versioned").rglob("*")
-            if path.is_file() and path.stat().st_size == 1] == [b"3"]
+    assert sorted(path.read_bytes() for path in (daemon.home / "new/.godwit/versions/versioned").rglob("*")
+                  if path.is_file() and path.stat().st_size == 1) == [b"1", b"2", b"3"]
 
     old.put_object_legal_hold(Bucket="locked", Key="free", LegalHold={"Status": "ON"})
-    s3.put_object(Bucket="locked", Key="counted-by-the-next-import", Body=b"")
     assert "The import has started" in daemon.cli("bucket", "import", "locked").stdout
     eventually(lambda: s3.head_object(Bucket="locked", Key="free").get("ObjectLockLegalHoldStatus") == "ON")
-    # That import has found no new kind of loss, so the old ones stay accepted.
+    # Another import finds no new kind of loss, so the old ones stay accepted.
     daemon.cli("bucket", "import", "versioned", "--accept")
+    daemon.cli("bucket", "import", "versioned")
     eventually(lambda: "importing" not in (now := attention(daemon))
                and "for 'public', 'restricted'" in now["not_imported"] and "'versioned'" not in now["not_imported"])
+    assert "versions (1): their keys" in losses(daemon, "versioned")
+
+
+def versions(s3, bucket, page_size=1000):
+    """Returns the versions and the delete markers, with the fields that an import preserves."""
+    fields = ("Key", "VersionId", "IsLatest", "LastModified", "Size", "ETag")
+    pages = s3.get_paginator("list_object_versions").paginate(
+        Bucket=bucket, PaginationConfig={"PageSize": page_size}).build_full_result()
+    return [[{name: each.get(name) for name in fields} for each in pages.get(kind, [])]
+            for kind in ("Versions", "DeleteMarkers")]
+
+
+def create_history(s3):
+    """Fills the bucket "docs". Returns the IDs by the version's body, or by a name for a marker."""
+    ids = {"null": "null"}
+
+    def put(key, body, **more):
+        ids[body] = s3.put_object(Bucket="docs", Key=key, Body=body.encode(), **more)["VersionId"]
+
+    s3.create_bucket(Bucket="docs")
+    for key in ("a", "plain"):
+        s3.put_object(Bucket="docs", Key=key, Body=b"null")
+    s3.put_bucket_versioning(Bucket="docs", VersioningConfiguration={"Status": "Enabled"})
+    put("a", "a1", ContentType="text/x-old", Metadata={"color": "red"}, Tagging="team=web")
+    ids["between"] = s3.delete_object(Bucket="docs", Key="a")["VersionId"]
+    for key, body in (("a", "a2"), ("a", "a3"), ("gone ü+", "g1"), ("gone ü+", "g2"), ("one", "o1")):
+        put(key, body)
+    ids["on top"] = s3.delete_object(Bucket="docs", Key="gone ü+")["VersionId"]
+    return ids
+
+
+def body_of(s3, key, version=None):
+    return s3.get_object(Bucket="docs", Key=key, **{"VersionId": version} if version else {})["Body"].read()
+
+
+def test_older_versions_keep_their_ids_in_every_store(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    large = {"Bucket": "docs", "Key": "large"}
+    upload = old.create_multipart_upload(**large)["UploadId"]
+    parts = [{"PartNumber": n, "ETag": old.upload_part(**large, UploadId=upload, PartNumber=n,
+                                                       Body=bytes([n]) * (5 << 20))["ETag"]} for n in (1, 2)]
+    in_parts = old.complete_multipart_upload(**large, UploadId=upload, MultipartUpload={"Parts": parts})
+    old.put_object(**large, Body=b"small")
+    expected = versions(old, "docs")
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+
+    def check():
+        when_served(s3.list_object_versions, Bucket="docs")
+        assert versions(s3, "docs") == versions(s3, "docs", page_size=2) == expected
+        for key, name in (("a", "null"), ("a", "a1"), ("a", "a3"), ("gone ü+", "g2"), ("one", "o1")):
+            assert body_of(s3, key, ids[name]) == name.encode()
+        assert current_id(s3, "docs", "one") == ids["o1"]
+        first = s3.head_object(Bucket="docs", Key="a", VersionId=ids["a1"])
+        assert (first["VersionId"], first["ContentType"], first["Metadata"]) == (
+            ids["a1"], "text/x-old", {"color": "red"})
+        assert s3.get_object_tagging(Bucket="docs", Key="a", VersionId=ids["a1"])["TagSet"] == TAGS
+        assert body_of(s3, "large", in_parts["VersionId"]) == b"\1" * (5 << 20) + b"\2" * (5 << 20)
+        with raises_s3_error(405, "MethodNotAllowed"):
+            body_of(s3, "a", ids["between"])
+        with raises_s3_error(404, "NoSuchVersion"):
+            body_of(s3, "a", ids["g1"])
+
+    check()
+    assert versions(old, "docs") == expected and losses(daemon, "docs") == ""
+    rest = s3.list_object_versions(Bucket="docs", KeyMarker="a", VersionIdMarker=ids["a2"])
+    assert rest["Versions"][0]["VersionId"] == ids["a1"]
+
+    daemon.wait_settled().stop()
+    shutil.rmtree(daemon.data_dir)
+    daemon.start(env=credentials_of(minio))
+    check()
+    daemon.wait_settled().cli("switchover", "new", "--yes")
+    check()
+    daemon.wait_settled()
+    assert versions(old, "docs") == expected
+
+    # A version keeps its ID when it is replaced, and when it becomes current again.
+    newer = s3.put_object(Bucket="docs", Key="one", Body=b"o2")["VersionId"]
+    assert body_of(s3, "one", ids["o1"]) == b"o1"
+    s3.delete_object(Bucket="docs", Key="one", VersionId=newer)
+    check()
+
+
+def test_imported_versions_can_be_changed_and_stay_deleted(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+    copied = when_served(s3.copy_object, Bucket="docs", Key="copy",
+                         CopySource={"Bucket": "docs", "Key": "a", "VersionId": ids["a1"]})
+    assert copied["CopySourceVersionId"] == ids["a1"] and body_of(s3, "copy") == b"a1"
+    for name in ("a2", "a3"):
+        tags = [{"Key": "name", "Value": name}]
+        s3.put_object_tagging(Bucket="docs", Key="a", VersionId=ids[name], Tagging={"TagSet": tags})
+        assert s3.get_object_tagging(Bucket="docs", Key="a", VersionId=ids[name])["TagSet"] == tags
+    s3.put_object(Bucket="docs", Key="one", Body=b"o2")
+    assert body_of(s3, "one", ids["o1"]) == b"o1"
+
+    for key, name in (("a", "a3"), ("a", "null"), ("a", "between"), ("gone ü+", "on top"), ("one", "o1")):
+        assert s3.delete_object(Bucket="docs", Key=key, VersionId=ids[name])["VersionId"] == ids[name]
+    assert (body_of(s3, "a"), body_of(s3, "gone ü+")) == (b"a2", b"g2")
+    remaining = versions(s3, "docs")
+    assert [each["VersionId"] for each in remaining[0] if each["Key"] == "a"] == [ids["a2"], ids["a1"]]
+    assert remaining[1] == []
+
+    # Another import adds no version, and reports the version that has bypassed godwit.
+    old.put_object(Bucket="docs", Key="direct", Body=b"d")
+    daemon.cli("bucket", "import", "docs")
+    eventually(lambda: losses(daemon, "docs").startswith("later versions (1):"))
+    assert [[each for each in kind if each["Key"] != "direct"] for kind in versions(s3, "docs")] == remaining
+
+
+def test_a_direct_write_does_not_lose_an_imported_version(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+    when_served(s3.list_object_versions, Bucket="docs")
+    daemon.wait_settled()
+    old.put_object(Bucket="docs", Key="one", Body=b"direct")
+    assert body_of(s3, "one") == b"direct"
+    eventually(lambda: body_of(s3, "one", ids["o1"]) == b"o1", ignoring=[botocore.exceptions.ClientError])
+    assert [each["VersionId"] for each in versions(s3, "docs")[0] if each["Key"] == "one"] == ["null", ids["o1"]]
+
+
+def test_the_locks_of_older_versions_are_enforced(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    old.create_bucket(Bucket="docs", ObjectLockEnabledForBucket=True)
+    kept, held, free, _ = (
+        {"Bucket": "docs", "Key": "k", "VersionId": old.put_object(Bucket="docs", Key="k", **lock)["VersionId"]}
+        for lock in ({"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": UNTIL},
+                     {"ObjectLockLegalHoldStatus": "ON"}, {}, {}))
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+
+    def check():
+        for version in (kept, held):
+            with raises_s3_error(403, "AccessDenied"):
+                when_served(s3.delete_object, **version)
+        assert s3.get_object_retention(**kept)["Retention"] == {"Mode": "COMPLIANCE", "RetainUntilDate": UNTIL}
+
+    check()
+    daemon.wait_settled().stop()
+    shutil.rmtree(daemon.data_dir)
+    daemon.start(env=credentials_of(minio))
+    check()
+    daemon.wait_settled().cli("switchover", "new", "--yes")
+    check()
+    s3.put_object_retention(**free, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": UNTIL})
+    with raises_s3_error(403, "AccessDenied"):
+        s3.delete_object(**free)
+    s3.put_object_legal_hold(**held, LegalHold={"Status": "OFF"})
+    s3.delete_object(**held)
+    assert len(versions(s3, "docs")[0]) == 3
+
+
+def test_an_import_of_versions_survives_crashes(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    expected = versions(old, "docs")
+    with FakeS3(upstream=minio.url) as service:
+        def crash_at(is_wanted, start):
+            """Kills the daemon after MinIO has executed a request, and before the response."""
+            executed, killed = threading.Event(), threading.Event()
+
+            def fault(execute):
+                execute()
+                executed.set()
+                killed.wait()
+
+            service.rules[:] = [lambda request: is_wanted(request) and fault]
+            result = start()
+            eventually(executed.is_set)
+            daemon.kill()
+            killed.set()
+            return result
+
+        def puts(text):
+            return lambda request: request.method == "PUT" and text in request.key
+
+        def restart():
+            daemon.launch(env=credentials_of(minio))
+
+        s3 = crash_at(puts(".label"), lambda: adopt(daemon, service.url("*"), credentials_of(minio)))
+        crash_at(lambda request: request.query.get("versionId") == ids["a1"], restart)
+        crash_at(puts("versions/docs/a/"), restart)
+
+        # The last attempt finds that the credentials may not read one version.
+        service.rules[:] = [lambda request: request.query.get("versionId") == "null" and refuse(403, "AccessDenied")]
+        daemon.start(env=credentials_of(minio))
+        when_served(s3.list_object_versions, Bucket="docs")
+        assert versions(old, "docs") == expected
+        expected[0] = [each for each in expected[0] if (each["Key"], each["VersionId"]) != ("a", "null")]
+        assert versions(s3, "docs") == expected
+        assert losses(daemon, "docs") == "versions (1): they cannot be read: AccessDenied"
+        assert body_of(s3, "a", ids["a1"]) == b"a1"
+        daemon.stop()
+
+
+def test_the_versions_of_a_key_can_span_pages_of_the_listing(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    old.create_bucket(Bucket="docs", ObjectLockEnabledForBucket=True)
+    held = old.put_object(Bucket="docs", Key="z", ObjectLockLegalHoldStatus="ON")["VersionId"]
+    for key in [f"k{n % 33}" for n in range(990)] + ["z"] * 20:
+        old.put_object(Bucket="docs", Key=key)
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+    with raises_s3_error(403, "AccessDenied"):
+        when_served(s3.delete_object, Bucket="docs", Key="z", VersionId=held)
+    assert versions(s3, "docs") == versions(old, "docs")
+
+
+def test_a_suspended_bucket_replaces_only_its_imported_null_versions(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    old.put_bucket_versioning(Bucket="docs", VersioningConfiguration={"Status": "Suspended"})
+    old.delete_object(Bucket="docs", Key="gone ü+")  # Adds a null marker.
+    s3 = adopt(daemon, service_url(minio), credentials_of(minio))
+    when_served(s3.list_object_versions, Bucket="docs")
+    assert versions(s3, "docs") == versions(old, "docs")
+    for key in ("a", "plain"):
+        s3.put_object(Bucket="docs", Key=key, Body=b"new")
+        assert body_of(s3, key, "null") == b"new"
+    assert [each["VersionId"] for each in versions(s3, "docs")[0] if each["Key"] in ("a", "plain")] == [
+        "null", ids["a3"], ids["a2"], ids["a1"], "null"]
 
 
 def test_a_client_that_creates_an_adopted_bucket_does_not_prevent_its_import(daemon, minio, old):
@@ -158,7 +388,7 @@ def test_a_client_that_creates_an_adopted_bucket_does_not_prevent_its_import(dae
         with contextlib.suppress(s3.exceptions.BucketAlreadyOwnedByYou):
             when_served(s3.create_bucket, Bucket=name)
     with raises_s3_error(403, "AccessDenied"):
-        when_served(s3.delete_object, Bucket="locked", Key="held", VersionId="null")
+        when_served(s3.delete_object, Bucket="locked", Key="held", VersionId=current_id(old, "locked", "held"))
     with raises_s3_error(403, "AccessDenied"):
         when_served(s3.list_objects_v2, Bucket="restricted")
 
@@ -168,8 +398,8 @@ def test_a_dry_run_lists_what_is_lost_and_writes_nothing(godwit, minio, old):
     plans = {each["name"]: each for each in json.loads(result.stdout)["buckets"]}
     assert plans["public"] == {"name": "public", "imported": ["policy", "tagging"], "not_imported": []}
     assert plans["locked"]["imported"] == ["versioning", "object lock"]
-    assert [line.split(":")[0] for line in plans["versioned"]["not_imported"]] == [
-        "older versions (2)", "version IDs (1)", "lifecycle"]
+    assert [line.split(":")[0] for line in plans["versioned"]["not_imported"]] == ["lifecycle", "versions (1)"]
+    assert plans["locked"]["not_imported"] == []
     assert [line.split(":")[0] for line in plans["restricted"]["not_imported"]] == ["policy", "access"]
     assert "godwit-system" not in [each["Name"] for each in old.list_buckets()["Buckets"]]
 

@@ -4,11 +4,11 @@
 
 #include "store/escaping/escaping_store.h"
 #include "store/s3/s3_errors.h"
+#include "store/s3/s3_headers.h"
 
 namespace godwit::s3 {
 namespace {
 
-constexpr int kMaxCountedPages = 100;
 constexpr Duration kSettingTimeout = std::chrono::minutes(1);
 
 Task<std::string> get_text(const Context& context, Client& client, Call& call) {
@@ -55,9 +55,12 @@ Task<std::vector<std::string>> SettingsReader::buckets(const Context& context) {
 }
 
 Task<std::optional<std::string>> SettingsReader::read(const Context& context, std::string bucket,
-                                                      std::string subresource, std::string key) {
+                                                      std::string subresource, std::string key,
+                                                      std::string version_id) {
   GODWIT_CO_TRY(Client* const client, client_for(bucket));
-  Call call{.operation = subresource.c_str(), .query = subresource + "="};
+  Call call{.operation = subresource.c_str(),
+            .query = subresource + "=",
+            .version_id = std::move(version_id)};
   if (!key.empty()) {
     call.key = &key;
     if (!client->check_key(call)) co_return std::nullopt;  // the service cannot hold this key
@@ -70,27 +73,44 @@ Task<std::optional<std::string>> SettingsReader::read(const Context& context, st
   co_return *std::move(text);
 }
 
-Task<VersionCounts> SettingsReader::count_versions(const Context& context, std::string bucket) {
+Task<VersionsPage> SettingsReader::list_versions(const Context& context, std::string bucket,
+                                                 std::string position) {
   GODWIT_CO_TRY(Client* const client, client_for(bucket));
-  VersionCounts counts;
-  std::string position;
-  std::string previous_key;
-  for (int pages = 0; pages < kMaxCountedPages; ++pages) {
-    Call call{.operation = "list versions", .query = "versions=&encoding-type=url" + position};
-    GODWIT_CO_TRY(const std::string xml, co_await get_text(context, *client, call));
-    const std::optional<VersionsPage> page = parse_versions_page(xml);
-    if (!page) co_return fail(Code::corrupted, "the service's listing of versions is invalid");
-    for (const ListedVersion& version : page->versions) {
-      const bool is_latest = std::exchange(previous_key, version.entry.key) != version.entry.key;
-      if (version.is_delete_marker) continue;
-      if (!is_latest) ++counts.older;
-      if (is_latest && version.id != "null") ++counts.current;
-    }
-    position = page->continuation;
-    if (position.empty()) co_return counts;
+  Call call{.operation = "list versions", .query = "versions=&encoding-type=url" + position};
+  GODWIT_CO_TRY(const std::string xml, co_await get_text(context, *client, call));
+  std::optional<VersionsPage> page = parse_versions_page(xml);
+  if (page && (position.empty() || page->continuation != position)) co_return *std::move(page);
+  co_return fail(Code::corrupted, "the service's listing of versions is invalid");
+}
+
+Task<ObjectInfo> SettingsReader::head(const Context& context, std::string bucket,
+                                      const ListedVersion& version) {
+  GODWIT_CO_TRY(Client* const client, client_for(bucket));
+  const std::string& key = version.entry.key;
+  Call call{.operation = "head", .method = "HEAD", .key = &key, .version_id = version.id};
+  GODWIT_CO_CHECK(client->check_key(call));
+  GODWIT_CO_TRY(const http::Response response, co_await client->send(context, call));
+  co_return read_info(key, response.headers);
+}
+
+Task<GetResult> SettingsReader::get(const Context& context, std::string bucket,
+                                    const ListedVersion& version) {
+  GODWIT_CO_TRY(Client* const client, client_for(bucket));
+  const std::string& key = version.entry.key;
+  Call call{.operation = "get", .key = &key, .version_id = version.id};
+  GODWIT_CO_CHECK(client->check_key(call));
+  GODWIT_CO_TRY(http::Response response, co_await client->send(context, call));
+  GODWIT_CO_TRY(ObjectInfo info, read_info(key, response.headers));
+  if (tag_count(response.headers) > 0) {
+    Call tagging{.operation = "get tags",
+                 .key = &key,
+                 .query = "tagging=",
+                 .version_id = version.id,
+                 .lane = http::Lane::second};
+    GODWIT_CO_TRY(const std::string xml, co_await get_text(context, *client, tagging));
+    GODWIT_CO_TRY(info.metadata.tags, parse_tags(xml));
   }
-  counts.is_partial = true;
-  co_return counts;
+  co_return GetResult{std::move(info), std::move(response.body)};
 }
 
 }  // namespace godwit::s3

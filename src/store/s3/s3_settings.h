@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -10,15 +9,9 @@
 
 namespace godwit::s3 {
 
-/// What the service's own versioning holds in one bucket.
-struct VersionCounts {
-  std::uint64_t current = 0;  ///< current objects that have a version ID
-  std::uint64_t older = 0;    ///< noncurrent versions, without delete markers
-  bool is_partial = false;    ///< the bucket has more entries than were examined
-};
-
 /// Reads what a `Store` does not show of a whole service: its buckets' settings and versions.
-/// Sends only GET requests. Errors of all calls: the service's. Use only on the event loop thread.
+/// Sends only GET and HEAD requests. Errors of all calls: the service's.
+/// Use only on the event loop thread.
 class SettingsReader {
  public:
   /// `spec` is an `s3://*` store without coding options. `transport` must outlive this object.
@@ -29,10 +22,17 @@ class SettingsReader {
   /// Returns a subresource, such as "policy", of a bucket or of the object `key`. Returns nullopt
   /// if the subresource is not set, or if the service does not implement it.
   [[nodiscard]] Task<std::optional<std::string>> read(const Context& context, std::string bucket,
-                                                      std::string subresource,
-                                                      std::string key = {});
-  /// Counts versions, with at most 100 requests.
-  [[nodiscard]] Task<VersionCounts> count_versions(const Context& context, std::string bucket);
+                                                      std::string subresource, std::string key = {},
+                                                      std::string version_id = {});
+  /// Returns a page of a bucket's versions. `position` is empty, or a page's `continuation`.
+  [[nodiscard]] Task<VersionsPage> list_versions(const Context& context, std::string bucket,
+                                                 std::string position);
+  /// Returns the attributes of a version, without its tags.
+  [[nodiscard]] Task<ObjectInfo> head(const Context& context, std::string bucket,
+                                      const ListedVersion& version);
+  /// Opens a version for reading. The result includes the tags.
+  [[nodiscard]] Task<GetResult> get(const Context& context, std::string bucket,
+                                    const ListedVersion& version);
 
  private:
   /// Returns the client of a bucket, or for an empty name that of the service.
