@@ -62,11 +62,7 @@ class Guarded final : public ForwardingStore {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await until_writable(context));
     GODWIT_CO_CHECK(reach());
-    if (border_.rejected_key != nullptr && key == *border_.rejected_key) {
-      co_return fail(Error(Code::invalid_argument, "rejected")
-                         .with(godwit::Outcome::not_applied)
-                         .at(location_of(*this, "put", key)));
-    }
+    GODWIT_CO_CHECK(check_accepted(key));
     const bool fits = co_await condition_holds(context, key, options);
     const auto late = border_.lateness();
     if (!late) {
@@ -126,6 +122,7 @@ class Guarded final : public ForwardingStore {
   Task<PutResult> complete(const Context& context, const UploadId& upload,
                            std::span<const PartInfo> parts, const PutOptions& options) override {
     GODWIT_CO_CHECK(reach());
+    GODWIT_CO_CHECK(check_accepted(upload.key));
     const bool fits = co_await condition_holds(context, upload.key, options);
     const auto late = border_.lateness();
     if (!late) {
@@ -154,6 +151,12 @@ class Guarded final : public ForwardingStore {
     border_.on_call();
     if (*border_.away) return fail(Code::unavailable, "the region is gone");
     return {};
+  }
+  [[nodiscard]] Result<void> check_accepted(const std::string& key) const {
+    if (border_.rejected_key == nullptr || key != *border_.rejected_key) return {};
+    return fail(Error(Code::invalid_argument, "rejected")
+                    .with(godwit::Outcome::not_applied)
+                    .at(location_of(*this, "put", key)));
   }
   /// Returns true if the put's precondition holds. A put that would be rejected is never delayed.
   asio::awaitable<bool> condition_holds(const Context& context, const std::string& key,
