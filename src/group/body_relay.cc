@@ -159,7 +159,6 @@ void BodyRelay::join_parts(const Member& writer, const replica::ClientWrite& wri
   const transfer::Uploaded& upload = *write.upload();
   replica::PushedObject object = *written.object;
   object.md5 = upload.etag;
-  object.metadata.user[replica::kPartListMetadata] = replica::part_list_name(upload);
   for (replica::KeptBodies* const bodies : receivers(writer, upload.size())) {
     replica::KeptObject joined{.object = std::make_shared<const replica::PushedObject>(object)};
     for (const transfer::UploadedPart& part : upload.parts) {

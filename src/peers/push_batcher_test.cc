@@ -4,6 +4,7 @@
 
 #include <deque>
 
+#include "replica/stamp.h"
 #include "support/run_task.h"
 #include "world/sim/sim_world.h"
 
@@ -31,12 +32,14 @@ class PushBatcherTest : public testing::Test {
     GODWIT_CO_CHECK(context.check());
     co_return decode<std::vector<PushResult>>(encode(results));
   }
-  /// Starts a push for each letter of `keys` in one turn. Upper case means a large object.
+  /// Starts a push for each letter of `keys` in one turn. Upper case means a large object, and "u"
+  /// a completed upload.
   asio::awaitable<void> start(std::string keys) {
     for (const char key : keys) {
       replica::Push& push = pushes_.emplace_back();
       push.entry = {.key = {key}, .record = {.versions = {{}}}};
-      const replica::PushedObject object{.body = {key}};
+      replica::PushedObject object{.body = {key}};
+      if (key == 'u') object.metadata.user[replica::kPartListMetadata] = "list";
       if (key >= 'a') push.object = std::make_shared<replica::PushedObject>(object);
       tasks_.spawn(store_result(batcher_.send(context_, push), results_[key]));
     }
@@ -60,6 +63,12 @@ TEST_F(PushBatcherTest, concurrent_small_pushes_share_a_request_and_none_waits_f
   EXPECT_EQ(requests_, (Requests{"L", "arb", "c"}));
   (void)world_.run(tasks_.join());
   for (const auto& [key, result] : results_) EXPECT_EQ(result.has_value(), key != 'r') << key;
+}
+
+TEST_F(PushBatcherTest, an_upload_is_sent_alone) {
+  (void)world_.run(start("aub"));
+  (void)world_.run(tasks_.join());
+  EXPECT_EQ(requests_, (Requests{"u", "ab"}));
 }
 
 TEST_F(PushBatcherTest, a_blocked_key_does_not_fail_the_rest_of_its_batch) {

@@ -389,12 +389,19 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   co_return stored;
 }
 
-/// Copies the missing parts of the upload that `write` completed.
+/// Copies the missing parts of the upload that `write` completed. Asks `peer` for the object's
+/// metadata and its part list, unless a push has brought them.
 /// Errors: also not_found if `write` completed no upload, if the parts have been deleted, or if all
 /// of them would have to be downloaded.
 Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer,
                                               const std::string& key, catalog::Dot write) {
-  GODWIT_CO_TRY(ObjectInfo object, co_await peer.store().head(context, key));
+  const auto pushed = core_.pushes.object_of(key, write);
+  ObjectInfo object;
+  if (pushed) {
+    object = {.key = key, .modified = pushed->modified, .metadata = pushed->metadata};
+  } else {
+    GODWIT_CO_TRY(object, co_await peer.store().head(context, key));
+  }
   const auto stamp = core_.stamp(object, key);
   const auto name = object.metadata.user.find(kPartListMetadata);
   if (!stamp || stamp->dot != write || name == object.metadata.user.end()) {
@@ -407,10 +414,13 @@ Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer
     if (!has_part && !kept_bodies().has_below(std::string(kPartKeys) + id + '.'))
       co_return no_such_object();
   }
-  GODWIT_CO_CHECK(co_await fetch_if_absent(context, peer, list_key));
-  GODWIT_CO_TRY(const std::string list,
-                co_await fetcher_.assembler().read_state(context, list_key));
-  GODWIT_CO_TRY(transfer::Uploaded upload, decode_part_list(list));
+  std::string list;
+  if (!pushed) {
+    GODWIT_CO_CHECK(co_await fetch_if_absent(context, peer, list_key));
+    GODWIT_CO_TRY(list, co_await fetcher_.assembler().read_state(context, list_key));
+  }
+  GODWIT_CO_TRY(transfer::Uploaded upload, decode_part_list(pushed ? pushed->body : list));
+  if (pushed) object.size = upload.size();
   if (upload.size() != object.size) co_return no_such_object();
   for (const transfer::UploadedPart& part : upload.parts) {
     GODWIT_CO_CHECK(co_await fetch_if_absent(context, peer, part_key(upload.id, part)));

@@ -224,7 +224,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   }
   GetResult kept = kept_.take(request.key, request.version.dot);
   const auto pushed = core_.pushes.object_of(request.key, request.version.dot);
-  if (pushed && !request.stamp) {
+  if (pushed && !pushed->is_upload() && !request.stamp) {
     co_return co_await put_pushed(context, core_.store, request, *pushed);
   }
   if (first.assembly != nullptr) {

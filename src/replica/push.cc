@@ -46,6 +46,8 @@ std::optional<catalog::FeedEntry> PushInbox::successor_of(const catalog::FeedEnt
   if (listed == pushes_.end()) return std::nullopt;
   std::optional<catalog::FeedEntry> newest;
   for (const Push* const push : listed->second) {
+    // A small write must not wait for an assembly.
+    if (push->object && push->object->is_upload()) continue;
     const catalog::Record& known = newest ? newest->record : offer.record;
     catalog::Record both = join(known, push->entry.record);
     const catalog::Record& pushed = push->entry.record;

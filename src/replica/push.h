@@ -8,6 +8,7 @@
 
 #include "catalog/tables.h"
 #include "godwit/object.h"
+#include "replica/stamp.h"
 #include "replica/system_record.h"
 #include "world/time.h"
 
@@ -23,6 +24,11 @@ struct PushedObject {
   std::string md5;    ///< in hex, if the writer's store uses the MD5 as the ETag; otherwise empty
   WallTime modified{};
   std::string body;
+
+  /// Returns true if the object is the result of a multipart upload. `body` is then the encoded
+  /// part list, from which the receiver assembles the data (assembler.h). A client cannot forge the
+  /// mark, because `put_stamp` removes it from the metadata of every write.
+  [[nodiscard]] bool is_upload() const { return metadata.user.contains(kPartListMetadata); }
 };
 
 /// A write that its replica sends to another replica.
@@ -36,13 +42,14 @@ struct Push {
   /// receiver reads any further pages itself.
   std::optional<catalog::FeedPage> history = {};
 
-  /// Returns true if the receiver can apply the push without downloading anything.
+  /// Returns true if the receiver need not download the object.
   [[nodiscard]] bool is_self_contained() const {
     return object || entry.record.versions.empty() || kind_of(entry.key).has_value_in_catalog;
   }
-  /// Returns true if the receiver may have to copy an object of any size.
+  /// Returns true if the receiver may have to copy or assemble an object of any size.
   [[nodiscard]] bool may_copy() const {
-    return !is_self_contained() || (history && !history->offers.empty());
+    return !is_self_contained() || (object && object->is_upload()) ||
+           (history && !history->offers.empty());
   }
 };
 

@@ -152,7 +152,6 @@ Task<StoredObject> store_upload(const Context& context, Assembler& assembler,
                                 const std::string& key, const transfer::PrefetchedBody& body,
                                 PutOptions options) {
   const transfer::Uploaded& upload = *body.rest.uploaded;
-  options.metadata.user[kPartListMetadata] = part_list_name(upload);
   GODWIT_CO_TRY(PutResult put,
                 co_await assembler.assemble(context, key, upload, std::move(options)));
   co_return StoredObject{.size = upload.size(),
@@ -238,8 +237,10 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
     put_stamp(options.metadata, core_.options.owner_of(key), intents_.stamp(intent));
     if (const auto size = size_of_body(body))
       store_attributes(options.metadata, key, *size, *write.content);
-    if (upload != nullptr) return store_upload(context, fetcher_.assembler(), key, body, options);
-    return store_body(context, core_, request, options, replication.is_kept ? &streamed : nullptr);
+    std::string* const copy = replication.is_kept ? &streamed : nullptr;
+    if (upload == nullptr) return store_body(context, core_, request, options, copy);
+    options.metadata.user[kPartListMetadata] = part_list_name(*upload);
+    return store_upload(context, fetcher_.assembler(), key, body, options);
   };
   const auto resend = body.is_whole ? IntentLog::Resend::if_in_doubt : IntentLog::Resend::never;
   auto executed = co_await intents_.execute(context, held, write, send, resend);
@@ -257,6 +258,9 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   const bool is_small = body.is_whole && body.begun.size() <= kMaxPushedSize;
   if (replication.is_spooled) {
     written.object = object_to_push(core_, "", std::move(options.metadata), written);
+  } else if (replication.is_pushed && upload != nullptr) {
+    written.object =
+        object_to_push(core_, encode_part_list(*upload), std::move(options.metadata), written);
   } else if (replication.is_kept || (replication.is_pushed && is_small && !is_record)) {
     written.object = object_to_push(core_, body.is_whole ? body.begun : std::move(streamed),
                                     std::move(options.metadata), written);

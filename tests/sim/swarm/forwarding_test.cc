@@ -109,13 +109,44 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
   expect_trips(0, {"HEAD", version});
   expect_trips(0, {"GET", "/docs/x", "", {{"range", "bytes=-1"}}}, 206);
   expect_trips(0, {"GET", "/docs/absent"}, 404);
-  // The target asks for the object's metadata. The upload is closed after the object's commit.
-  expect_trips(3 * commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
+  // The upload is closed after the object's commit.
+  expect_trips(2 * commit, {"POST", upload, test::completion_xml({part.header("ETag")})});
   expect_trips(commit, {"DELETE", create_upload()}, 204);
 
   expect_trips(commit, {"DELETE", "/docs/y"}, 204);
   expect_trips(1, {"DELETE", version}, 204);  // a protection commits in every mode
   expect_trips(commit, {"POST", "/docs?delete", "<Delete><Object><Key>m</Key></Object></Delete>"});
+}
+
+using CompletionTrips = RoundTrips;
+INSTANTIATE_TEST_SUITE_P(
+    , CompletionTrips,
+    testing::Values(two_sites(Mode::semi_sync), two_sites(Mode::semi_sync, "Enabled"),
+                    Variant{.mode = Mode::sync, .coordination = Coordination::none}),
+    testing::PrintToStringParamName());
+
+TEST_P(CompletionTrips, the_target_assembles_the_object_without_a_request_to_the_primary) {
+  cluster_.network().set_round_trip(kRoundTrip);
+  wait(5s);
+  const std::string large(5 * kMiB, 'x');
+  for (const std::vector<std::string>& parts :
+       {std::vector<std::string>{"small"}, {""}, {large}, {large, large, "rest"}}) {
+    const S3Request create{"POST", "/docs/m?uploads", "", {{"x-amz-meta-color", "red"}}};
+    const std::string upload = "/docs/m?uploadId=" + at_far(create).element("UploadId");
+    std::vector<std::string> etags;
+    std::string whole;
+    for (const std::string& part : parts) {
+      const std::string target = upload + "&partNumber=" + std::to_string(etags.size() + 1);
+      etags.push_back(send_unjudged({"PUT", target, part}).header("ETag"));
+      whole += part;
+    }
+    expect_trips(2, {"POST", upload, test::completion_xml(etags)});
+    const GetResult copy = result_of(cluster_.store("b").get(context_, "docs/m", {})).value();
+    const ObjectInfo original = result_of(cluster_.store("a").head(context_, "docs/m")).value();
+    EXPECT_EQ(copy.info.metadata.user, original.metadata.user);
+    EXPECT_EQ(copy.info.etag, original.etag);
+    EXPECT_TRUE(result_of(read_all(*copy.body, 11 * kMiB)).value() == whole);
+  }
 }
 
 using FarFailover = FarNodeTest;
@@ -133,6 +164,28 @@ TEST_P(FarFailover, a_completion_continues_through_a_switchover) {
     EXPECT_EQ(content(), body);
     settle();
   }
+}
+
+// The next two tests fail if a completion saves its second commit (decision 48).
+
+TEST_P(FarFailover, an_upload_stays_open_until_its_object_is_committed) {
+  const S3Request complete = prepare_upload("parts");
+  for (const char* const target : {"b", "c"}) cluster_.set_rejected(target, "docs/k");
+  EXPECT_THAT(at_far(complete).body, testing::HasSubstr("<Error>"));
+  fail_over();
+  for (const char* const target : {"b", "c"}) cluster_.set_rejected(target, "");
+  EXPECT_EQ(send_unjudged(complete).element("ETag"), test::multipart_etag({"parts"}));
+  EXPECT_EQ(content(), "parts");
+}
+
+TEST_P(FarFailover, an_acknowledged_completion_has_closed_its_upload_at_the_next_primary) {
+  const S3Request complete = prepare_upload("parts");
+  const S3Response first = send_unjudged(complete);
+  fail_over();
+  EXPECT_EQ(content(), "parts");
+  EXPECT_EQ(send_unjudged({"PUT", "/docs/k", "later"}).summary(), "200");
+  EXPECT_EQ(send_unjudged(complete).header("x-amz-version-id"), first.header("x-amz-version-id"));
+  EXPECT_EQ(content(), "later");
 }
 
 TEST_P(FarFailover, a_listing_at_a_silent_primary_waits_for_the_next_primary) {
