@@ -76,12 +76,12 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
   for (int attempt = 1;; ++attempt) {
     const Result<GroupSnapshot> stored = co_await coordinator_.read(context, options_.group);
     if (!stored) co_return fail(Error(stored.error()).with(outcome));
-    const bool is_inherited = options_.is_shared && !first_epoch_ && !has_swapped_ &&
-                              stored->state.epoch == 0 && state_.epoch > 0;
-    if (!first_epoch_ && !is_inherited) first_epoch_ = std::max(stored->state.epoch, 1U);
+    const bool predates_coordinator = options_.is_shared && !first_epoch_ && !has_swapped_ &&
+                                      stored->state.epoch == 0 && state_.epoch > 0;
+    if (!first_epoch_ && !predates_coordinator) first_epoch_ = std::max(stored->state.epoch, 1U);
     Result<void> edited = learn(stored->state);
     GroupSnapshot next{.state = state_, .revision = stored->revision};
-    if (is_inherited) record_targets_as_behind(next.state);
+    if (predates_coordinator) record_targets_as_behind(next.state);
     if (edited) edited = edit(next.state);
     if (!edited) co_return fail(std::move(edited).error().with(outcome));
     if (next.state == stored->state) {
