@@ -255,28 +255,34 @@ Result<CatalogTables::Collected> CatalogTables::collect(RowBatch& changes,
   for (const ReplicaId peer : peers)
     read_by_all = std::min(read_by_all, position_of(self_.read_by, peer));
   Collected collected;
+  after = std::max(after, collected_until_);
+  bool are_all_collected = after == collected_until_;
   if (after >= read_by_all) return collected;
   const kv::Range range{.first = removed_key(after + 1),
                         .end = removed_key(read_by_all + 1),
                         .max_rows = kMaxCollected};
-  const auto collect_row = [&](const kv::Row& row) -> Result<void> {
+  const auto collect_row = [&](const kv::Row& row) -> Result<bool> {
     const std::string& key = row.value;
     GODWIT_TRY(const Entry entry, find(changes, key));
     const bool is_current = entry.position == number_of(row.key) && entry.record.versions.empty();
     const bool is_idle = !intents_.contains(key);
-    if (!is_current || !is_idle || !self_.clock.covers(entry.record.context)) return {};
+    if (!is_current || !is_idle || !self_.clock.covers(entry.record.context)) return false;
     if (!entry.record.hidden.empty() && entry.position > settled) {
       collected.waiting = entry.position;
-      return {};
+      return false;
     }
     update_gap(changes, key, entry.stored, {});
     changes.erase(record_key(key));
     unlist(changes, key, entry.position);
     changes.single_delete(row.key);
-    return {};
+    return true;
   };
   GODWIT_TRY(const auto rows, database_->scan(range));
-  for (const kv::Row& row : rows) GODWIT_CHECK(collect_row(row));
+  for (const kv::Row& row : rows) {
+    GODWIT_TRY(const bool is_collected, collect_row(row));
+    are_all_collected = are_all_collected && is_collected;
+    if (are_all_collected) collected_until_ = number_of(row.key);
+  }
   if (rows.size() == kMaxCollected) collected.next = number_of(rows.back().key);
   return collected;
 }

@@ -147,6 +147,8 @@ class CatalogTables {
   std::vector<PendingWrite> pending_;
   std::set<std::string> changed_records_;
   std::set<std::uint64_t> in_flight_;  ///< sequence numbers of unfinished local writes
+  /// No tombstone remains up to this position. A scan would take long to skip their deleted rows.
+  FeedPosition collected_until_ = 0;
   HybridTime now_;
 };
 

@@ -25,5 +25,29 @@ TEST(CatalogTables, a_delete_stays_marked_as_own_until_a_later_epoch_deletes_the
   EXPECT_FALSE(CatalogTables::find(changes, "k").value().own);
 }
 
+TEST(CatalogTables, a_tombstone_that_is_kept_is_collected_after_later_ones) {
+  kv::SimEngine engine{std::mt19937_64(1)};
+  const auto database = engine.open("catalog", {}).value();
+  CatalogTables tables = CatalogTables::load(*database, 1).value();
+  RowBatch deletes(*database);
+  for (const char* const key : {"first", "busy", "last"}) {
+    ASSERT_TRUE(tables.begin(deletes, key, {}, {}, kFirstEpoch, {}, {}, Firmness::firm));
+    ASSERT_TRUE(tables.finish(deletes, key, StoredObject()));
+  }
+  tables.begin_copy(deletes, "busy", {}, {});
+  ASSERT_TRUE(database->write(deletes.take_batch(), kv::Durability::now));
+
+  RowBatch early(*database);
+  ASSERT_TRUE(tables.collect(early, {}, kEndOfFeed));
+  EXPECT_NE(CatalogTables::find(early, "busy").value().position, 0U);
+  EXPECT_EQ(CatalogTables::find(early, "last").value().position, 0U);
+  ASSERT_TRUE(tables.finish(early, "busy", std::nullopt));
+  ASSERT_TRUE(database->write(early.take_batch(), kv::Durability::now));
+
+  RowBatch late(*database);
+  ASSERT_TRUE(tables.collect(late, {}, kEndOfFeed));
+  EXPECT_EQ(CatalogTables::find(late, "busy").value().position, 0U);
+}
+
 }  // namespace
 }  // namespace godwit::catalog
