@@ -265,6 +265,22 @@ TEST_F(CostTest, a_conditional_overwrite_costs_one_head) {
   EXPECT_EQ(bills_["sgp1"].heads, 1U);
 }
 
+TEST_F(CostTest, a_target_does_not_announce_a_version_again_that_a_peer_repeats) {
+  start();
+  ASSERT_TRUE(put("k", "1"));
+  wait(1s);
+  replica::Replica& target = *stores().replicas().find("nyc3").value()->replica;
+  catalog::FeedEntry offer = run(target.read_key(context_, "k")).value();
+  const auto changes_row = [&](catalog::Dot later_write) {
+    offer.record.context.raise(later_write);
+    EXPECT_TRUE(run(target.applier().apply_metadata_only(context_, {offer})));
+    return run(target.read_key(context_, "k"))->position != offer.position;
+  };
+  const catalog::ReplicaId primary = offer.record.versions.at(0).dot.replica;
+  EXPECT_FALSE(changes_row({primary, 1000}));
+  EXPECT_TRUE(changes_row({primary + 1, 1}));  // another writer may have written the key
+}
+
 TEST_F(CostTest, listings_do_not_keep_the_primary_from_becoming_idle) {
   start();
   for (int second = 0; second < 420; ++second) {

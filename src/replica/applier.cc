@@ -43,6 +43,19 @@ bool is_outdated_echo(const catalog::Record& offer, const catalog::Record& own,
          !offer.context.covers(own.versions.front().dot) && seen(own, clock).covers(offer.context);
 }
 
+/// Returns true if `offer` has the only version of the row `own`, and knows only more writes of
+/// that version's writer. In a group with a primary, these are writes of other keys, because each
+/// would have replaced the version. Recording them would send the key to all peers once more.
+bool repeats_version(const catalog::Record& offer, const catalog::Record& own,
+                     const catalog::VersionVector& clock) {
+  if (own.versions.size() != 1 || offer.versions != own.versions) return false;
+  if (!own.hidden.empty() || !offer.hidden.empty()) return false;
+  const catalog::ReplicaId writer = own.versions.front().dot.replica;
+  return std::ranges::all_of(offer.context.dots(), [&](const catalog::Dot& dot) {
+    return dot.replica == writer || own.context.covers(dot) || clock.covers(dot);
+  });
+}
+
 /// Records `offer` without touching the store. REQUIRES: the store has no object for the key.
 Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& changes,
                           const catalog::FeedEntry& offer) {
@@ -138,6 +151,9 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       } else if (is_settled && !needs_store) {
         const bool is_echo = is_primary && core_.roles.has_primary &&
                              is_outdated_echo(offer.record, old.record, tables.self().clock);
+        if (core_.roles.has_primary &&
+            repeats_version(offer.record, old.record, tables.self().clock))
+          offer.record.context = old.record.context;
         if (!is_echo) GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
         remaining.push_back(std::move(offer));
