@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "world/signal.h"
+
 namespace godwit::replica {
 namespace {
 
@@ -40,7 +42,8 @@ Task<std::string> Scanner::reconcile_some(const Context& context, const std::str
                                           const std::string& after) {
   Differences differences(core_.store, core_.catalog, {.prefix = prefix, .start_after = after});
   Scan scan;
-  GODWIT_CO_CHECK(co_await scan_batch(context, differences, scan));
+  GODWIT_CO_TRY(const std::vector<Mismatch> batch, co_await differences.next(context));
+  GODWIT_CO_CHECK(co_await scan_batch(context, batch, scan));
   co_return differences.has_ended() ? "" : differences.last_key();
 }
 
@@ -142,17 +145,26 @@ Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefi
   const bool wants_removed = !core_.is_source() || trust_.copy().has_value();
   Differences differences(core_.store, core_.catalog,
                           {.prefix = prefix, .wants_removed = wants_removed});
-  while (!differences.has_ended()) {
-    GODWIT_CO_CHECK(co_await scan_batch(context, differences, scan));
-    if (prefix.empty()) report.total = differences.total();
+  Result<std::vector<Mismatch>> next = co_await differences.next(context);
+  for (bool is_last = false; !is_last;) {
+    GODWIT_CO_TRY(const std::vector<Mismatch> batch, std::move(next));
+    is_last = differences.has_ended();
+    const std::uint64_t total = differences.total();
+    // A page of the listing takes a round trip, during which the window would be empty.
+    TaskGroup listing(core_.world.executor());
+    if (!is_last) listing.spawn(store_result(differences.next(context), next));
+    const Result<void> scanned = co_await scan_batch(context, batch, scan);
+    co_await listing.join();
+    GODWIT_CO_CHECK(scanned);
+    if (prefix.empty()) report.total = total;
     if (scan.watch != nullptr) GODWIT_CO_CHECK((*scan.watch)(report.total));
   }
   co_return Result<void>();
 }
 
-Task<void> Scanner::scan_batch(const Context& context, Differences& differences, Scan& scan) {
+Task<void> Scanner::scan_batch(const Context& context, const std::vector<Mismatch>& batch,
+                               Scan& scan) {
   GODWIT_CO_CHECK(context.check());
-  GODWIT_CO_TRY(const std::vector<Mismatch> batch, co_await differences.next(context));
   const auto scan_one = [&](std::size_t i) { return scan_and_count(context, batch[i].key, scan); };
   const auto size_of = [&](std::size_t i) { return batch[i].size; };  // a repair copies the object
   co_return co_await window_.for_each(batch.size(), scan_one, size_of);

@@ -48,7 +48,8 @@ class Scanner {
   [[nodiscard]] Task<void> scan_system_records(const Context& context, Scan& scan);
   [[nodiscard]] Task<void> scan_prefix(const Context& context, const std::string& prefix,
                                        Scan& scan);
-  [[nodiscard]] Task<void> scan_batch(const Context& context, Differences& differences, Scan& scan);
+  [[nodiscard]] Task<void> scan_batch(const Context& context, const std::vector<Mismatch>& batch,
+                                      Scan& scan);
   [[nodiscard]] Task<void> scan_and_count(const Context& context, const std::string& key,
                                           Scan& scan);
   [[nodiscard]] Task<ExternalChange> scan_key(const Context& context, const std::string& key,
