@@ -194,13 +194,14 @@ bool Rollback::may_inherit_unsettled_keys() {
          (state.is_forced || std::ranges::count_if(state.members, &MemberState::is_behind) > 1);
 }
 
-/// Settles each key whose newest version is not current.
+/// Settles each key whose newest version is not current. A key that fails delays no other key.
 Task<void> Rollback::settle_all(const Context& context, Member& primary) {
   const auto listing = primary.replica->list({.prefix = std::string(replica::kHistoryKeys)});
   std::string key;
+  Result<void> result;
   while (true) {
     GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    if (page.empty()) co_return Result<void>();
+    if (page.empty()) co_return result;
     for (const ListEntry& entry : page) {
       const std::string_view name = std::string_view(entry.key).substr(0, entry.key.find('\0'));
       if (name.substr(replica::kHistoryKeys.size()) == key) continue;  // an older version
@@ -210,8 +211,9 @@ Task<void> Rollback::settle_all(const Context& context, Member& primary) {
       const std::string bucket = key.substr(0, key.find('/'));
       GODWIT_CO_TRY(const auto bucket_lock, co_await executor_.buckets().share(context, bucket));
       GODWIT_CO_TRY(const auto key_lock, co_await executor_.lock_history(context, key));
-      GODWIT_CO_CHECK(
-          co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
+      auto settled =
+          co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm);
+      if (result) result = std::move(settled);
     }
   }
 }
