@@ -13,6 +13,7 @@ struct BucketArguments {
   std::optional<std::uint64_t> max_objects;
   bool dry_run = false;
   bool accepts = false;
+  bool abandons = false;
 
   [[nodiscard]] std::string path() const { return "/api/v1/buckets/" + url_encode(name); }
 };
@@ -78,10 +79,12 @@ Task<int> run_bucket_quota(Session& session, const BucketArguments& a) {
 }
 
 Task<int> run_bucket_import(Session& session, const BucketArguments& a) {
+  const char* done = "The import has started. `godwit status` shows it until it has finished.\n";
+  if (a.accepts) done = "Accepted. `godwit status` no longer warns about these losses.\n";
+  if (a.abandons) done = "Abandoned. An owner opens the bucket by replacing its policy.\n";
   return call_for_bucket(
-      session, a, {"POST", a.path() + "/import", {{"accept", a.accepts}}},
-      a.accepts ? "Accepted. `godwit status` no longer warns about these losses.\n"
-                : "The import has started. `godwit status` shows it until it has finished.\n");
+      session, a, {"POST", a.path() + "/import", {{"accept", a.accepts}, {"abandon", a.abandons}}},
+      done);
 }
 
 Task<int> run_bucket_delete(Session& session, const BucketArguments& a) {
@@ -118,10 +121,15 @@ CLI::App& add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
   quota->add_option("--max-size", a->max_size, "maximum total size of the objects; 0: no limit");
   quota->add_option("--max-objects", a->max_objects, "maximum number of objects; 0: no limit")
       ->check(non_negative());
-  add("import", "import a bucket's new settings and locks from an adopted S3 service",
-      run_bucket_import, "photos --accept")
-      ->add_flag("--accept", a->accepts,
-                 "import nothing, and end the warning about what was not imported");
+  CLI::App* import =
+      add("import", "import a bucket's new settings and locks from an adopted S3 service",
+          run_bucket_import, "photos --accept");
+  CLI::Option* accept = import->add_flag(
+      "--accept", a->accepts, "import nothing, and end the warning about what was not imported");
+  import
+      ->add_flag("--abandon", a->abandons,
+                 "end an import whose service is lost, and close the bucket with a policy")
+      ->excludes(accept);
   add("delete", "delete an empty bucket", run_bucket_delete, "photos")
       ->alias("rm")
       ->add_flag("-n,--dry-run", a->dry_run, "print the bucket without deleting it");

@@ -5,6 +5,7 @@
 #include "daemon/api.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
+#include "gateway/bucket_importer.h"
 #include "gateway/presign.h"
 #include "http/url.h"
 #include "objects/acl.h"
@@ -152,6 +153,10 @@ Task<Reply> put_object_tags(Registry& registry, const Call& call) {
 
 Task<Reply> change_import(Registry& registry, const Call& call) {
   const std::string& name = call.path.at("bucket");
+  if (call.body.contains("abandon") && call.body["abandon"] == true) {
+    GODWIT_CO_CHECK(co_await gateway::abandon_import(registry.buckets(), name, call.id));
+    co_return co_await get_bucket(registry, call);
+  }
   const bool accepts = call.body.contains("accept") && call.body["accept"] == true;
   bool was_imported = false;
   const objects::Buckets::Edit edit = [&](objects::Fields& fields) {
@@ -274,6 +279,9 @@ std::vector<Route> bucket_routes() {
   const Argument accept{.name = "accept",
                         .type = Type::boolean,
                         .help = "true: only accept what was not imported, which ends the warning"};
+  const Argument abandon{.name = "abandon",
+                         .type = Type::boolean,
+                         .help = "true: end an import whose service is lost, and close the bucket"};
   const std::vector<Argument> link = {
       {.name = "key", .required = true, .help = "the object's key in the group"},
       {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
@@ -316,7 +324,7 @@ std::vector<Route> bucket_routes() {
                        "Changes the quota of a bucket", "Bucket", quota),
           change_route("POST", "/buckets/{bucket}/import", on_registry<change_import>,
                        "Starts another import of a bucket's settings from an adopted S3 service",
-                       "Bucket", {accept}),
+                       "Bucket", {accept, abandon}),
           change_route("DELETE", "/buckets/{bucket}", on_registry<delete_bucket>,
                        "Deletes an empty bucket"),
           change_route("POST", "/groups/{group}/links", create_link,

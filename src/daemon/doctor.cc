@@ -159,6 +159,7 @@ const char* why_it_matters(const std::string& kind) {
   if (kind == "extra") return "extra objects are not served and not replicated";
   if (kind.starts_with("certificate_")) return "TLS connections fail with an expired certificate";
   if (kind.starts_with("secret_")) return "access keys are rejected, and policies deny all access";
+  if (kind == "not_imported") return "the bucket lacks versions or settings that the service has";
   if (kind == "low_space") return "writes fail when the disk is full";
   return "redundancy is reduced until the problem is fixed";
 }

@@ -47,7 +47,8 @@ void add_import_problems(const Imports& imports, std::vector<Attention>& problem
     problems.push_back(
         {.kind = "importing",
          .message = "the settings are still being imported for " + bucket_names(imports.unfinished),
-         .todo = "wait: a bucket accepts S3 requests only after its first import"});
+         .todo = "wait: a bucket accepts S3 requests only after its first import. If the service "
+                 "is lost: godwit bucket import BUCKET --abandon"});
   }
   if (imports.incomplete.empty()) return;
   problems.push_back(

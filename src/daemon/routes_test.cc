@@ -18,6 +18,7 @@ struct InvalidValue {
 /// listed here or in kFree.
 const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"access_key", {"nobody", 404}},
+                                                      {"abandon", {"x", 400}},
                                                       {"accept", {"x", 400}},
                                                       {"action", {"x", 400}},
                                                       {"bucket", {"nothing", 404}},

@@ -56,7 +56,7 @@ std::optional<AdoptedService> adopted_service(const objects::Config& config, con
   const bool is_service = spec && spec->scheme == "s3" && spec->name == s3::kAllBuckets;
   if (!is_service || !coding::take_coding(*spec)) return std::nullopt;
   spec->secrets = settings.primary.secrets;
-  return AdoptedService{*std::move(spec), settings.ca_file};
+  return AdoptedService{settings.primary.name, *std::move(spec), settings.ca_file};
 }
 
 }  // namespace
@@ -81,7 +81,8 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
   const auto start = [&]() -> Result<http::Endpoint> {
     GODWIT_CHECK(gateway_->listen(options));
     if (adopted_) {
-      importer_.emplace(engine_.world(), gateway_->registry(), adopted_->spec, adopted_->ca_file);
+      importer_.emplace(engine_.world(), gateway_->registry(), adopted_->store, adopted_->spec,
+                        adopted_->ca_file);
     }
     return gateway_->server().endpoint();
   };
@@ -113,17 +114,21 @@ Task<Imports> S3Endpoint::imports() {
   return engine_.call(node::deferred([this] {
     objects::Registry& registry = gateway_->registry();
     imports_.group = registry.config().new_buckets_in;
-    if (importer_) {
-      imports_.unfinished.assign(importer_->unfinished().begin(), importer_->unfinished().end());
-    }
     const std::uint64_t generation = registry.buckets().generation();
     if (std::exchange(imports_generation_, generation) != generation) {
       imports_.incomplete.clear();
+      imports_.unfinished.clear();
       for (const auto& [name, fields] : registry.buckets().records()) {
         if (objects::has_unaccepted_losses(fields)) imports_.incomplete.push_back(name);
+        if (objects::unfinished_import_source(fields)) imports_.unfinished.push_back(name);
       }
     }
-    return Result<Imports>(imports_);
+    std::set<std::string> unfinished(imports_.unfinished.begin(), imports_.unfinished.end());
+    if (importer_)
+      unfinished.insert(importer_->unfinished().begin(), importer_->unfinished().end());
+    Imports all = imports_;
+    all.unfinished.assign(unfinished.begin(), unfinished.end());
+    return Result<Imports>(std::move(all));
   }));
 }
 

@@ -14,6 +14,7 @@ namespace godwit::daemon {
 
 /// An `s3://*` store of this node that is the configured primary of the group `new_buckets_in`.
 struct AdoptedService {
+  std::string store;
   StoreSpec spec;
   std::string ca_file;
 };

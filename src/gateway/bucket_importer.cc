@@ -10,6 +10,7 @@
 #include "gateway/version_xml.h"
 #include "objects/import_state.h"
 #include "objects/lifecycle.h"
+#include "objects/policy.h"
 #include "world/for_each.h"
 
 namespace godwit::gateway {
@@ -55,11 +56,12 @@ Task<void> strengthen_lock(const Bucket& bucket, std::string key, replica::SetLo
 
 }  // namespace
 
-BucketImporter::BucketImporter(World& world, Registry& registry, StoreSpec service,
-                               const std::string& ca_file)
+BucketImporter::BucketImporter(World& world, Registry& registry, std::string store,
+                               StoreSpec service, const std::string& ca_file)
     : world_(world),
       buckets_(registry.buckets()),
       group_(registry.groups().at(registry.config().new_buckets_in)),
+      store_(std::move(store)),
       client_(http::make_client(world, options_with_ca(ca_file))),
       service_(world, *client_, std::move(service)),
       tasks_(world.executor()) {
@@ -121,6 +123,11 @@ Task<void> BucketImporter::import_bucket(const std::string& name, Progress& prog
   bucket.reads = group_.latest_reads();
   const Fields before = bucket.state->settings->fields;
   if (!wants_import(before)) co_return Result<void>();
+  // A former target holds only what has been imported so far, and none of the service's locks.
+  if (const auto source = unfinished_import_source(before); source && source != store_) {
+    co_return fail(Code::precondition_failed,
+                   fmt::format("only the store '{}' can finish the import", *source));
+  }
 
   GODWIT_CO_TRY(ImportPlan plan, co_await plan_import(group_.context, service_, name));
   // Lifecycle rules start at once, so the versions must be protected first.
@@ -143,7 +150,7 @@ Task<void> BucketImporter::import_versions(const Bucket& bucket, const Fields& b
   if (plan.versioning.state == Versioning::off) co_return Result<void>();
   if (!has_import(before)) {
     const Buckets::Edit begin = [&](Fields& fields) {
-      begin_version_import(fields, world_.wall_now());
+      begin_version_import(fields, store_, world_.wall_now());
     };
     GODWIT_CO_CHECK(to_result(co_await buckets_.edit(bucket.name, kImportRequestId, begin)));
   }
@@ -216,6 +223,26 @@ Task<void> BucketImporter::import_setting(const Bucket& bucket, const ImportPlan
   if (!is_rejected || setting.is_protection) co_return to_result(std::move(set));
   not_imported.push_back(fmt::format("{}: {}", field, set.error().message));
   co_return Result<void>();
+}
+
+Task<void> abandon_import(Buckets& buckets, const std::string& name,
+                          const std::string& request_id) {
+  GODWIT_CO_TRY(const Bucket bucket, to_result(co_await buckets.find(name, request_id)));
+  const Fields before = bucket.state->settings->fields;
+  if (!unfinished_import_source(before)) {
+    co_return fail(Code::precondition_failed,
+                   fmt::format("the bucket '{}' has no unfinished import of versions", name));
+  }
+  const std::string policy = closing_policy(name);
+  GODWIT_CO_CHECK(to_result(co_await buckets.set(name, request_id, kPolicySetting, policy)));
+  const Buckets::Edit finish = [&](Fields& fields) {
+    finish_import(fields, before,
+                  {"versions (unknown): the import was abandoned, so versions, locks and settings "
+                   "may be missing",
+                   "access: a policy closes the bucket until an owner replaces or deletes that "
+                   "policy"});
+  };
+  co_return to_result(co_await buckets.edit(name, request_id, finish));
 }
 
 }  // namespace godwit::gateway

@@ -18,8 +18,10 @@ namespace godwit::gateway {
 /// Thread safety: event loop thread only.
 class BucketImporter {
  public:
-  /// Starts importing. `service` is an `s3://*` store. REQUIRES: the group is open in `registry`.
-  BucketImporter(World& world, Registry& registry, StoreSpec service, const std::string& ca_file);
+  /// Starts importing. `service` is the `s3://*` store named `store`.
+  /// REQUIRES: the group is open in `registry`.
+  BucketImporter(World& world, Registry& registry, std::string store, StoreSpec service,
+                 const std::string& ca_file);
   /// Waits for the end of the work. Await this after `Registry::cancel`, and before destruction.
   [[nodiscard]] asio::awaitable<void> join();
 
@@ -47,6 +49,7 @@ class BucketImporter {
   World& world_;
   Buckets& buckets_;
   const Group& group_;
+  std::string store_;
   std::unique_ptr<http::Client> client_;
   s3::SettingsReader service_;
   std::set<std::string> unfinished_;
@@ -54,5 +57,11 @@ class BucketImporter {
   ConditionVariable attempt_ended_;
   TaskGroup tasks_;
 };
+
+/// Ends an import of versions whose service is lost. The bucket may lack locks and a policy, so it
+/// is closed, and the loss is recorded.
+/// Errors: precondition_failed if the bucket has no such import; those of Buckets::edit.
+[[nodiscard]] Task<void> abandon_import(Buckets& buckets, const std::string& name,
+                                        const std::string& request_id);
 
 }  // namespace godwit::gateway

@@ -42,11 +42,15 @@ bool may_deny(const std::string& policy) {
   return parsed.is_discarded() || parsed.dump().contains("\"Deny\"");
 }
 
-std::string closing_policy(const std::string& bucket) {
-  return fmt::format(
-      R"({{"Version":"2012-10-17","Statement":[{{"Sid":"{0}","Effect":"Deny","Principal":"*",)"
-      R"("Action":"s3:*","Resource":["arn:aws:s3:::{1}","arn:aws:s3:::{1}/*"]}}]}})",
-      kClosingStatement, bucket);
+/// Returns `xml` as S3 would send it, or nullopt if nothing is blocked. Ceph 16 misnames the root
+/// element, and responds with four false flags if the bucket has no public access block.
+std::optional<std::string> standard_access_block(std::optional<std::string> xml) {
+  constexpr std::string_view kCephRoot = "BlockPublicAccessBlockConfiguration";
+  if (!xml || !xml->contains(kCephRoot)) return xml;
+  if (!xml->contains("true")) return std::nullopt;
+  for (auto at = xml->find(kCephRoot); at != std::string::npos; at = xml->find(kCephRoot))
+    xml->replace(at, kCephRoot.size(), "PublicAccessBlockConfiguration");
+  return xml;
 }
 
 class ImportPlanner {
@@ -145,7 +149,8 @@ class ImportPlanner {
     const auto policy = BucketPolicy::parse(text.value_or(""), plan_.bucket);
     const bool is_public = policy && policy->is_public();
     const Role role = text && may_deny(*text) ? Role::protection : Role::convenience;
-    GODWIT_CO_TRY(const auto block, co_await read("publicAccessBlock"));
+    GODWIT_CO_TRY(const auto block_xml, co_await read("publicAccessBlock"));
+    const auto block = standard_access_block(block_xml);
     // The two settings are written one after the other, and the bucket must not be public between.
     const bool may_be_blocked =
         unreadable_.contains("publicAccessBlock") ||
@@ -181,6 +186,13 @@ class ImportPlanner {
 };
 
 }  // namespace
+
+std::string closing_policy(const std::string& bucket) {
+  return fmt::format(
+      R"({{"Version":"2012-10-17","Statement":[{{"Sid":"{0}","Effect":"Deny","Principal":"*",)"
+      R"("Action":"s3:*","Resource":["arn:aws:s3:::{1}","arn:aws:s3:::{1}/*"]}}]}})",
+      kClosingStatement, bucket);
+}
 
 std::vector<std::string> ImportPlan::imported() const {
   std::vector<std::string> names;

@@ -12,6 +12,9 @@ namespace godwit::gateway {
 /// The ID of the statement that closes a bucket whose protection cannot be imported.
 inline constexpr std::string_view kClosingStatement = "ClosedByGodwitImport";
 
+/// Returns a policy with that statement, which denies all requests to `bucket`.
+[[nodiscard]] std::string closing_policy(const std::string& bucket);
+
 /// What godwit takes over from one bucket of an adopted S3 service (decision 67).
 struct ImportPlan {
   struct Setting {

@@ -192,7 +192,8 @@ S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings_in_force(
     const std::string& name, const std::string& request_id) {
   GODWIT_CO_TRY(const auto known, co_await settings(name));
   // A repeated attempt to import the versions would undo a client's delete at any node.
-  const bool awaits_import = requires_imports_ || (known && version_import_start(known->fields));
+  const bool awaits_import =
+      requires_imports_ || (known && unfinished_import_source(known->fields));
   if (!awaits_import || config_.buckets.contains(name)) co_return known;
   if (known && !lacks_import(known->fields)) co_return known;
   const S3Result<Bucket> found = co_await find(name, request_id);

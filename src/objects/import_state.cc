@@ -15,6 +15,7 @@ constexpr std::string_view kImportDone = "done";
 constexpr const char* kLossesField = "import_losses";
 constexpr const char* kAcceptedField = "import_accepted";
 constexpr const char* kVersionsStartField = "import_versions";  ///< a HybridTime
+constexpr const char* kSourceField = "import_source";           ///< the name of a store
 
 std::string import_field(const Fields& fields, const char* name) {
   const auto found = fields.find(name);
@@ -43,8 +44,14 @@ void request_import(Fields& fields, const std::string& request_id) {
   if (has_import(fields)) fields[kImportField] = "request " + request_id;
 }
 
-void begin_version_import(Fields& fields, WallTime now) {
+void begin_version_import(Fields& fields, const std::string& store, WallTime now) {
+  fields.try_emplace(kSourceField, store);
   fields.try_emplace(kVersionsStartField, std::to_string(HybridTime::at(now).value));
+}
+
+std::optional<std::string> unfinished_import_source(const Fields& fields) {
+  if (has_import(fields) || !fields.contains(kSourceField)) return std::nullopt;
+  return fields.at(kSourceField);
 }
 
 std::optional<WallTime> version_import_start(const Fields& fields) {

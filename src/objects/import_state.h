@@ -17,9 +17,12 @@ namespace godwit::objects {
 [[nodiscard]] bool wants_import(const Fields& fields);
 /// Requests another import of an imported bucket. `request_id` tells such requests apart.
 void request_import(Fields& fields, const std::string& request_id);
-/// Records that the import of the versions begins at `now`, unless it has begun before. Every node
-/// then rejects the bucket's requests until the import has finished.
-void begin_version_import(Fields& fields, WallTime now);
+/// Records that the import of the versions from `store` begins at `now`, unless it has begun
+/// before. Every node then rejects the bucket's requests until the import has finished.
+void begin_version_import(Fields& fields, const std::string& store, WallTime now);
+/// Returns the store from which the versions are being imported, or nullopt if the import has not
+/// begun or has finished.
+[[nodiscard]] std::optional<std::string> unfinished_import_source(const Fields& fields);
 /// Returns the time that `begin_version_import` has recorded, if any.
 [[nodiscard]] std::optional<WallTime> version_import_start(const Fields& fields);
 /// Records the result of an import that began with the fields `before`.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -73,6 +74,23 @@ Task<std::optional<group::ReadResult>> head_if_present(Object object) {
   if (read) co_return *std::move(read);
   if (replica::is_not_found(read)) co_return std::nullopt;
   co_return std::unexpected(read.error());
+}
+
+/// Returns the service's IDs of the versions that `object` has already, from an earlier attempt.
+/// A version that was current then may be in the history now, under another ID of godwit's.
+Task<std::set<std::string>> imported_ids(const Object& object, std::size_t expected) {
+  const std::string key = object.key.substr(object.bucket.prefix.size());
+  PageQuery query{.prefix = key, .max_entries = std::min(expected + 1, kMaxPageSize)};
+  std::set<std::string> ids;
+  for (std::string after_id;; query.after = key) {
+    GODWIT_CO_TRY(const VersionPage page, co_await list_versions(object.bucket, query, after_id));
+    for (const VersionEntry& entry : page.entries) {
+      if (entry.object.key != key) co_return ids;
+      ids.insert(Label::parse(entry.object.label).service_id);
+      after_id = entry.exact_id;
+    }
+    if (!page.is_truncated) co_return ids;
+  }
 }
 
 /// Returns the S3 code of `error`, without the details that differ between requests.
@@ -184,8 +202,12 @@ Task<void> VersionImporter::import_key(const Bucket& bucket, const KeyVersions& 
   if (check_user_key(object.key)) {
     GODWIT_CO_TRY(current, co_await head_if_present(object));
   }
+  std::set<std::string> imported;
+  if (versions.size() > 1 && check_user_key(object.key)) {
+    GODWIT_CO_TRY(imported, co_await imported_ids(object, versions.size()));
+  }
   for (std::size_t i = 0; i < versions.size(); ++i) {
-    if (!admit(versions, i)) continue;
+    if (!admit(versions, i) || imported.contains(versions[i].id)) continue;
     const Label& label = labels[i];
     if (i == 0 && current && is_same_version(*current, versions[i])) {
       if (!current->object.info.label.empty()) continue;
@@ -201,15 +223,11 @@ Task<void> VersionImporter::import_key(const Bucket& bucket, const KeyVersions& 
   co_return Result<void>();
 }
 
-/// Adds a version or a marker to the history of `object`, unless an earlier attempt has added it.
+/// Adds a version or a marker to the history of `object`.
 Task<void> VersionImporter::copy_older(const Object& object, const s3::ListedVersion& version,
                                        const Label& label, HybridTime replaced) {
   const Bucket& bucket = object.bucket;
   const Object older{bucket, replica::version_key(object.key, label.id)};
-  if (older.key.size() <= kLongestKey) {  // otherwise, the put fails
-    GODWIT_CO_TRY(const auto earlier, co_await head_if_present(older));
-    if (earlier) co_return Result<void>();
-  }
   const Context context = bucket.operation_context(version.entry.size);
   Result<GetResult> source = GetResult{.info = {}, .body = std::make_unique<MemoryBody>("")};
   if (!label.is_marker) source = co_await service_.get(context, name_, version);

@@ -5,12 +5,15 @@ import json
 import shutil
 import subprocess
 import threading
+import time
 
 import botocore.exceptions
 import pytest
 
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import KEY_SECTION, client_of, raises_s3_error
+from support.memory_s3 import Response
+from support.minio import Minio
 from support.ports import reserve_port
 from support.vendors import credentials_of
 from support.wait import eventually
@@ -35,10 +38,10 @@ def service_url(minio):
     return f"s3://*?endpoint={minio.url}"
 
 
-def adopt(daemon, url, env):
+def adopt(daemon, url, env, target=None, primary="old"):
     """Starts a daemon in front of the service at `url`, and returns an S3 client of that daemon."""
     port = reserve_port()
-    daemon.configure(stores={"old": url, "new": f"file://{daemon.home}/new"},
+    daemon.configure(stores={"old": url, "new": target or f"file://{daemon.home}/new"}, primary=primary,
                      node='cluster_secret = "0123456789abcdef0123456789abcdef"\n',
                      extra=f'[s3]\nlisten = "127.0.0.1:{port}"\nnew_buckets_in = "g"\n{KEY_SECTION}')
     daemon.start(env=env)
@@ -352,6 +355,78 @@ def test_an_import_of_versions_survives_crashes(daemon, minio):
         assert losses(daemon, "docs") == "versions (1): they cannot be read: AccessDenied"
         assert body_of(s3, "a", ids["a1"]) == b"a1"
         daemon.stop()
+
+
+def refuse_version(version_id):
+    return lambda request: request.query.get("versionId") == version_id and refuse(503, "ServiceUnavailable")
+
+
+def test_a_direct_write_between_two_attempts_duplicates_no_version(daemon, minio):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    with FakeS3(upstream=minio.url) as service:
+        service.rules[:] = [refuse_version(ids["a1"])]
+        s3 = adopt(daemon, service.url("*"), credentials_of(minio))
+        eventually(lambda: any(b"docs/one" in path.read_bytes() for path in daemon.home.glob("new/**/*.label")))
+        daemon.wait_settled()
+        modified = old.head_object(Bucket="docs", Key="one")["LastModified"].timestamp()
+        eventually(lambda: time.time() > modified + 1)  # godwit dates adopted objects in seconds.
+        old.put_object(Bucket="docs", Key="one", Body=b"direct")
+        daemon.cli("jobs", "sync")
+        # The target keeps the replaced version, and the primary copies it from there.
+        eventually(lambda: old.list_objects_v2(Bucket="godwit-system", Prefix=".godwit/versions/docs/one/")["KeyCount"])
+        daemon.wait_settled().stop()
+        service.rules[:] = []
+        daemon.start(env=credentials_of(minio))
+        listed = when_served(s3.list_object_versions, Bucket="docs", Prefix="one")["Versions"]
+        assert [each["VersionId"] for each in listed[1:]] == [ids["o1"]]
+        daemon.stop()
+
+
+@pytest.mark.parametrize("successor", ["directory", "service"])
+def test_an_import_whose_service_is_lost_stays_closed_until_an_owner_opens_it(daemon, minio, successor, request):
+    old = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
+    ids = create_history(old)
+    target, env = None, credentials_of(minio)
+    if successor == "service":
+        second = Minio(daemon.home / "second")
+        request.addfinalizer(second.kill)
+        target = service_url(second)
+    with FakeS3(upstream=minio.url) as service:
+        service.rules[:] = [refuse_version(ids["a1"])]
+        adopt(daemon, service.url("*"), env, target)
+        eventually(lambda: any(each.query.get("versionId") == ids["a1"] for each in service.requests))
+        daemon.wait_settled().cli("switchover", "new", "--yes")
+        daemon.stop()
+        s3 = adopt(daemon, service.url("*"), env, target, primary="new")
+
+        if successor == "service":
+            eventually(lambda: "only the store 'old' can finish the import" in daemon.log())
+        eventually(lambda: "'docs'" in attention(daemon).get("importing", ""))
+        with raises_s3_error(503, "ServiceUnavailable"):
+            s3.list_object_versions(Bucket="docs")
+        daemon.cli("bucket", "import", "docs", "--abandon")
+        assert losses(daemon, "docs").startswith("versions (unknown): the import was abandoned")
+        with raises_s3_error(403, "AccessDenied"):
+            s3.delete_object(Bucket="docs", Key="one")
+        s3.delete_bucket_policy(Bucket="docs")
+        assert body_of(s3, "one") == b"o1"
+        daemon.cli("bucket", "import", "docs", "--abandon", expect=4)
+        daemon.stop()
+
+
+@pytest.mark.parametrize("flag", ["true", "false"])
+def test_the_public_access_block_of_ceph_is_understood(godwit, minio, old, flag):
+    def respond_as_ceph(_execute):
+        root = "BlockPublicAccessBlockConfiguration"
+        return Response(200, body=f"<{root}><BlockPublicAcls>{flag}</BlockPublicAcls></{root}>".encode())
+
+    with FakeS3(upstream=minio.url) as service:
+        service.rules[:] = [lambda request: "publicAccessBlock" in request.query and respond_as_ceph]
+        result = godwit("doctor", service.url("*"), "--json", env=credentials_of(minio), expect=1)
+    plan = next(each for each in json.loads(result.stdout)["buckets"] if each["name"] == "public")
+    assert plan["not_imported"] == []
+    assert ("public_access_block" in plan["imported"]) == (flag == "true")
 
 
 def test_the_versions_of_a_key_can_span_pages_of_the_listing(daemon, minio):
