@@ -11,7 +11,7 @@ duration of a request, divided by the round trip. A commit takes one more round 
   revocation  the time until the far node refuses a revoked access key
 
 Background work runs on directories, and on the in-memory S3 server fast_s3. "Cores" is the CPU time
-of the daemons per second: a rate that uses a whole core or more may be limited by the CPU.
+of the daemons per second. The machine also runs the relays, the S3 server and the client.
 
   to-node     a backlog of 4 KiB objects goes to the far node
   to-s3       the same backlog goes to an S3 store 100 ms away
@@ -20,6 +20,8 @@ of the daemons per second: a rate that uses a whole core or more may be limited 
   expiry      keep_versions expires older versions in such a store
   tombstones  the longest PUT after the removal of a target that has missed many deletes
   idle        the traffic between idle nodes
+  replicated-put
+              the CPU time of three nearby nodes per semi_sync PUT of 16 clients, and of one store
 
 The memory is the peak of the largest daemon, including the setup. An incorrect response aborts the
 run; a missed target does not.
@@ -87,7 +89,7 @@ class Lab(contextlib.ExitStack):
     def __init__(self, options):
         super().__init__()
         self.build, self.scale, self.nodes = options.build.resolve(), options.scale, []
-        self.home = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.home = pathlib.Path(tempfile.mkdtemp(dir=options.directory))
         self.callback(release_ports)
         self.store_port = None
 
@@ -121,24 +123,25 @@ class Lab(contextlib.ExitStack):
                        api=f'operate_token = "{TOKEN}"\n', extra=node.s3_section)
         return node.start(env=ENVIRONMENT)
 
-    def start_pair(self, group="", route=None):
-        """Starts the nodes "near" and "far", which reach each other at `route(port)`."""
-        pair, shared = [self.add_node("near"), self.add_node("far")], ""
-        for node in pair:
+    def start_nodes(self, group="", route=None, targets=("far",)):
+        """Starts the node "near" and one per target. They reach each other at `route(port)`."""
+        nodes, shared = [self.add_node(name) for name in ("near", *targets)], ""
+        for node in nodes:
             port = reserve_port()
             shared += (f'[nodes.{node.name}]\nlisten = "127.0.0.1:{port}"\n'
                        f'url = "http://127.0.0.1:{(route or self.delay)(port)}"\n'
                        f'[stores.{node.name}]\nnode = "{node.name}"\n'
                        f'url = "file://{self.home / node.name}"\n')
-        shared += ('[groups.g]\nprimary = "near"\ntargets = [{ store = "far" }]\n'
+        listed = ", ".join(f'{{ store = "{name}" }}' for name in targets)
+        shared += (f'[groups.g]\nprimary = "near"\ntargets = [{listed}]\n'
                    f'nodes_token = "{"n" * 32}"\n{group}')
-        for node in pair:
+        for node in nodes:
             own = node.base_config(CLUSTER_SECRET, f'operate_token = "{TOKEN}"\n')
             node.write_config(own + node.s3_section + shared).launch("--node", node.name)
-        for node in pair:
+        for node in nodes:
             eventually(lambda node=node: node.request("GET", "/readyz")[0] == 200, ignoring=[OSError])
-        pair[0].wait_settled()
-        return pair
+        nodes[0].wait_settled()
+        return nodes
 
     def fill(self, port, paths, size=len(BODY), clients=CLIENTS):
         """Puts `size` bytes to each path of the S3 server at `port`."""
@@ -188,7 +191,7 @@ def round_trips(name, target, request, prepare=dict):
 
 def far_client(lab, group=""):
     """Returns a client of the far node, which has OBJECT and the empty bucket "versioned"."""
-    near, far = lab.start_pair(group)
+    near, far = lab.start_nodes(group)
     for bucket in "plain", "versioned":
         far.s3.create_bucket(Bucket=bucket)
     far.s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
@@ -253,7 +256,7 @@ def writes(lab):
 
 def revocation(lab):
     count = lab.scaled(10_000)
-    near, far = lab.start_pair()
+    near, far = lab.start_nodes()
     names = [f"user{number}" for number in range(count)]
     concurrently(near.create_key, names, 2 * CLIENTS)
     leaked = client_of(far.endpoint, names[-1])
@@ -279,9 +282,11 @@ def revocation(lab):
 
 def rate(lab, name, target, count, is_done):
     """Returns the row for work on `count` objects that has just begun."""
-    cpu = lab.cpu()
-    seconds = seconds_of(eventually, is_done, timeout=TIMEOUT)
-    result = f"{count / seconds:,.0f} a second, {cpu.seconds_since() / seconds:.1f} cores"
+    cpu, began = lab.cpu(), time.monotonic()
+    busy = share_of_busy_cores(lambda: eventually(is_done, timeout=TIMEOUT))
+    seconds = time.monotonic() - began
+    result = (f"{count / seconds:,.0f} a second, {cpu.seconds_since() / seconds:.1f} cores; "
+              f"the machine is {busy:.0%} busy")
     return name, result, verdict(f"{target:,}", count / seconds >= target)
 
 
@@ -305,7 +310,7 @@ def backlog(lab, name, target, primary):
 
 
 def to_node(lab):
-    yield backlog(lab, "a node", 5000, lab.start_pair()[0])
+    yield backlog(lab, "a node", 5000, lab.start_nodes()[0])
 
 
 def to_s3(lab):
@@ -388,7 +393,7 @@ def idle(lab):
         time.sleep(IDLE_SECONDS)
         return (sum(relay.delivered_bytes for relay in relays) - before) / IDLE_SECONDS / 1000
 
-    near, _ = lab.start_pair(route=route)
+    near, _ = lab.start_nodes(route=route)
     empty = kilobytes_per_second()
     names = [f"team-{number}" for number in range(count)]
     concurrently(lambda name: near.s3.create_bucket(Bucket=name), names)
@@ -398,8 +403,26 @@ def idle(lab):
            verdict(f"as with none, {empty:.1f} KB/s", full <= 1.25 * empty))
 
 
+def replicated_put(lab):
+    count = lab.scaled(8_000)
+
+    def microseconds_per_put(nodes):
+        nodes[0].s3.create_bucket(Bucket="plain")
+        cpu = Cpu([node.process.pid for node in nodes])
+        lab.fill(nodes[0].s3_port, paths_in("plain", count), clients=16)
+        nodes[0].wait_settled()
+        return cpu.seconds_since() / count * 1e6
+
+    one = microseconds_per_put([lab.start_single({"store": f"file://{lab.home}/single"})])
+    three = microseconds_per_put(lab.start_nodes(SEMI_SYNC, lambda port: port, ("b", "c")))
+    yield ("CPU per PUT of 4 KiB, until three nodes have the object",
+           f"{three:,.0f} µs, {three / one:.1f} times one store's {one:.0f} µs",
+           verdict("4 times", three <= 4 * one))
+
+
 TABLES = {f"Request at a node {FAR_MS} ms from the primary": [leased, stale, reads, writes, revocation],
-          "Background work": [to_node, to_s3, adoption, lifecycle, expiry, tombstones, idle]}
+          "Background work": [to_node, to_s3, adoption, lifecycle, expiry, tombstones, idle,
+                              replicated_put]}
 
 
 def name_of(case):
@@ -431,10 +454,13 @@ def main():
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))  # For the relay's sockets.
     print(f"{share_of_busy_cores():.0%} of {os.cpu_count()} cores were busy before the run.\n")
-    for title, cases in TABLES.items():
-        rows = [row for case in cases if name_of(case) in options.cases for row in run(case, options)]
-        if rows:
-            table([title, "Result", "Target", "Peak memory"], rows)
+    # Files are deleted only at the end, because ext4 then creates files slowly for minutes.
+    with tempfile.TemporaryDirectory() as options.directory:
+        for title, cases in TABLES.items():
+            rows = [row for case in cases if name_of(case) in options.cases
+                    for row in run(case, options)]
+            if rows:
+                table([title, "Result", "Target", "Peak memory"], rows)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""Measures the cost of a 4 KiB semi_sync PUT with one daemon per region, on directories.
+"""Measures the latency of a 4 KiB semi_sync PUT with one daemon per region, on directories.
 
-Reports the latency between regions that are 230 ms apart, for distinct keys and for one key, and
-the CPU time of all three daemons per PUT, compared with one daemon that has a single store.
+The regions are 230 ms apart. The PUTs go to distinct keys, and then to one key.
 Usage: node_commit.py PATH/TO/godwit PATH/TO/relay [SECONDS]
 """
 import contextlib
@@ -23,7 +22,6 @@ from support.ports import release_ports  # noqa: E402
 
 ROUND_TRIP_MS = 230
 PUTS_PER_SECOND = 20
-CLIENTS = (1, 16, 64)
 BODY = os.urandom(4096)
 
 
@@ -78,48 +76,9 @@ def measure_latency(binary, relay, seconds):
                   f"max {trips[-1]:.2f}; {failures} of {len(trips)} PUTs failed", flush=True)
 
 
-def cpu_seconds(nodes):
-    stats = (pathlib.Path(f"/proc/{node.process.pid}/stat").read_text() for node in nodes)
-    ticks = sum(int(field) for stat in stats for field in stat.rpartition(")")[2].split()[11:13])
-    return ticks / os.sysconf("SC_CLK_TCK")
-
-
-def cpu_per_put(nodes, group, clients, seconds):
-    """Writes distinct keys at nodes[0]. Returns all nodes' CPU seconds per replicated PUT."""
-    def write(client):
-        with contextlib.closing(nodes[0].connect()) as connection:
-            count = 0
-            while time.monotonic() < end:
-                connection.request("PUT", f"{group}/objects/{clients}/{client}-{count}", BODY)
-                response = connection.getresponse()
-                text = response.read()
-                assert response.status == 200, text
-                count += 1
-            return count
-
-    before, end = cpu_seconds(nodes), time.monotonic() + seconds
-    with ThreadPoolExecutor(clients) as pool:
-        puts = sum(pool.map(write, range(clients)))
-    nodes[0].wait_settled(group)
-    return (cpu_seconds(nodes) - before) / puts
-
-
-def measure_cpu(binary, seconds):
-    with daemon_factory(binary) as (make_daemon, _):
-        single = make_daemon("single")
-        single.configure(stores={"a": f"file://{single.home / 'a'}"}).start()
-        nodes = list(regions.Regions(make_daemon).start().daemons.values())
-        for clients in CLIENTS:
-            one = cpu_per_put([single], daemon.GROUP, clients, seconds)
-            three = cpu_per_put(nodes, regions.GROUP, clients, seconds)
-            print(f"{clients:3} clients    CPU per PUT: {three * 1e6:.0f} us, {three / one:.1f} "
-                  f"times a single store's {one * 1e6:.0f} us (target 5)", flush=True)
-
-
 def main(binary, relay, seconds=5):
     binary = os.path.abspath(binary)
     measure_latency(binary, relay, float(seconds))
-    measure_cpu(binary, float(seconds))
 
 
 if __name__ == "__main__":

@@ -113,13 +113,14 @@ def peak_memory(pid, field="VmHWM"):
     return 0
 
 
-def share_of_busy_cores():
+def share_of_busy_cores(work=lambda: time.sleep(1)):
+    """Returns how busy the whole machine is during `work()`, from 0 to 1."""
     def ticks():
         with open("/proc/stat") as file:
             fields = list(map(int, file.readline().split()[1:9]))
         return sum(fields), fields[3] + fields[4]
     before = ticks()
-    time.sleep(1)
+    work()
     whole, idle = (now - then for now, then in zip(ticks(), before))
     return 1 - idle / whole
 
