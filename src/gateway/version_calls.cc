@@ -71,8 +71,9 @@ S3Task<void> failed_read(const Call& call, const Object& object, Error error) {
     if (!listed && has_id) co_return std::unexpected(listed.error());
     found = listed.value_or(std::nullopt);
   }
+  // This node may not have learned yet that versioning is suspended.
   if (found && !found->version.is_marker && object.version_id == kNullVersion &&
-      policy.state == Versioning::suspended) {
+      policy.state != Versioning::off) {
     co_return refuse(kUnavailable, "the null version was replaced during the read");
   }
   const bool is_marker = found && found->version.is_marker;
