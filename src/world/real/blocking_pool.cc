@@ -1,9 +1,22 @@
 #include "world/real/blocking_pool.h"
 
+#include <sched.h>
+
 #include <system_error>
 #include <utility>
 
 namespace godwit {
+namespace {
+
+/// Keeps this thread from preempting the event loop that wakes it, which would cost two thread
+/// switches per job. The thread keeps its share of the CPU. Source: sched(7), SCHED_BATCH.
+void avoid_preemption_on_wakeup() {
+  if (::sched_getscheduler(0) != SCHED_OTHER) return;  // the operator has chosen a policy
+  const sched_param no_priority{};
+  ::sched_setscheduler(0, SCHED_BATCH, &no_priority);  // a refusal only costs speed
+}
+
+}  // namespace
 
 BlockingPool::BlockingPool(std::size_t max_threads) : max_threads_(max_threads) { start_worker(); }
 
@@ -66,6 +79,7 @@ void BlockingPool::start_worker() {
 }
 
 void BlockingPool::run_worker(Worker& worker) {
+  avoid_preemption_on_wakeup();
   std::unique_lock lock(mutex_);
   is_worker_coming_ = false;
   while (true) {
