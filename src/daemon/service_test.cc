@@ -217,6 +217,7 @@ TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take
   group = "health_check_interval = \"200ms\"\n";
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
+  ASSERT_TRUE(settled());  // a store that is lost in its first scan would sync for a minute
   lose("a");
   ASSERT_EQ(ask("POST", kGroup + "/failover", R"({"to": "b", "dry_run": false})").status, 200U);
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/a").status, 204U);
@@ -225,7 +226,7 @@ TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take
   ASSERT_EQ(added.status, 201U) << added.body;
   EXPECT_EQ(added.body.find("config"), std::string::npos)
       << "already in the config: " << added.body;
-  ASSERT_TRUE(settled());
+  ASSERT_TRUE(settled()) << ask("GET", kGroup).body;
   EXPECT_EQ(contents("a/k"), "1");
   EXPECT_TRUE(
       mentions(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "is already in the group"));

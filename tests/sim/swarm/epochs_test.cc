@@ -256,6 +256,7 @@ class StaleSettings : public ScriptedTest {
  protected:
   /// Sends a request to the node "b", which is not the primary.
   std::string send_to_b(test::S3Request request) {
+    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto send = [&]() -> Task<test::S3Response> {
       co_return co_await cluster_.node_of("b").s3->send(std::move(request));
     };
@@ -270,7 +271,8 @@ class StaleSettings : public ScriptedTest {
   Result<Receipt> apply_at(const std::string& store, const std::string& key,
                            replica::Operation operation) {
     const WriteOptions options;
-    return result_of(cluster_.node_of(store).group->apply(context_, key, operation, options));
+    return result_of(
+        cluster_.node_of(store).group->apply(context_, key, std::move(operation), options));
   }
 };
 INSTANTIATE_TEST_SUITE_P(, StaleSettings, Values(Variant{Mode::semi_sync}, Variant{Mode::async, 2}),
@@ -342,9 +344,15 @@ TEST_P(RacedCondition, is_not_reported_as_false_if_the_etag_still_matches) {
   // A distant store leaves time between the reading of the ETag and the write.
   ASSERT_TRUE(result_of(primary_node().group->move_primary(context_, {.to = "b"})));
   for (const std::string content : {"whole", "in parts*"}) {
-    start({Verb::put, "docs", "k", "", content, "same"});
-    for (int i = 0; i < 30; ++i) put("same");
-    EXPECT_EQ(finish().error, "ConditionalRequestConflict") << content;
+    // The conditional put succeeds if it wins the race, so repeat the race until the put loses.
+    std::string error;
+    for (int race = 0; race < 10 && error.empty(); ++race) {
+      put("same");
+      start({Verb::put, "docs", "k", "", content, "same"});
+      for (int i = 0; i < 30; ++i) put("same");
+      error = finish().error;
+    }
+    EXPECT_EQ(error, "ConditionalRequestConflict") << content;
   }
 }
 
