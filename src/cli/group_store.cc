@@ -186,7 +186,7 @@ std::optional<GroupLocation> group_location(Session& session, const ServiceOptio
   if (!service.group.empty() && !text.starts_with(service.group + ":"))
     return GroupLocation{service.group, text};
   if (colon == std::string::npos || text.find('/') < colon) return std::nullopt;
-  const GroupLocation location{text.substr(0, colon), text.substr(colon + 1)};
+  GroupLocation location{text.substr(0, colon), text.substr(colon + 1)};
   if (!service.group.empty()) return location;
   const Config& config = session.config();
   if (config.remotes.contains(location.group) || config.unusable.contains(location.group) ||

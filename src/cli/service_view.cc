@@ -33,7 +33,7 @@ std::string tasks_of(const ServiceJson& target) {
 
 /// Returns a target's state. An active target that is leaving or not in sync shows that instead.
 std::string target_state_of(const ServiceJson& target) {
-  const std::string state = text_of(target, "state");
+  std::string state = text_of(target, "state");
   const std::string standing = text_of(target, "standing");
   if (state != "active") return state;
   if (target.value("leaving", false)) return "leaving";

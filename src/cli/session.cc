@@ -92,7 +92,7 @@ Result<std::unique_ptr<Store>> Session::open_tree(const std::string& text, Role 
 }
 
 std::string Session::default_state_directory() {
-  const std::string directory = user_state_directory(world_);
+  std::string directory = user_state_directory(world_);
   if (directory.empty() || may_write_in(world_.disk(), directory)) return directory;
   output_.on_event(
       {.kind = transfer::EventKind::note,

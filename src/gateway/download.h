@@ -9,7 +9,7 @@ namespace godwit::gateway {
 /// The functions return `response`, which the caller must send unless the exchange has responded.
 /// Errors: SlowDown; RequestTimeout if the client has disconnected; the errors of the body.
 /// Same threading rules as `http::Exchange`.
-struct Download {
+struct Download {  // NOLINT(*-member-init): an aggregate of references has no default constructor.
   /// Sends `size` bytes, holding back the last bytes until the store has verified the whole object.
   /// A client that receives Content-Length bytes assumes that they are correct.
   [[nodiscard]] S3Task<http::ServerResponse> send_body(http::ServerResponse response, Body& body,

@@ -215,6 +215,7 @@ Task<std::vector<ImportPlan>> plan_imports(const Context& context, http::Transpo
   s3::SettingsReader service(context.world(), transport, std::move(spec));
   GODWIT_CO_TRY(const std::vector<std::string> names, co_await service.buckets(context));
   std::vector<ImportPlan> plans(names.size());
+  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto plan_one = [&](std::size_t i) -> Task<void> {
     if (check_bucket_name(names[i])) {
       GODWIT_CO_TRY(plans[i], co_await plan_import(context, service, names[i]));

@@ -335,6 +335,7 @@ Task<void> CatchUp::ensure_version(const Context& context, const std::string& ke
 }
 
 Task<void> advance_syncs(const ReplicaSet& replicas) {
+  // NOLINTNEXTLINE(performance-unnecessary-copy-*): the members can change during a wait.
   const std::vector<Member*> members = replicas.members();
   for (Member* const member : members) {
     GODWIT_CO_CHECK(co_await member->catch_up->advance());

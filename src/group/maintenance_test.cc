@@ -88,6 +88,7 @@ class FirstSyncTest : public GroupFixture {
 
 TEST_F(FirstSyncTest, a_peer_that_syncs_later_does_not_make_an_empty_store_complete) {
   MemoryBody body("1");
+  // NOLINTNEXTLINE(bugprone-parent-virtual-call): the test needs the bare store.
   const auto filled = GroupFixture::store_of("sgp1");
   ASSERT_TRUE(run(filled->put(context_, "k", {.body = &body, .size = 1}, {})));
   open({"sgp1", "nyc3", "fra1"});

@@ -65,6 +65,7 @@ TEST_F(ThroughputTest, copies_per_round_trip_grow_with_the_backlog) {
 TEST_F(ThroughputTest, a_scan_adopts_many_objects_per_round_trip) {
   open({"nyc3"});
   wait(1s);
+  // NOLINTNEXTLINE(bugprone-parent-virtual-call): the test needs the bare store.
   const auto bare = GroupFixture::store_of("nyc3");
   for (int i = 0; i < 400; ++i) {
     MemoryBody body("1");

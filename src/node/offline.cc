@@ -140,6 +140,7 @@ std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
     // Any call would create a missing database, even on the mount point of an unmounted disk.
     const bool is_absent =
         stores[i].scheme == "rocksdb" && !world.disk().stat(stores[i].name + "/CURRENT");
+    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
     const auto read = [is_absent, &into = names[i]](const Context& context,
                                                     Store& store) -> Task<void> {
       if (is_absent) co_return Result<void>();

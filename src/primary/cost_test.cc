@@ -387,7 +387,8 @@ TEST_F(CostTest, a_rejected_object_keeps_its_bucket_its_versions_and_its_locks_u
   ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary("b/k"));
   const auto error_of = [this](const std::string& key, replica::Operation operation) {
     const WriteOptions defaults;
-    const Result<Receipt> result = run(group_->apply(context_, key, operation, defaults));
+    const Result<Receipt> result =
+        run(group_->apply(context_, key, std::move(operation), defaults));
     return result ? "" : result.error().message();
   };
   const auto is_guarded = HasSubstr("rejected the latest version of 'b/k'");

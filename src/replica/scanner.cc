@@ -147,7 +147,7 @@ Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefi
                           {.prefix = prefix, .wants_removed = wants_removed});
   Result<std::vector<Mismatch>> next = co_await differences.next(context);
   for (bool is_last = false; !is_last;) {
-    GODWIT_CO_TRY(const std::vector<Mismatch> batch, std::move(next));
+    GODWIT_CO_TRY(const std::vector<Mismatch> batch, std::exchange(next, {}));
     is_last = differences.has_ended();
     const std::uint64_t total = differences.total();
     // A page of the listing takes a round trip, during which the window would be empty.

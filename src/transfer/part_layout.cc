@@ -89,7 +89,7 @@ bool is_portable(const PartLayout& layout) {
 std::optional<PartLayout> portable_layout(Bytes size, std::uint32_t source_parts,
                                           Capabilities target) {
   target.max_parts = std::min(target.max_parts, kMaxPortableParts);
-  const auto layout = choose_layout(size, kDefaultPartSize, target);
+  auto layout = choose_layout(size, kDefaultPartSize, target);
   if (!layout || layout->count() != source_parts) return layout;
   return choose_layout(size, 2 * layout->part_size, target);
 }

@@ -18,7 +18,7 @@ class DialectTest : public test::S3Fixture {
  protected:
   using Response = std::optional<ScriptedResponse>;
 
-  void serve(std::function<Response(const Asked&)> rule, const std::string& options = "") {
+  void serve(const std::function<Response(const Asked&)>& rule, const std::string& options = "") {
     objects.clear();
     open("s3://buck/?endpoint=http://h:1" + options, [this, rule](const Asked& asked) {
       const Response early = rule(asked);

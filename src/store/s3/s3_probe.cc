@@ -157,8 +157,8 @@ class StoreProbe {
 
   asio::awaitable<void> describe_bucket(Client& client) {
     struct Setting {
-      const char* name;
-      const char* query;
+      const char* name = nullptr;
+      const char* query = nullptr;
       std::array<std::string_view, 3> elements;
     };
     static constexpr std::array<Setting, 3> kSettings{
