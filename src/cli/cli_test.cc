@@ -190,7 +190,7 @@ struct RunResult {
 };
 
 /// If `out` is set, it receives the command's standard output.
-RunResult run(std::vector<std::string> arguments, std::streambuf* in = nullptr,
+RunResult run(const std::vector<std::string>& arguments, std::streambuf* in = nullptr,
               std::streambuf* out = nullptr) {
   std::stringbuf empty;
   std::stringbuf printed;
@@ -264,6 +264,7 @@ TEST(App, help_topics_are_also_in_the_reference) {
 
 TEST(App, understands_what_people_guess) {
   EXPECT_EQ(run({"help"}).out, run({"--help"}).out);
+  EXPECT_EQ(run({"bucket", "help"}).out, run({"bucket", "--help"}).out);
   EXPECT_EQ(run({"version"}).out, run({"--version"}).out);
   EXPECT_EQ(run({"help", "prune", "uploads"}).out, run({"prune", "uploads", "--help"}).out);
   // Nothing listens on port 1, so kFatal shows that the command line was accepted.

@@ -125,6 +125,7 @@ Result<void> use_daemon(Config& config, const config::Config& read) {
     if (std::ranges::count(config.groups, name) == 0) config.remotes.emplace(name, spec);
   }
   GODWIT_TRY(config.api, api_url(read.api));
+  config.unchosen_nodes = read.unchosen_nodes;
   config.token = read.api.operate_token.empty() ? read.api.read_token : read.api.operate_token;
   const bool generates_token = read.s3 && read.api.operate_token.empty();
   config.generated_token_file = generates_token ? config::generated_token_path(read.node) : "";

@@ -23,7 +23,8 @@ struct Config {
   std::string token;                 ///< the best configured token for `api`; never printed
   std::string generated_token_file;  ///< set if the daemon generates its operate token
   std::string ca_file;
-  std::vector<std::string> served;  ///< configs of the daemons that a command may mean
+  std::vector<std::string> unchosen_nodes;  ///< see config::Config
+  std::vector<std::string> served;          ///< configs of the daemons that a command may mean
 };
 
 /// Loads godwit.toml (see `config::load_config`), then adds the remotes from $RCLONE_CONFIG or

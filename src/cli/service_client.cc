@@ -38,7 +38,8 @@ Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions
                        fmt::format("choose with --config {}", fmt::join(served, " or ")));
   }
   const LocalDaemon local{.url = session.config().api,
-                          .token = local_token(session.world(), session.config())};
+                          .token = local_token(session.world(), session.config()),
+                          .nodes = session.config().unchosen_nodes};
   GODWIT_TRY(ApiClient client, ApiClient::make(session, options, local));
   return ServiceClient(std::move(client), options.group);
 }

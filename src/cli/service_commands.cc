@@ -159,6 +159,14 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
   if (!a.target.empty()) call.body["to"] = a.target;
   if (!a.timeout.empty()) call.body["max_wait"] = a.timeout;
   GODWIT_CO_TRY(const ServiceJson before, co_await client.get(group_path(group, "")));
+  const std::string primary = text_of(before, "primary");
+  const std::string wanted = a.back ? text_of(before, "configured_primary") : a.target;
+  if (a.action == "switchover" && wanted == primary &&
+      text_of(before, "primary_health") == "healthy" && !primary.empty()) {
+    print_result(session, {{"from", primary}, {"to", primary}},
+                 primary + " is the primary already. Nothing has changed.\n");
+    co_return kDone;
+  }
   const bool is_confirmed = a.yes && !a.dry_run;
   for (const bool dry : {true, false}) {
     call.body["dry_run"] = dry;

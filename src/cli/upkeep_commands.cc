@@ -225,7 +225,7 @@ void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen) {
   add_doctor(app, chosen);
   const auto a = std::make_shared<UpkeepArguments>();
   CLI::App& jobs = add_service_command(
-      app, chosen, a, "jobs", "sync, verify or repair a group's targets; list or cancel these jobs",
+      app, chosen, a, "jobs", "sync, verify or repair a group's targets; list or cancel jobs",
       &run_jobs);
   const std::vector<std::string> actions{"list", "cancel", "sync", "verify", "repair"};
   jobs.add_option("ACTION", a->action,

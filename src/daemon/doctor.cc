@@ -286,7 +286,7 @@ void check_versions(const GroupFacts& group, CheckList& checks) {
   checks.flag(
       {.id = "versions",
        .severity = Severity::advice,
-       .what = "older versions are not kept",
+       .what = "older versions are kept only in buckets with S3 versioning",
        .why =
            "an accidental overwrite or removal is replicated to every store and cannot be undone",
        .todo = "set keep_versions = \"30d\"; godwit restore can then undo mistakes"});

@@ -145,6 +145,7 @@ def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     assert "b -> a done" in cli("switchover", "--back", "--yes").stdout
     assert daemon.status()["primary"] == "a"
     eventually(lambda: daemon.status()["primary_health"] == "healthy")
+    assert "a is the primary already" in cli("switchover", "--back", "--yes").stdout
     plan = cli("failover", "c", "--dry-run", "--yes").stdout
     assert "failover: a -> c (plan)\n  a is reachable. A switchover loses nothing; " in plan
     assert "Nothing has changed" in plan

@@ -83,6 +83,7 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
         eventually(lambda: "(reads locally)" in cli(site, "status", expect=None))
 
     a.kill()
+    assert "--node a|b" in a.godwit("status", expect=4).stderr
     write(b, "without-a")
     assert_serves(b, "first")
     assert "only one copy is being written, at b" in cli(b, "status", expect=None)

@@ -84,6 +84,9 @@ Result<ApiClient> ApiClient::make(Invocation& session, const ApiOptions& options
              find_token(session.world(), program, session.absolute(options.token_file)));
   // Never send the local daemon's token to another address.
   if (client.token_.empty() && api == local.url) client.token_ = local.token;
+  if (api == local.url && local.nodes.size() > 1) {
+    client.other_address_ += fmt::format(", or --node {}", fmt::join(local.nodes, "|"));
+  }
   return client;
 }
 
@@ -112,9 +115,8 @@ Task<http::Response> ApiClient::send(const ServiceCall& call) {
   if (timeout_) context = context.with_timeout(*timeout_);
   auto response = co_await session_->client().send(context, request);
   if (response || response.error().code() != Code::unavailable) co_return response;
-  co_return fail(std::move(response).error().with_hint(
-      fmt::format("check that `{} run` is running, or use --api for another address",
-                  session_->program().name)));
+  co_return fail(std::move(response).error().with_hint(fmt::format(
+      "check that `{} run` is running, or use {}", session_->program().name, other_address_)));
 }
 
 Task<http::Response> ApiClient::open_response(const ServiceCall& call) {

@@ -18,7 +18,8 @@ struct ApiOptions {
 /// The daemon that the config on this machine describes.
 struct LocalDaemon {
   std::string url;
-  std::string token;  ///< never printed
+  std::string token;                    ///< never printed
+  std::vector<std::string> nodes = {};  ///< the nodes that `--node` could have chosen
 };
 
 /// Returns the API's URL, using loopback for a wildcard listen address.
@@ -68,6 +69,7 @@ class ApiClient {
 
   Invocation* session_;
   std::string token_;
+  std::string other_address_ = "--api for another address";  ///< suggested if the daemon is down
   http::Url url_;
   std::optional<Duration> timeout_;
 };

@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <filesystem>
 #include <iostream>
+#include <ranges>
 
 #include "base/suggest.h"
 #include "base/version.h"
@@ -98,7 +99,13 @@ std::optional<int> parse_arguments(CLI::App& app, const std::vector<std::string>
   }
   std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
   if (reversed.back() == "version") reversed.back() = "--version";
-  if (reversed.back() == "help") reversed.back() = "--help";
+  // "help" stands for --help wherever a subcommand is expected.
+  const CLI::App* parent = &app;
+  for (std::string& word : std::views::reverse(reversed)) {
+    if (parent == nullptr || parent->get_subcommands({}).empty()) break;
+    if (word == "help") word = "--help";
+    parent = find_subcommand(*parent, word);
+  }
   try {
     app.parse(reversed);
   } catch (const CLI::ParseError& error) {
