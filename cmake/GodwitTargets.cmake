@@ -3,7 +3,8 @@
 # The layers of src/ and pg/src/, lowest first. A layer may depend only on earlier layers
 # (docs/internals/layers.md).
 set(GODWIT_LIBRARY_LAYERS
-  base json world kv http store store_layers store_memory store_escaping store_file store_rocksdb
+  base json world pq kv kv_postgres http
+  store store_layers store_memory store_escaping store_file store_rocksdb
   store_s3 store_azure store_table store_redis store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
   replica group primary repair peers objects gateway node library)
@@ -16,7 +17,7 @@ set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
 set(GODWIT_SINGLE_THREADED_TESTS
   base_test store_layers_test store_escaping_test clock_test crdt_test catalog_test
   coordination_test group_test primary_test repair_test peers_test objects_test gateway_test
-  postgres_test config_test pg_config_test)
+  kv_postgres_test postgres_test config_test pg_config_test)
 if(GODWIT_TESTS)
   add_custom_target(threaded_tests)
 endif()

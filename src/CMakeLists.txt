@@ -3,6 +3,7 @@ configure_file(base/version.h.in ${CMAKE_BINARY_DIR}/generated/base/version.h @O
 add_subdirectory(base)
 add_subdirectory(json)
 add_subdirectory(world)
+add_subdirectory(pq)
 add_subdirectory(kv)
 add_subdirectory(http)
 add_subdirectory(store)

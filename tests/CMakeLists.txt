@@ -8,4 +8,4 @@ add_subdirectory(fuzz)
 # The programs that the Python tests run. `scripts/test e2e` builds only these with optimisation.
 add_custom_target(e2e_programs)
 add_dependencies(e2e_programs godwit godwit-pg godwit_python godwit_python_postgres conformance_test
-                 coordinators_test regions_test relay example_read_your_writes)
+                 coordinators_test postgres_database_test regions_test relay example_read_your_writes)

@@ -34,6 +34,8 @@ struct StoreConfig {
   /// For a store that another node serves: the URL of that node's peer endpoint (its
   /// `NodeLink::listen`). Replaces `url`.
   std::string node = {};
+  /// The libpq URL of a PostgreSQL database for the store's catalog. Empty: RocksDB in `data_dir`.
+  std::string catalog = {};
 };
 
 /// Settings for node-to-node replication, in a group whose stores are served by several nodes.
@@ -84,6 +86,7 @@ struct ReplicaTarget {
   /// Maximum bytes per second that are copied to this target: "10MiB", "off", or a timetable in UTC
   /// such as "08:00,1MiB 19:00,off".
   std::string bandwidth = "off";
+  std::string catalog = {};  ///< see `StoreConfig::catalog`
 };
 
 /// The configuration of one group, passed to `ReplicatedStore::open`.

@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "base/packing.h"
+#include "catalog/prefetcher.h"
 #include "world/bulkhead.h"
 
 namespace godwit::catalog {
@@ -20,6 +21,7 @@ ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)
 /// The queued updates (steps) and reads that share one database commit and fsync.
 struct Catalog::Batch {
   std::vector<Step> steps;
+  std::vector<std::string> needed_rows;  ///< see `will_read`
   std::vector<OnCommit> on_commit;
   std::vector<Read> reads;  ///< run after the steps are on stable storage
   kv::Durability durability = kv::Durability::later;
@@ -40,7 +42,10 @@ Catalog::Catalog(World& world, std::unique_ptr<kv::Database> database)
       next_(std::make_shared<Batch>()),
       wake_(world.executor()),
       changed_(world.executor()),
-      tasks_(world.executor()) {}
+      tasks_(world.executor()) {
+  if (database_->is_remote())
+    prefetcher_ = std::make_unique<Prefetcher>(world, *threads_, *database_);
+}
 
 Catalog::~Catalog() = default;
 
@@ -51,12 +56,14 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   GODWIT_CO_TRY(auto database, co_await run_blocking(world, std::move(work)));
   auto catalog = std::unique_ptr<Catalog>(new Catalog(world, std::move(database)));
   catalog->tasks_.spawn(catalog->work());
-  // Commit an empty update, so that a new replica's ID is on disk before any peer can see the ID.
-  Step nothing = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) -> Result<void> {
+  // The commit also puts a new replica's ID on disk before any peer can see the ID.
+  Step first = [&was_replaced = catalog->was_replaced_](CatalogTables& /*tables*/,
+                                                        RowBatch& rows) -> Result<void> {
+    GODWIT_TRY(const auto row, rows.get(kReplacedKey));
+    was_replaced = row.has_value();
     return {};
   };
-  auto opened =
-      co_await catalog->commit(catalog->endless_, std::move(nothing), kv::Durability::now);
+  auto opened = co_await catalog->commit(catalog->endless_, std::move(first), kv::Durability::now);
   if (!opened) {
     (void)co_await catalog->close();
     co_return std::unexpected(std::move(opened).error());
@@ -69,6 +76,12 @@ Task<void> Catalog::commit(const Context& context, Step step, kv::Durability dur
   if (durability == kv::Durability::now) next_->durability = durability;
   const std::shared_ptr<Batch> batch = next_;
   co_return co_await wait_for(context, *batch);
+}
+
+void Catalog::will_read(std::string_view key) {
+  if (!prefetcher_) return;
+  next_->needed_rows.push_back(record_key(key));
+  next_->needed_rows.push_back(usage_key(first_segment(client_key_of(key))));
 }
 
 Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability durability) {
@@ -90,7 +103,9 @@ Task<void> Catalog::wait_for(const Context& context, Batch& batch) {
   while (!batch.is_done) {
     std::ignore = co_await batch.done.wait(endless_, world_.mono_now() + kContextCheckInterval);
     const Result<void> waiting = batch.is_done ? Result<void>() : context.check();
-    if (!waiting) co_return fail(waiting.error().code(), "the disk of data_dir does not respond");
+    if (waiting) continue;
+    const std::string place = prefetcher_ ? "the catalog's database" : "the disk of data_dir";
+    co_return fail(waiting.error().code(), place + " does not respond");
   }
   co_return batch.result;
 }
@@ -130,6 +145,7 @@ Task<FeedEntry> Catalog::read_key(const Context& context, const std::string& key
     *offer = {key, std::move(entry.record), entry.position, std::move(entry.stored), entry.own};
     return {};
   };
+  will_read(key);
   GODWIT_CO_CHECK(co_await commit(context, std::move(read)));
   co_return std::move(*offer);
 }
@@ -148,7 +164,12 @@ Task<KeyState> Catalog::find(const std::string& key) const {
     return row ? decode_entry(*row) : Entry{};
   };
   Result<Entry> entry;
-  if (const auto cached = database_->get_cached(record_key(key))) {
+  auto cached = database_->get_cached(record_key(key));
+  if (!cached && prefetcher_) {
+    GODWIT_CO_CHECK(co_await prefetcher_->fetch(record_key(key)));
+    cached = database_->get_cached(record_key(key));
+  }
+  if (cached) {
     if (cached->value) entry = decode_entry(*cached->value);
   } else {
     entry = co_await threads_->run_to_end(Traffic::reads, std::move(work));
@@ -164,6 +185,7 @@ Task<Entry> Catalog::find_latest(const Context& context, const std::string& key)
   auto step = [key](CatalogTables& /*tables*/, RowBatch& changes) {
     return CatalogTables::find(changes, key);
   };
+  will_read(key);
   co_return co_await write(context, std::move(step), kv::Durability::later);
 }
 
@@ -315,6 +337,7 @@ Result<void> Catalog::execute(Batch& batch) {
   if (!tables_) {
     GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));
   }
+  GODWIT_CHECK(database_->prefetch(batch.needed_rows));
   // A failed step may leave the tables half updated. Move them out, so an error forces a reload.
   auto tables = std::exchange(tables_, std::nullopt);
   if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
@@ -324,7 +347,7 @@ Result<void> Catalog::execute(Batch& batch) {
     for (Step& step : batch.steps) GODWIT_CHECK(step(*tables, changes));
     tables->save(changes);
     GODWIT_CHECK(database_->write(changes.take_batch(), batch.durability));
-    is_synced_ = batch.durability == kv::Durability::now;
+    is_synced_ = batch.durability == kv::Durability::now || database_->is_remote();
   }
   for (Read& read : batch.reads) GODWIT_CHECK(read(*tables));
   batch.self = tables->self();

@@ -21,6 +21,8 @@ class Bulkhead;
 
 namespace godwit::catalog {
 
+class Prefetcher;
+
 /// Returns a random, nonzero replica ID. IDs have only 48 bits because every row stores several.
 [[nodiscard]] ReplicaId random_id(World& world);
 
@@ -77,6 +79,11 @@ class Catalog {
     if (!committed) co_return std::unexpected(std::move(committed).error());
     co_return *std::move(*result);
   }
+  /// Announces that the next step reads the entry of `key`, so that a remote database can fetch the
+  /// rows of the whole batch in one round trip.
+  void will_read(std::string_view key);
+  /// Returns true if the catalog had the row `kReplacedKey` when it was opened.
+  [[nodiscard]] bool was_replaced() const { return was_replaced_; }
   /// Sets a boolean field of ReplicaState, such as `is_paused`.
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
   /// `write_behind` does not wait: it calls `on_commit` on the executor with the commit's result.
@@ -173,6 +180,8 @@ class Catalog {
   const Context endless_{world_};
   std::unique_ptr<Bulkhead> threads_;
   std::unique_ptr<kv::Database> database_;
+  std::unique_ptr<Prefetcher> prefetcher_;  ///< null unless the database is remote
+  bool was_replaced_ = false;
   ReplicaId fresh_id_;
   std::optional<CatalogTables> tables_;  ///< blocking pool only; empty: must be reloaded
   bool is_synced_ = true;                ///< blocking pool only; all writes are on stable storage

@@ -56,6 +56,16 @@ void unlist(RowBatch& changes, const std::string& key, FeedPosition position) {
     changes.single_delete(history_feed_key(client_key_of(key), position));
 }
 
+/// Returns rows whose values are object keys, and prefetches the entries of those keys.
+Result<std::vector<kv::Row>> scan_index(kv::Database& database, const kv::Range& range) {
+  GODWIT_TRY(std::vector<kv::Row> rows, database.scan(range));
+  if (!database.is_remote()) return rows;
+  std::vector<std::string> entries;
+  for (const kv::Row& row : rows) entries.push_back(record_key(row.value));
+  GODWIT_CHECK(database.prefetch(entries));
+  return rows;
+}
+
 PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .stored_dot = intent.stored_dot,
@@ -277,7 +287,7 @@ Result<CatalogTables::Collected> CatalogTables::collect(RowBatch& changes,
     changes.single_delete(row.key);
     return true;
   };
-  GODWIT_TRY(const auto rows, database_->scan(range));
+  GODWIT_TRY(const auto rows, scan_index(*database_, range));
   for (const kv::Row& row : rows) {
     GODWIT_TRY(const bool is_collected, collect_row(row));
     are_all_collected = are_all_collected && is_collected;
@@ -293,7 +303,7 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
                         .end = end_of('f'),
                         .max_rows = limit,
                         .max_bytes = limit * kMaxRowSize};
-  GODWIT_TRY(const auto rows, database_->scan(range));
+  GODWIT_TRY(const auto rows, scan_index(*database_, range));
   const RowBatch none(*database_);
   Bytes values = 0;
   for (const kv::Row& row : rows) {
@@ -318,7 +328,7 @@ Result<FeedPage> CatalogTables::history_page(const std::string& key, FeedPositio
                         .end = history_feed_key(key, kEndOfFeed),
                         .max_rows = limit,
                         .max_bytes = 2 * limit * kMaxRowSize};
-  GODWIT_TRY(const auto rows, database_->scan(range));
+  GODWIT_TRY(const auto rows, scan_index(*database_, range));
   FeedPage page{.end = after, .is_last = rows.size() < limit};
   const RowBatch none(*database_);
   for (const kv::Row& row : rows) {

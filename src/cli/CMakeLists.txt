@@ -4,7 +4,8 @@ godwit_add_library(cli
   SOURCES app.cc bench_store.cc completions.cc config.cc config_commands.cc daemon_commands.cc group_store.cc job_view.cc
           key_commands.cc link_command.cc locations.cc object_commands.cc output.cc
           progress_line.cc prune_command.cc reference.cc review_command.cc review_view.cc service_client.cc service_commands.cc
-          service_view.cc session.cc sync_commands.cc upkeep_commands.cc version_commands.cc bucket_commands.cc
+          service_view.cc session.cc sync_commands.cc upkeep_commands.cc version_commands.cc
+          move_catalogs_command.cc bucket_commands.cc
           store_doctor.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
        config daemon cli_common

@@ -20,9 +20,10 @@ using StandaloneCommand = std::function<int(const GlobalOptions&, const Streams&
 
 /// Adds `serve init run recover`.
 void add_daemon_commands(CLI::App& app, StandaloneCommand& chosen);
-/// Returns `config`, with the subcommands `check` and `reload`.
+/// Returns `config`, with the subcommands `check`, `reload` and `move-catalogs`.
 CLI::App& add_config_command(CLI::App& app, ChosenCommand& chosen);
 void add_certificate_command(CLI::App& parent, StandaloneCommand& chosen);
+void add_move_catalogs_command(CLI::App& parent, ChosenCommand& chosen);
 CLI::App& add_bucket_command(CLI::App& app, ChosenCommand& chosen);
 void add_link_command(CLI::App& parent, ChosenCommand& chosen);
 void add_key_command(CLI::App& app, ChosenCommand& chosen);

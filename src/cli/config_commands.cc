@@ -44,7 +44,8 @@ Result<void> check_and_describe(Session& session, config::Config config) {
                                     counted(config.stores.size(), "store"),
                                     counted(config.groups.size(), "group")));
   const auto location_of = [](const auto& store) {
-    return store.node.empty() ? store.url : "the node " + store.node;
+    if (!store.node.empty()) return "the node " + store.node;
+    return store.catalog.empty() ? store.url : store.url + " with its catalog in " + store.catalog;
   };
   for (const ReplicationConfig& group : config.groups) {
     if (group.topology != Topology::primary_replica) {
@@ -98,8 +99,8 @@ Task<int> run_reload(Session& session, const ReloadArguments& a) {
 }  // namespace
 
 CLI::App& add_config_command(CLI::App& app, ChosenCommand& chosen) {
-  CLI::App& parent =
-      *app.add_subcommand("config", "check or reload godwit.toml, or issue a node's certificate");
+  CLI::App& parent = *app.add_subcommand(
+      "config", "check or reload the config, issue certificates, or move catalogs");
   parent.require_subcommand(1);
   parent.footer("\nExamples:\n  godwit config check\n  godwit config reload --dry-run");
 
@@ -117,6 +118,7 @@ CLI::App& add_config_command(CLI::App& app, ChosenCommand& chosen) {
   reload.add_flag("--all", a->all,
                   "also reload the other nodes, each from its own copy of the config");
   reload.footer(reload_footer("godwit config reload"));
+  add_move_catalogs_command(parent, chosen);
   return parent;
 }
 

@@ -154,6 +154,7 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
   StoreSpec copy = *spec;
   const auto coding = coding::take_coding(copy);
   if (!coding) return error_at_key(*node.as_table(), coding.error());
+  config_.catalogs[name] = std::move(draft.catalog);
   config_.stores[name] = *std::move(spec);
   return {};
 }
@@ -180,6 +181,7 @@ Result<void> Reader::locate(Member& member, const toml::table& table, const char
   if (const auto local = config_.stores.find(member.name); local != config_.stores.end()) {
     member.url = local->second.to_url();
     member.secrets = local->second.secrets;
+    member.catalog = config_.catalogs.at(member.name);
     return {};
   }
   const auto url = peer_url(nodes_.at(node_of_store_.at(member.name)), port_offset);

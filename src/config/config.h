@@ -57,6 +57,7 @@ struct Config : CommonConfig {
   std::optional<S3Config> s3;
   std::map<std::string, StoreSpec> stores;            ///< without the stores of other nodes
   std::map<std::string, std::string> regions;         ///< by store
+  std::map<std::string, std::string> catalogs;        ///< the `catalog` setting of each of `stores`
   std::vector<ReplicationConfig> groups;              ///< validated and sorted by name
   std::map<std::string, DetectConfig> detect;         ///< by group
   std::map<std::string, std::string> event_webhooks;  ///< URL by group; never printed

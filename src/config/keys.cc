@@ -309,7 +309,6 @@ Keys<NodeEntry> node_entry_keys() {
           "ADDRESS:PORT for the other nodes (default: the port of `url` on all addresses, or on "
           "its host if that is loopback)"),
 
-      key("data_dir", GODWIT_FIELD(data_dir), "overrides `data_dir` of [node]"),
       key("api_listen", GODWIT_FIELD(api_listen), "overrides `listen` of [api]"),
       key("s3_listen", GODWIT_FIELD(s3_listen), "overrides `listen` of [s3]")};
   for (Key<T>& each : keys) each = with_check(std::move(each), check_node_entry);
@@ -402,7 +401,10 @@ Keys<StoreDraft> store_keys() {
       key("node", GODWIT_FIELD(node),
           "the node in [nodes] that serves the store; only that node reads the URL and the "
           "secrets"),
-      with_check(region, check_store_region)};
+      with_check(region, check_store_region),
+      key("catalog", GODWIT_FIELD(catalog),
+          "a `postgres://` URL, to keep the store's [catalog in "
+          "PostgreSQL](../guides/postgres-catalog.md) (default: in `data_dir`)")};
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };

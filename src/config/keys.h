@@ -14,7 +14,6 @@ namespace godwit::config {
 struct NodeEntry {
   std::string url;
   std::string listen;
-  std::string data_dir;
   std::string api_listen;
   std::string s3_listen;
 };
@@ -24,6 +23,7 @@ struct StoreDraft {
   std::string url;
   std::string node;
   std::string region;
+  std::string catalog;
   std::map<std::string, std::string> secrets;
   std::map<std::string, std::string> coding;  ///< URL options that were given as separate keys
 };

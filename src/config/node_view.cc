@@ -61,7 +61,6 @@ void reduce_to_node(toml::table& root, const std::string& own, const NodeEntry& 
     }
   }
   override_key(root, "node", "name", own);
-  override_key(root, "node", "data_dir", entry.data_dir);
   override_key(root, "api", "listen", entry.api_listen);
   if (root.contains("s3")) override_key(root, "s3", "listen", entry.s3_listen);
   substitute_name(root, own);

@@ -136,6 +136,13 @@ Task<void> LastMarkers::move(const std::string& store, std::string location) {
   co_return co_await save();
 }
 
+Task<void> LastMarkers::distrust(const std::string& store) {
+  const auto found = stores_.find(store);
+  if (found == stores_.end()) co_return Result<void>();
+  found->second.confirmed = 0;
+  co_return co_await save();
+}
+
 Task<void> LastMarkers::close() {
   is_closed_ = true;
   co_return co_await save();

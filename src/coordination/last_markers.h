@@ -73,6 +73,8 @@ class LastMarkers {
   [[nodiscard]] Task<void> mark(NextMarker next);
   /// Records that the store, with its marker, has moved to the directory `location`.
   [[nodiscard]] Task<void> move(const std::string& store, std::string location);
+  /// Stops vouching for the catalog of `store`, whose continuity is then unknown until `mark`.
+  [[nodiscard]] Task<void> distrust(const std::string& store);
   /// Records a clean shutdown, so that a backup of the directory taken afterwards is trusted.
   [[nodiscard]] Task<void> close();
 

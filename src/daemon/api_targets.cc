@@ -95,8 +95,11 @@ std::optional<ReplicaTarget> entry_of(const config::Config& on_disk, const std::
   if (found == on_disk.groups.end()) return std::nullopt;
   const StoreConfig& primary = found->primary;
   if (primary.url == url) {
-    return ReplicaTarget{
-        .name = primary.name, .url = url, .region = primary.region, .secrets = primary.secrets};
+    return ReplicaTarget{.name = primary.name,
+                         .url = url,
+                         .region = primary.region,
+                         .secrets = primary.secrets,
+                         .catalog = primary.catalog};
   }
   const auto target = std::ranges::find(found->targets, url, &ReplicaTarget::url);
   if (target == found->targets.end()) return std::nullopt;
@@ -110,6 +113,7 @@ ReplicaTarget at_store(ReplicaTarget target, const config::Config& on_disk, cons
   target.region = on_disk.regions.contains(name) ? on_disk.regions.at(name) : name;
   target.url = store.to_url();
   target.secrets = store.secrets;
+  if (on_disk.catalogs.contains(name)) target.catalog = on_disk.catalogs.at(name);
   return target;
 }
 

@@ -173,7 +173,7 @@ std::vector<Attention> group_problems(const GroupStatus& status, const Replicati
     add("primary_away", fmt::format("primary {} {}", status.primary, cause));
   } else if (const auto& refusal = status.refusal) {
     const std::string subject =
-        refusal->store.empty() ? "the daemon's data_dir" : "primary " + status.primary;
+        refusal->store.empty() ? "the primary's catalog" : "primary " + status.primary;
     add("writes_refused", fmt::format("{} has refused writes for {}: {}", subject,
                                       time_between(refusal->since, status.at), refusal->why));
   }
@@ -281,6 +281,31 @@ std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
   return fmt::format("automatic failover is blocked{}: {}", remaining, hold.why);
 }
 
+/// `group` is the option that names the group in a command.
+std::string remedy_for_refusal(const GroupStatus& status, const ReplicationConfig& config,
+                               const std::string& group) {
+  const std::string& store = status.refusal->store;
+  if (!store.empty() && store != status.primary) {
+    if (config.mode != Mode::sync) return "make the targets listed below available again";
+    return fmt::format("make {0} available again, or write without it: godwit targets pause {0}{1}",
+                       store, group);
+  }
+  std::string remedy = fmt::format(
+      "free disk space or grant godwit write access; godwit doctor --drill {} tests the fix",
+      config.name);
+  if (status.refusal->store.empty()) return remedy;
+  return remedy + "; until then another store can take the writes: godwit switchover" + group;
+}
+
+/// Returns true if the primary refuses writes because its catalog in PostgreSQL fails.
+bool has_failed_database(const GroupStatus& status, const ReplicationConfig& config) {
+  const auto is_remote = [&](const auto& store) {
+    return store.name == status.primary && !store.catalog.empty();
+  };
+  return status.refusal && status.refusal->store.empty() &&
+         (is_remote(config.primary) || std::ranges::any_of(config.targets, is_remote));
+}
+
 /// Returns the remedy for a problem that `group_problems` reported.
 std::string group_remedy(const std::string& kind, const GroupStatus& status,
                          const ReplicationConfig& config) {
@@ -292,6 +317,12 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
         "make {} reachable, and check that no earlier group has left its state there; this node "
         "accepts no requests until then",
         coordinator);
+  }
+  if ((kind == "primary_away" || kind == "writes_refused") && has_failed_database(status, config)) {
+    return config.remote_stores().empty()
+               ? "make the catalog's database available; a single daemon cannot fail over without "
+                 "it"
+               : "make the catalog's database available, or run: godwit failover" + group;
   }
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
@@ -318,20 +349,7 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
     }
     return "automatic failover should follow within seconds; otherwise run: " + failover;
   }
-  if (kind == "writes_refused") {
-    const std::string& store = status.refusal->store;
-    if (!store.empty() && store != status.primary) {
-      if (config.mode != Mode::sync) return "make the targets listed below available again";
-      return fmt::format(
-          "make {0} available again, or write without it: godwit targets pause {0}{1}", store,
-          group);
-    }
-    std::string remedy = fmt::format(
-        "free disk space or grant godwit write access; godwit doctor --drill {} tests the fix",
-        config.name);
-    if (status.refusal->store.empty()) return remedy;
-    return remedy + "; until then another store can take the writes: godwit switchover" + group;
-  }
+  if (kind == "writes_refused") return remedy_for_refusal(status, config, group);
   if (kind == "syncing") {
     return "keep the other stores reachable, because they hold any missing objects; a brief sync "
            "is normal after a mirror tool has deleted .godwit/";

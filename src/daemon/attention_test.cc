@@ -141,7 +141,7 @@ TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
             std::string::npos);
   status.refusal->store = "";
   const Attention own = attention_of(status, group_config())[0];
-  EXPECT_TRUE(own.message.starts_with("the daemon's data_dir has refused writes"));
+  EXPECT_TRUE(own.message.starts_with("the primary's catalog has refused writes"));
   EXPECT_EQ(own.todo.find("switchover"), std::string::npos) << "a switchover would not help";
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(attention_of(status, group_config())[0].kind, "primary_away");

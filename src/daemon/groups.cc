@@ -31,7 +31,8 @@ ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
     config.primary = {.name = std::move(target.name),
                       .url = std::move(target.url),
                       .region = std::move(target.region),
-                      .secrets = std::move(target.secrets)};
+                      .secrets = std::move(target.secrets),
+                      .catalog = std::move(target.catalog)};
     return config;
   }
   std::erase_if(config.targets,

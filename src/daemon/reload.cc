@@ -57,7 +57,8 @@ std::optional<ReplicaTarget> as_target(const ReplicationConfig& group, const std
                        .url = primary.url,
                        .region = primary.region,
                        .secrets = primary.secrets,
-                       .node = primary.node};
+                       .node = primary.node,
+                       .catalog = primary.catalog};
 }
 
 /// Returns why the new `primary` setting of `wanted` needs a restart, or an empty string.

@@ -5,6 +5,7 @@
 
 #include "config/starter.h"
 #include "gateway/import_plan.h"
+#include "node/catalog_home.h"
 #include "objects/inventory.h"
 
 // Prepares the config and the `data_dir` of `godwit serve`, `init` and `recover`. All calls block.
@@ -48,6 +49,10 @@ struct Recovery {
 
 /// Reads a cluster secret from a file. Errors: invalid_argument; disk errors.
 [[nodiscard]] Result<std::string> read_cluster_secret(const std::string& path);
+
+/// Returns the configured places of the catalogs of this node's stores in `group`.
+[[nodiscard]] Result<std::vector<node::CatalogHome>> catalog_homes(World& world,
+                                                                   const ReplicationConfig& group);
 
 /// The dry run of adopting an S3 service.
 using gateway::plan_imports;

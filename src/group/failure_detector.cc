@@ -124,7 +124,7 @@ bool FailureDetector::has_failed(Kind kind) const {
 
 /// Returns why probes of `kind` are failing, or nullopt if they work or are merely slow.
 std::optional<Error> FailureDetector::error_of(Kind kind) const {
-  constexpr std::array kCalls = {"read", "write", "commit to data_dir"};
+  constexpr std::array kCalls = {"read", "write", "commit to the catalog"};
   const Probes& probes = probes_[kind];
   if (probes.errors >= kErrorsUntilReported) return probes.error;
   if (!has_failed(kind)) return std::nullopt;

@@ -19,6 +19,13 @@ struct ReplicaStore {
   std::unique_ptr<Store> store;
 };
 
+/// Returns the path under which a group asks its `kv::Engine` for the catalog of `store`.
+[[nodiscard]] inline std::string catalog_directory(const std::string& data_dir,
+                                                   const std::string& group,
+                                                   const std::string& store) {
+  return data_dir + "/catalog-" + group + "-" + store;
+}
+
 /// The settings that apply to a store while it is a target in a primary-replica group.
 struct TargetRole {
   int priority = 1;              ///< failover order: the lowest value is preferred

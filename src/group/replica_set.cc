@@ -79,7 +79,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .group = options_.group,
       .name = store.name,
       .region = store.region,
-      .directory = fmt::format("{}/catalog-{}-{}", options_.data_dir, options_.group, store.name),
+      .directory = catalog_directory(options_.data_dir, options_.group, store.name),
       .state_directory = options_.data_dir,
       .part_size = options_.part_size,
       .mode = options_.mode,
@@ -267,6 +267,7 @@ Task<void> ReplicaSet::forget_former_peers() {
 
 asio::awaitable<void> renew_ids(const ReplicaSet& replicas, replica::Outdated outdated,
                                 const Member* except) {
+  // NOLINTNEXTLINE(performance-unnecessary-copy-*): the members can change during a wait.
   const std::vector<Member*> members = replicas.members();
   for (Member* const member : members) {
     if (member == except) continue;

@@ -3,3 +3,4 @@ godwit_add_library(kv
   DEPS base world
   LINK PkgConfig::ROCKSDB
   TESTS database_test.cc rocks_engine_test.cc)
+add_subdirectory(postgres)

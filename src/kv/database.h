@@ -3,18 +3,19 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <functional>
 #include "base/bytes.h"
 #include "base/result.h"
 
-/// An embedded, ordered key-value database, used by the catalog and the `rocksdb:` store.
+/// An ordered key-value database, used by the catalog and the `rocksdb:` store.
 namespace godwit::kv {
 
 struct Row {
@@ -72,7 +73,14 @@ struct Range {
 /// Tells `Database::walk` how to continue after a row.
 struct WalkStep {
   bool stops = false;
-  std::string skip_to = {};  ///< if not empty, a later key at which the walk continues
+  std::string skip_to = {};   ///< if not empty, a later key at which the walk continues
+  bool skips_folder = false;  ///< set by `past_folder`
+
+  /// Skips the keys below `folder`, which ends with a slash. Also tells a remote database that the
+  /// neighbouring folders will probably be skipped. UTF-8 never contains the byte 0xff.
+  [[nodiscard]] static WalkStep past_folder(std::string_view folder) {
+    return {.skip_to = std::string(folder) + '\xff', .skips_folder = true};
+  }
 };
 /// Receives one row. The views are valid only during the call.
 using RowVisitor = std::function<WalkStep(std::string_view key, std::string_view value)>;
@@ -97,6 +105,10 @@ class Database {
   [[nodiscard]] virtual std::optional<Cached> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }
+  /// Returns true if each uncached read costs a round trip, and every write is durable.
+  [[nodiscard]] virtual bool is_remote() const { return false; }
+  /// Makes a remote database read the uncached rows of `keys` into its cache, in one round trip.
+  [[nodiscard]] virtual Result<void> prefetch(std::span<const std::string> /*keys*/) { return {}; }
   [[nodiscard]] virtual Result<void> write(const Batch& batch, Durability durability) = 0;
   /// Returns rows in key order from one snapshot. Returns fewer than `range.max_rows` rows only at
   /// the byte limit or the end of the range. An empty result means that the range has no more rows.

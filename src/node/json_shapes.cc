@@ -70,7 +70,7 @@ Shape shape_of(const TargetStatus& target) {
 Shape shape_of(const Refusal& refusal) {
   return {"Refusal",
           {{"since", refusal.since},
-           {"store", refusal.store, "the primary or a required target; \"\": the disk of data_dir"},
+           {"store", refusal.store, "the primary or a required target; \"\": the catalog"},
            {"why", refusal.why, "the error of the last rejected write"}}};
 }
 

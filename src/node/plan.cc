@@ -11,6 +11,7 @@
 #include "clock/version.h"
 #include "coordination/coordinator.h"
 #include "http/url.h"
+#include "node/catalog_home.h"
 #include "store/coding/coding_spec.h"
 #include "store/schemes/schemes.h"
 #include "transfer/bandwidth.h"
@@ -37,14 +38,16 @@ Result<Member> make_member(const std::string& field, const S& store) {
   if (store.store && !store.url.empty()) {
     return fail(Code::invalid_argument, field + ": give a `url` or a `store`, not both");
   }
+  GODWIT_CHECK(in_field(field + ".catalog", check_catalog_url(store.catalog)));
   if (store.store) {
     return Member{.name = store.name,
                   .spec = {.scheme = "items", .name = store.store->url()},
-                  .items = store.store};
+                  .items = store.store,
+                  .catalog = store.catalog};
   }
   GODWIT_TRY(StoreSpec spec, in_field(field + ".url", parse_url(store.url)));
   spec.secrets = store.secrets;
-  return Member{.name = store.name, .spec = std::move(spec)};
+  return Member{.name = store.name, .spec = std::move(spec), .catalog = store.catalog};
 }
 
 Result<void> check_mergers(const ReplicationConfig& config) {

@@ -93,6 +93,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, opener_->open(member));
+    catalogs_.place(home_of(world(), plan.data_dir, config.name, member));
     // Create a store's directory only at the first open. Later, its absence means a lost disk.
     if (is_first_open) co_await opener_->try_create(context, member, *store);
     stores.push_back(
@@ -101,7 +102,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
   options.log = &log();
   if (decides_primary) options.primary = is_first_open ? config.primary.name : saved.state.primary;
-  GODWIT_CO_TRY(auto base, co_await group::Group::open(context, databases_, std::move(options),
+  GODWIT_CO_TRY(auto base, co_await group::Group::open(context, catalogs_, std::move(options),
                                                        std::move(stores)));
   stores_ = base.get();
   jobs_ = std::make_unique<repair::Jobs>(world(), *stores_);
@@ -166,6 +167,7 @@ Result<void> Session::listen_to_nodes(const NodeLink& nodes) {
 
 Task<CloseReport> Session::close(Duration drain_for) {
   const Context draining = Context(world()).with_timeout(drain_for);
+  catalogs_.stop_waiting();
   if (with_primary_ != nullptr) {
     const Context handing_over = context(std::max(drain_for, kMinHandOverTimeout), "close");
     co_await with_primary_->hand_over(handing_over);
@@ -186,6 +188,7 @@ Task<void> Session::release() {
   const auto record = [&first](Result<void> result) {
     if (first && !result) first = std::move(result);
   };
+  catalogs_.stop_waiting();
   released_.cancel();
   if (membership_) co_await membership_->stop();
   membership_.reset();

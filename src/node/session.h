@@ -10,6 +10,7 @@
 #include "godwit/replicated_store.h"
 #include "http/client.h"
 #include "kv/rocks_engine.h"
+#include "node/catalog_opener.h"
 #include "node/engine.h"
 #include "node/event_pump.h"
 #include "node/membership.h"
@@ -57,6 +58,7 @@ class Session {
   [[nodiscard]] peers::Links& links() { return *links_; }
   [[nodiscard]] Membership& membership() { return *membership_; }
   [[nodiscard]] StoreOpener& opener() { return *opener_; }
+  [[nodiscard]] CatalogOpener& catalogs() { return catalogs_; }
   /// Returns the handlers that receive the group's events on their own thread.
   [[nodiscard]] EventPump& handlers() { return handlers_; }
   [[nodiscard]] World& world() const { return engine_.world(); }
@@ -83,6 +85,7 @@ class Session {
   std::unique_ptr<http::Client> client_;
   std::unique_ptr<http::Client> node_client_;  ///< for the other nodes of the group, and for etcd
   kv::RocksEngine databases_;
+  CatalogOpener catalogs_{log()};
   std::optional<StoreOpener> opener_;
   std::unique_ptr<Coordinator> coordinator_;
   std::optional<etcd::MemberMonitor> etcd_members_;

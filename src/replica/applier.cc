@@ -125,6 +125,7 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   const bool is_primary = !core_.is_target();
   std::set<std::string> skippable;
   for (const FeedEntry& offer : offers) {
+    core_.catalog.will_read(offer.key);
     if (!is_upload_state(offer.key)) continue;
     // A part that found no room on disk would have to be downloaded later, so it is copied now.
     const KeptObject* const kept = kept_bodies().find(offer.key);
@@ -348,6 +349,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
     }
     return effect;
   };
+  core_.catalog.will_read(key);
   co_return co_await core_.catalog.write(step, kv::Durability::now);
 }
 

@@ -15,11 +15,6 @@ static_assert(catalog::kInternalKeys == kOwnKeys && kind_of(kPartKeys).has_draft
 /// Maximum number of rows per walk, so that a long run of tombstones cannot occupy a thread.
 constexpr std::size_t kMaxRowsPerWalk = 10'000;
 
-/// Skips all keys that start with `prefix`. Keys are UTF-8, which never contains the byte 0xff.
-kv::WalkStep skip_prefix(std::string_view prefix) {
-  return {.skip_to = std::string(prefix) + '\xff'};
-}
-
 /// Collects one page from the catalog's rows. Runs on the catalog's threads.
 struct PageBuilder {
   const ListOptions& range;
@@ -28,11 +23,11 @@ struct PageBuilder {
   std::vector<ListEntry> page = {};
 
   kv::WalkStep add(std::string_view key, catalog::Entry& entry) {
-    if (!catalog::is_listed(key, range.prefix)) return skip_prefix(kOwnKeys);
+    if (!catalog::is_listed(key, range.prefix)) return {.skip_to = std::string(kOwnKeys) + '\xff'};
     const std::string_view folder = common_prefix(range, key);
     const std::string_view name = folder.empty() ? key : folder;
     if (!range.end_before.empty() && name >= range.end_before) return {.stops = true};
-    if (!folder.empty() && folder <= range.start_after) return skip_prefix(folder);
+    if (!folder.empty() && folder <= range.start_after) return kv::WalkStep::past_folder(folder);
     const catalog::Version* const version = chosen(policy, entry.record.versions);
     catalog::StoredObject& stored = entry.stored;
     if (version == nullptr || (stored.is_removed() && !restores_removed)) return {};
@@ -44,7 +39,7 @@ struct PageBuilder {
       page.push_back({.key = std::string(folder), .is_prefix = true});
     }
     if (page.size() >= range.page_size) return {.stops = true};
-    return folder.empty() ? kv::WalkStep() : skip_prefix(folder);
+    return folder.empty() ? kv::WalkStep() : kv::WalkStep::past_folder(folder);
   }
 };
 

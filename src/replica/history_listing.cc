@@ -42,7 +42,7 @@ struct HistoryPage {
       entries.try_emplace(std::string(name), std::move(entry));
       if (++visited >= range.page_size) return {.stops = true};
     }
-    return {.skip_to = folder.empty() ? "" : folder + '\xff'};
+    return folder.empty() ? kv::WalkStep() : kv::WalkStep::past_folder(folder);
   }
 
   /// Updates the entries of imported current versions. Runs on the engine's executor.

@@ -160,6 +160,7 @@ Task<std::optional<Intent>> IntentLog::log_intent(const Context& context, const 
     *own = intent.own;
     return intent;
   };
+  core_.catalog.will_read(key);
   auto begun = co_await core_.catalog.write(context, std::move(begin), kv::Durability::now);
   if (begun || context.check()) co_return begun;
   // The step may still be queued behind a hung disk. Withdraw its intent before any later step.

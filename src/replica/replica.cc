@@ -3,6 +3,20 @@
 #include <utility>
 
 namespace godwit::replica {
+namespace {
+
+/// Makes a catalog that was lost or restored on its own look like one of a restored `data_dir`.
+Task<void> distrust_if_replaced(const ReplicaCore& core, LastMarkers& markers) {
+  if (!core.catalog.was_replaced()) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await markers.distrust(core.options.name));
+  auto step = [](catalog::CatalogTables& /*tables*/, catalog::RowBatch& changes) {
+    changes.erase(catalog::kReplacedKey);
+    return Result<void>();
+  };
+  co_return co_await core.catalog.write(step, kv::Durability::later);
+}
+
+}  // namespace
 
 Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
                  ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
@@ -30,7 +44,8 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
                 co_await catalog::Catalog::open(world, shared.engine, options.directory));
   auto replica = std::unique_ptr<Replica>(
       new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
-  auto loaded = co_await replica->trust_.load();
+  auto loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
+  if (loaded) loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->scrubber_.load();
   if (loaded) loaded = co_await replica->applier_.rejected().load();

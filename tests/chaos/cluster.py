@@ -20,6 +20,7 @@ from support.daemon import Daemon as Node
 from support.etcd import Etcd
 from support.minio import Minio
 from support.ports import reserve_port
+from support.postgres import Servers
 from support.relay import Relay
 from support.sick_disk import SickDisk
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -103,6 +104,7 @@ class Cluster:
         self.coordinator = None
         if options.nodes and options.topology == "primary_replica":
             self.coordinator = (Minio if options.witness else Etcd)(self.home)
+        self.databases = {name: Servers("a") for name in self.names if options.databases}
         self.relays = {}  # By (source daemon, destination daemon or None for the coordinator).
         stores = list(self.stores.values())
         shares = [[store] for store in stores] if options.nodes else [stores]
@@ -121,6 +123,9 @@ class Cluster:
             relay.close()
         for store in self.stores.values():
             store.close()
+        for servers in self.databases.values():
+            servers.__exit__()
+            Servers.forget()
         if self.options.small_disks:
             for volume in self.volumes.values():
                 subprocess.run(["umount", "-l", volume], check=False)
@@ -317,6 +322,8 @@ class Daemon:
         is_local, text = store.name in self.names, f"[stores.{store.name}]\n"
         if is_local:
             text += f'url = "{store.url}"\n' + (KEYS if store.kind == "s3" else "")
+        if servers := self.cluster.databases.get(store.name):
+            text += f'catalog = "postgres://postgres@127.0.0.1:{servers["a"].port}/postgres"\n'
         if self.cluster.options.nodes:
             url = (f"http://127.0.0.1:{self.peer_port}" if is_local
                    else self.cluster.url(self, self.cluster.daemon_of(store.name)))

@@ -15,6 +15,7 @@ import contextlib
 import http.client
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -67,6 +68,10 @@ def with_small_disks(options):
 
 def with_sick_disks(options):
     return options.sick_disks
+
+
+def with_databases(options):
+    return options.databases
 
 
 def fault(applies=always):
@@ -616,6 +621,30 @@ def data_hung(round_, seconds, rng):
     cluster.log(f"the data_dir of {daemon} hangs for {seconds:.1f} s")
     with cluster.disk.fault("hung", daemon.data_dir):
         time.sleep(seconds)
+
+
+# Faults of the catalogs' databases.
+
+def choose_database(cluster, rng, event):
+    name = rng.choice([cluster.primary, *cluster.names])
+    cluster.log(f"the database of {name} {event}")
+    return cluster.databases[name]["a"]
+
+
+@fault(with_databases)
+def database_down(round_, seconds, rng):
+    server = choose_database(round_.cluster, rng, f"is down for {seconds:.1f} s")
+    server.stop(signal.SIGQUIT)
+    time.sleep(seconds)
+    server.start()
+
+
+@fault(with_databases)
+def database_frozen(round_, seconds, rng):
+    server = choose_database(round_.cluster, rng, f"is frozen for {seconds:.1f} s")
+    server.freeze()
+    time.sleep(seconds)
+    server.thaw()
 
 
 # Faults of S3 services.

@@ -74,6 +74,7 @@ class Scenario:
     has_sick_disks: bool = False
     has_versions: bool = False
     has_protections: bool = False
+    has_databases: bool = False
 
     def __str__(self):
         words = [f"seed {self.seed:<3}", "1 daemon " if self.daemons == 1 else f"{self.daemons} daemons",
@@ -122,6 +123,14 @@ def choose_scenario(seed, options):
                     has_sick_disks=options.partial, has_versions=options.versions)
 
 
+def with_databases(scenario):
+    """Puts each catalog in a PostgreSQL server of its own, and adds a fault of one server."""
+    rng = random.Random(f"{scenario.seed} databases")
+    fault = (round(rng.uniform(1, 6), 1), rng.choice(["database_down", "database_frozen"]),
+             round(rng.uniform(1, 8), 1))
+    return dataclasses.replace(scenario, has_databases=True, plan=[*scenario.plan, fault])
+
+
 def choose_protections_scenario(seed, rng, options):
     """Odd seeds use async mode. No fault destroys a store, which would lose async writes."""
     daemons = options.daemons or (1 if seed // 2 % 5 == 4 else 3)
@@ -166,6 +175,7 @@ def make_cluster(scenario, godwit, home, is_verbose):
     options.guarantees, options.direct_writer = True, scenario.has_direct_writer
     options.plan, options.home, options.sick_disks = scenario.plan, home, scenario.has_sick_disks
     options.new_buckets, options.witness = scenario.has_protections, scenario.daemons == 2
+    options.databases = scenario.has_databases
     cluster = Cluster(options)
     for daemon, skew in zip(cluster.daemons, scenario.skews):
         daemon.environment = Clock.skewed(skew)
@@ -221,9 +231,11 @@ def main(arguments):
     reports = []
     pool = ProcessPoolExecutor(options.jobs)
     try:
-        seeds = {pool.submit(run_round, choose_scenario(seed, options), options.godwit,
-                             options.dir, options.verbose): seed
-                 for seed in range(options.seed, options.seed + options.rounds)}
+        scenarios = [choose_scenario(options.seed + i, options) for i in range(options.rounds)]
+        if options.databases:
+            scenarios = map(with_databases, scenarios)
+        seeds = {pool.submit(run_round, each, options.godwit, options.dir, options.verbose):
+                 each.seed for each in scenarios}
         for done in as_completed(seeds):
             reports.append(done.result())
             print(reports[-1].text, flush=True)
@@ -258,6 +270,8 @@ def parse_options(arguments):
         help="check buckets, versions, locks and access keys; half of the rounds use async mode")
     add("--witness", action="store_true",
         help="use two sites, a witness in MinIO, and on_insufficient_acks = degrade")
+    add("--databases", action="store_true",
+        help="keep the catalogs in PostgreSQL, and also crash or freeze one database")
     add("--daemons", type=int, choices=(1, 3), help="three daemons also run etcd")
     add("--mode", choices=("sync", "semi_sync", "async"), help="async needs --protections")
     add("--round-trip", type=int, metavar="MS", help="latency between the regions")

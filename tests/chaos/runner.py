@@ -206,7 +206,8 @@ def parse_options(arguments):
     add("--keep", action="store_true", help="keep the temporary directory even after success")
     add("-v", "--verbose", action="store_true", help="print events as they occur")
     # guarantees_runner.py sets these options.
-    parser.set_defaults(guarantees=False, new_buckets=False, sick_disks=False, witness=False)
+    parser.set_defaults(guarantees=False, new_buckets=False, sick_disks=False, witness=False,
+                        databases=False)
     options = parser.parse_args(arguments)
     options.stores = options.stores or ("file" if options.topology == "primary_replica" else "each")
     return options

@@ -11,7 +11,8 @@ from chaos.runner import ROUND_CLASSES, SUITE, suite_options
 
 def applicable(**options):
     defaults = {"small_disks": False, "nodes": False, "gateway": False, "stores": "each",
-                "topology": "multi_primary", "guarantees": False, "sick_disks": False, "witness": False}
+                "topology": "multi_primary", "guarantees": False, "sick_disks": False, "witness": False,
+                "databases": False}
     options = SimpleNamespace(**{**defaults, **options})
     return {name for name, fault in FAULTS.items() if fault.applies(options)}
 

@@ -21,3 +21,4 @@ add_dependencies(threaded_tests conformance_test rocksdb_kill)
 # These programs need servers. test_servers.py starts the servers and runs the programs.
 godwit_add_gtest(coordinators_test SOURCES coordinators_test.cc DEPS coordination store_s3)
 godwit_add_gtest(regions_test SOURCES regions_test.cc DEPS library)
+godwit_add_gtest(postgres_database_test SOURCES postgres_database_test.cc DEPS kv_postgres)

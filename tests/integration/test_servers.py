@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 
+from support.databases import postgres_url
 from support.programs import run
 from support.s3_servers import conformance_environment, conformance_filter
 
@@ -35,6 +36,12 @@ def test_conformance_on_databases(programs, databases):
         GODWIT_TEST_POSTGRES=databases["postgres"],
         GODWIT_TEST_REDIS=databases["redis"],
     )
+
+
+@pytest.mark.databases
+def test_catalog_database_on_postgres(programs):
+    with postgres_url() as url:  # The tests change the server's settings.
+        run_gtest(programs / "postgres_database_test", GODWIT_TEST_POSTGRES=url)
 
 
 def test_conformance_on_azurite(programs, azurite):

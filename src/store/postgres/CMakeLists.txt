@@ -1,4 +1,3 @@
 godwit_add_library(store_postgres
   SOURCES postgres_session.cc postgres_store.cc
-  DEPS store store_table
-  LINK PkgConfig::LIBPQ)
+  DEPS pq store store_table)

@@ -1,0 +1,23 @@
+#include "kv/postgres/net_changes.h"
+
+namespace godwit::kv::postgres {
+
+NetChanges::NetChanges(const Batch& batch) {
+  for (const auto& [kind, key, value] : batch.changes()) {
+    if (kind != Batch::Kind::erase_range) {
+      rows[key] = kind == Batch::Kind::put ? std::optional(value) : std::nullopt;
+    } else if (key < value) {
+      rows.erase(rows.lower_bound(key), rows.lower_bound(value));
+      erased.emplace_back(key, value);
+    }
+  }
+}
+
+bool NetChanges::affects(std::string_view key) const {
+  const auto has_key = [key](const auto& range) {
+    return range.first <= key && key < range.second;
+  };
+  return rows.contains(key) || std::ranges::any_of(erased, has_key);
+}
+
+}  // namespace godwit::kv::postgres

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <memory>
+#include <stop_token>
+#include <string>
+
+#include "kv/database.h"
+#include "node/plan.h"
+#include "world/failure_log.h"
+
+/// Where a catalog lives: in a directory below `data_dir`, or in PostgreSQL (decision 68).
+///
+/// If the directory exists, it holds the catalog. Otherwise a *receipt* next to the directory names
+/// the database, and the last commit that this node made there.
+namespace godwit::node {
+
+/// The configured place of one store's catalog.
+struct CatalogHome {
+  Disk& disk;
+  std::string directory;  ///< the place of a local catalog
+  std::string url;        ///< of the database; empty for a local catalog
+  std::string name;       ///< "GROUP/STORE"
+  std::string subject;    ///< the store's URL
+  std::int64_t token = 0;
+};
+/// Returns the home of the catalog of `member`, with a new token. Call on the engine thread.
+[[nodiscard]] CatalogHome home_of(World& world, const std::string& data_dir,
+                                  const std::string& group, const Member& member);
+
+/// Validates a `catalog` setting, which may be empty. Errors: invalid_argument.
+[[nodiscard]] Result<void> check_catalog_url(const std::string& url);
+
+/// Opens or creates the catalog. Sets `catalog::kReplacedKey` unless the catalog has every commit
+/// that this node has made. `stop` ends a wait for a lost database. `log` must outlive the result.
+/// Blocks. Errors: invalid_argument if the catalog is elsewhere or indexes another store, which
+/// changes nothing; those of `kv::Engine::open` and of PostgreSQL.
+[[nodiscard]] Result<std::unique_ptr<kv::Database>> open_catalog(const CatalogHome& home,
+                                                                 const std::stop_token& stop,
+                                                                 LogSink& log);
+
+/// Returns the directory or URL that holds the catalog instead of `home`, or nullopt if there is
+/// nothing to move. Changes nothing. Blocks. Errors: as for `open_catalog`.
+[[nodiscard]] Result<std::optional<std::string>> find_misplaced(const CatalogHome& home);
+
+/// Copies the catalog to `home`, and deletes the original. Reports the number of copied rows to
+/// `progress`, whose error aborts the move. Repeat an interrupted move. Blocks.
+/// REQUIRES: `find_misplaced` has found the catalog.
+/// Errors: precondition_failed if a daemon has the catalog open; database errors.
+using MoveProgress = std::function<Result<void>(std::uint64_t rows)>;
+[[nodiscard]] Result<void> move_catalog(const CatalogHome& home, const MoveProgress& progress);
+
+}  // namespace godwit::node
