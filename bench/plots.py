@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Draws the plots of docs/benchmarks.md from the tables on that page, into docs/images.
+"""Draws the plots of docs/internals/earlier-benchmarks.md from its tables, into docs/images.
 
 Run this script after changing one of those tables.
 """
@@ -14,7 +14,7 @@ COLORS = ["#0b6e99", "#a0a7ad", "#d5d9dc"]  # godwit first, then its peers
 
 def read_table(first_columns):
     """Returns the table whose header starts with `first_columns`, as {row: {column: text}}."""
-    page = (DOCS / "benchmarks.md").read_text(encoding="utf-8")
+    page = (DOCS / "internals/earlier-benchmarks.md").read_text(encoding="utf-8")
     lines = page[page.index(f"| {first_columns} |"):].split("\n\n")[0].splitlines()
     header, _, *rows = ([cell.strip() for cell in line.strip("|").split("|")] for line in lines)
     return {row[0]: dict(zip(header[1:], row[1:])) for row in rows}
