@@ -10,8 +10,13 @@ set(CMAKE_CXX_COMPILER_ARG1 --gcc-install-dir=${standard_library})
 list(APPEND CMAKE_PREFIX_PATH ${GODWIT_CONDA}/static ${GODWIT_CONDA}/static/pybind11
      ${GODWIT_CONDA}/shared)
 set(CMAKE_FIND_USE_CMAKE_SYSTEM_PATH OFF)
-set(CMAKE_EXE_LINKER_FLAGS_INIT "-static-libstdc++ -static-libgcc -Wl,-rpath-link,${GODWIT_CONDA}/shared/lib")
-set(CMAKE_MODULE_LINKER_FLAGS_INIT "${CMAKE_EXE_LINKER_FLAGS_INIT} -s")
+# The bundled libraries load the shared C++ library, so the programs use that library too. A static
+# copy would replace some of its symbols, which crashes at startup. A Python module hides its copy.
+set(bundled ${GODWIT_CONDA}/shared/lib)
+set(CMAKE_EXE_LINKER_FLAGS_INIT
+    "-nostdlib++ -static-libgcc ${bundled}/libstdc++.so.6 ${bundled}/libgcc_s.so.1 -Wl,-rpath-link,${bundled}")
+set(CMAKE_MODULE_LINKER_FLAGS_INIT
+    "-static-libstdc++ -static-libgcc -Wl,-rpath-link,${bundled} -s")
 # Dependencies of the static libraries.
 set(CMAKE_CXX_STANDARD_LIBRARIES_INIT
     "-L${GODWIT_CONDA}/static/lib -lsnappy -llz4 -lbz2 -lzstd -lz -lpthread -ldl")
