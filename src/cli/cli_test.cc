@@ -315,7 +315,7 @@ TEST(App, completes_commands_options_and_names) {
   const auto words = [&](std::vector<std::string> typed) {
     std::vector<std::string> arguments{"-c", world.path("godwit.toml"), "complete", "--"};
     arguments.insert(arguments.end(), typed.begin(), typed.end());
-    std::istringstream lines(run(std::move(arguments)).out);
+    std::istringstream lines(run(arguments).out);
     std::string all;
     for (std::string line; std::getline(lines, line);) all += line.substr(0, line.find('\t')) + " ";
     return all;
