@@ -368,6 +368,17 @@ def test_a_direct_write_between_two_attempts_duplicates_no_version(daemon, minio
         service.rules[:] = [refuse_version(ids["a1"])]
         s3 = adopt(daemon, service.url("*"), credentials_of(minio))
         eventually(lambda: any(b"docs/one" in path.read_bytes() for path in daemon.home.glob("new/**/*.label")))
+        # No attempt may reach the key during the direct write; see rare-faults.md for that race.
+        is_between_attempts = threading.Event()
+
+        def refuse_listing(request):
+            if "versions" not in request.query or request.bucket != "docs":
+                return None
+            is_between_attempts.set()
+            return refuse(503, "ServiceUnavailable")
+
+        service.rules.append(refuse_listing)
+        eventually(is_between_attempts.is_set)
         daemon.wait_settled()
         modified = old.head_object(Bucket="docs", Key="one")["LastModified"].timestamp()
         eventually(lambda: time.time() > modified + 1)  # godwit dates adopted objects in seconds.
