@@ -73,7 +73,7 @@ Task<void> Executor::tidy(const Context& context, Member& primary, const group::
                                    .may_miss_versions = write.may_miss_versions && !has_deleted};
   const replica::Replication replication{.firmness = catalog::Firmness::firm};
   GODWIT_CO_CHECK(co_await primary.replica->apply(context, deletes, replication));
-  // After a failover, a marker that is left could be taken for an acknowledged delete.
+  // After a forced failover, a later write can replace the label that hides the marker.
   if (has_deleted && label.is_marker)
     co_return co_await gate_.confirm_key(context, primary, write.key);
   co_return Result<void>();

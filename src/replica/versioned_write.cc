@@ -332,8 +332,13 @@ Task<void> VersionedWrite::remove_nulls_below(const std::string& id) {
 Task<void> VersionedWrite::settle(HybridTime time) {
   // The ID of another program's object comes from that program's clock, and proves no order.
   if (current_ && current_->label().empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const std::optional<Label> newest, co_await newest_older(nullptr));
+  // Any other marker above the current version may be an acknowledged delete.
+  const std::string deleted = current_ ? Label::of(*current_).deleted_marker : "";
+  const Filter counts = [&deleted](const Label& label) { return label.id != deleted; };
+  GODWIT_CO_TRY(const std::optional<Label> newest, co_await newest_older(counts));
   const bool is_replaced = current_ && newest && newest->id > version_id(*current_);
+  if (is_replaced && is_version_id(deleted))
+    GODWIT_CO_CHECK(co_await remove(version_key(key_, deleted)));
   if (is_replaced) GODWIT_CO_CHECK(co_await keep_current(time));
   if (newest && !newest->is_marker && (is_replaced || !current_)) {
     GODWIT_CO_CHECK(co_await promote(*newest));
@@ -384,8 +389,11 @@ Task<void> VersionedWrite::remove_version(const Label& version, const DeleteVers
   GODWIT_CO_TRY(auto previous, co_await newest_older(is_other));
   if (previous && previous->is_marker) previous.reset();
   if (!current_ && previous) {
+    if (version.is_marker && version.id > previous->id) {
+      previous->deleted_marker = version.id;
+      co_return co_await promote(*previous);
+    }
     GODWIT_CO_CHECK(co_await promote(*previous));
-    if (version.is_marker && version.id > previous->id) co_return Result<void>();
   }
   // Even if there is no copy, the tombstone defeats a copy that only a former primary holds.
   GODWIT_CO_CHECK(co_await remove(version_key(key_, version.id)));
@@ -426,11 +434,11 @@ Task<void> VersionedWrite::keep_current(HybridTime time) {
 Task<void> VersionedWrite::promote(const Label& version) {
   const std::string key = version_key(key_, version.id);
   GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, key));
-  co_return co_await copy(older, held_);
+  co_return co_await copy(older, held_, version.deleted_marker);
 }
 
 /// Copies a version with its label, as a new write. `from` and `to` may be the same key.
-Task<void> VersionedWrite::copy(const Held& from, const Held& to) {
+Task<void> VersionedWrite::copy(const Held& from, const Held& to, std::string deleted_marker) {
   GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, from));
   GODWIT_CO_TRY(const auto entry, co_await core_.catalog.find_latest(context_, from.key()));
   auto version = core_.winner(entry.record.versions);
@@ -438,7 +446,9 @@ Task<void> VersionedWrite::copy(const Held& from, const Held& to) {
   GODWIT_CO_CHECK(co_await add_imported_label(core_, from.key(), *version));
   LocalWrite write = step(version->time);
   if (const catalog::Version* const original = labelled(entry.record)) {
-    write.content = content_of_copy(*original, Label::of(*original));
+    Label label = Label::of(*original);
+    if (!deleted_marker.empty()) label.deleted_marker = std::move(deleted_marker);
+    write.content = content_of_copy(*original, std::move(label));
   } else if (kind_of(from.key()).is_user_data) {
     write.content = content_of_copy(*version, Label::of(*version));
   }

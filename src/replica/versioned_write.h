@@ -18,7 +18,7 @@ inline constexpr std::string_view kAnyNullVersion = "0000000000000000-0000000000
 ///   put                 copy the current version to the history; write the key
 ///   delete              copy the current version; write the marker; delete the key
 ///   delete the current  delete its copy, if any; copy the previous version to the key
-///   delete the marker   copy the previous version to the key
+///   delete the marker   copy the previous version to the key, with the marker's ID in its label
 ///
 /// The key decides which rows count. Readers skip a copy of the current version, a marker above the
 /// current version, and a null version below a newest null version. The operation Tidy deletes the
@@ -86,7 +86,7 @@ class VersionedWrite {
   // Single steps.
   [[nodiscard]] Task<void> keep_current(HybridTime time);
   [[nodiscard]] Task<void> promote(const Label& version);
-  [[nodiscard]] Task<void> copy(const Held& from, const Held& to);
+  [[nodiscard]] Task<void> copy(const Held& from, const Held& to, std::string deleted_marker = {});
   [[nodiscard]] Task<void> put_record(const Held& held, catalog::Content content, HybridTime time);
   [[nodiscard]] Task<void> remove(std::string key);
   [[nodiscard]] LocalWrite step(std::optional<HybridTime> time = {}) const {

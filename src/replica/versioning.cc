@@ -89,6 +89,7 @@ std::string Label::to_text() const {
   add_number(text, "marker", is_marker);
   add_number(text, "latest", is_latest);
   if (!etag.contains(',')) add_field(text, "etag", etag);
+  add_field(text, "undeletes", deleted_marker);
   add_field(text, "service", service_id);
   add_number(text, "date", service_date.time_since_epoch() / std::chrono::milliseconds(1));
   return text;
@@ -106,7 +107,8 @@ Label Label::parse(std::string_view text) {
           .etag = std::string(field_in(text, "etag")),
           .lock = parse_lock(text),
           .service_id = std::string(is_service_id(service_id) ? service_id : ""),
-          .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate)))};
+          .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate))),
+          .deleted_marker = std::string(field_in(text, "undeletes"))};
 }
 
 Label Label::of(const catalog::Version& version) {

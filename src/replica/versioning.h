@@ -34,6 +34,8 @@ struct Label {
   /// (decision 67). `id` still orders the history. The ID is empty for all other versions.
   std::string service_id = {};
   WallTime service_date = {};
+  /// The ID of the marker whose deletion made this version current again, if any.
+  std::string deleted_marker = {};
 
   [[nodiscard]] HybridTime written() const;
   [[nodiscard]] bool is_imported() const { return !service_id.empty(); }

@@ -188,7 +188,10 @@ class UsesUncommittedRows(Group):
 
 
 @breaks("4", ASYNC, "put -, delete -, delete_last b, fail_over b")
-class RemovesMarkerAfterResponse(Group):
+class ForgetsDeletedMarker(Group):
+    def failed_markers(self):
+        return []
+
     def commit_protection(self, wanted):
         last = max(self.primary.rows, key=lambda name: self.primary[name].stamp)
         is_promoted = self.primary[CURRENT].stamp.time + 1 == self.primary[last].stamp.time

@@ -53,14 +53,16 @@ class Group(Replication):
         history = [each for each in self.primary.history() if each not in self.failed_markers()]
         if not history or current and current > history[0]:
             return
+        if marker := self.primary[CURRENT].deleted_marker:
+            self.write(history_row(marker.id), None, not self.is_async)
         if current:
             self.write(history_row(current.id), current, not self.is_async)
         if current or not history[0].is_marker:
             self.write(CURRENT, None if history[0].is_marker else history[0], not self.is_async)
 
     def failed_markers(self):
-        """In an async group, a leftover may be an acknowledged delete."""
-        return [] if self.is_async else self.primary.leftovers()
+        """In an async group, a leftover may be an acknowledged delete, unless the key names it."""
+        return [self.primary[CURRENT].deleted_marker] if self.is_async else self.primary.leftovers()
 
     def begin_write(self, incarnation):
         self.prepare(is_of_bucket)
@@ -103,7 +105,7 @@ class Group(Replication):
         versions = self.primary.versions()
         previous = next((each for each in versions[1:2] if not each.is_marker), None)
         if versions[:1] == [version] and version.is_marker and previous:
-            self.write(CURRENT, previous)
+            self.write(CURRENT, previous, deleted_marker=version)
             self.commit(is_of_key)
             self.write(history_row(version.id), None)
         else:

@@ -66,12 +66,12 @@ class Replication:
 
     # Writes and copies.
 
-    def write(self, name, value, needs_two=True):
+    def write(self, name, value, needs_two=True, deleted_marker=None):
         """Writes a row at the primary."""
         self.spend()
         old, stamp = self.primary[name], Stamp(self.epoch, next(self.clock))
         self.primary.rows[name] = Row(value, stamp, old.context | {stamp}, self.primary.name,
-                                      needs_two, old.stamp)
+                                      needs_two, old.stamp, deleted_marker)
 
     def changes(self, source, store, wanted):
         """Returns the names of the rows of `source` that would change `store`, in any order."""

@@ -49,6 +49,7 @@ class Row(NamedTuple):
     author: str = ""
     needs_two: bool = False  # the write commits only on two stores
     replaced: Stamp = Stamp()  # the write that this write has overwritten
+    deleted_marker: object = None  # whose deletion has made this row's version current again
 
 
 class Store:
