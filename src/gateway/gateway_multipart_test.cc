@@ -32,12 +32,16 @@ TEST_F(GatewayMultipartTest, a_completed_upload_keeps_its_etag_and_metadata_afte
 TEST_F(GatewayMultipartTest, a_listing_of_uploads_reads_no_record_of_another_bucket) {
   const std::string own = create_upload("/data/k");
   const std::string other = create_upload("/other/k");
+  const std::string completed = create_upload("/other/completed");
+  ASSERT_EQ(status({"POST", completed, completion_xml({upload_part(completed, 1, "x")})}), "200");
   // A listing that reads a damaged record fails.
-  const std::string key = replica::upload_record_key(other.substr(other.find('=') + 1));
-  ViewBody damaged(as_bytes("x"));
-  const transfer::Incoming body{.body = &damaged, .size = 1, .s3_etag = true};
-  const WriteOptions options;
-  ASSERT_TRUE(run(groups_["main"]->put(context_, key, body, options)));
+  for (const std::string& upload : {other, completed}) {
+    const std::string key = replica::upload_record_key(upload.substr(upload.find('=') + 1));
+    ViewBody damaged(as_bytes("x"));
+    const transfer::Incoming body{.body = &damaged, .size = 1, .s3_etag = true};
+    const WriteOptions options;
+    ASSERT_TRUE(run(groups_["main"]->put(context_, key, body, options)));
+  }
   EXPECT_NE(status({"GET", "/other?uploads"}), "200");
   EXPECT_THAT(send({"GET", "/data?uploads"}).elements("UploadId"),
               ElementsAre(own.substr(own.find('=') + 1)));

@@ -105,13 +105,21 @@ def test_debian_package_contents(package):
 
 
 def test_every_section_of_the_installation_page_is_known():
-    # The commands "From source" compile godwit again, so no test runs them.
     assert list(INSTALL) == ["Debian and Ubuntu", "Other Linux systems", "Python", "From source"]
 
 
 def test_the_commands_for_the_debian_package_work(package, run_in_sandbox, tmp_path):
     shutil.copy(package, tmp_path)
     run_in_sandbox(*INSTALL["Debian and Ubuntu"], "systemctl is-enabled godwit", "id godwit")
+
+
+def test_the_commands_for_the_source_work(build, run_in_sandbox):
+    if build.resolve() != ROOT / "build/release":
+        pytest.skip("needs the release build, or would compile godwit again")
+    layers = f"lowerdir={ROOT},upperdir=$PWD/layers/source,workdir=$PWD/layers/source.work"
+    run_in_sandbox("mkdir layers/source layers/source.work",
+                   f"mount -t overlay overlay {ROOT} -o {layers}", f"cd {ROOT}",
+                   *INSTALL["From source"], "godwit --version")
 
 
 def test_the_commands_for_the_tarball_work(prefix, run_in_sandbox, tmp_path):

@@ -24,10 +24,9 @@ def script_of(page):
             script += f"cat >>godwit.toml <<'END'\n{text}END\n"
             continue
         for command in re.findall(r"(?m)^\$ (.*)", text):
-            if "rgw.sh down" not in command:  # Other tests still need the clusters.
-                # Where a reader waits a few seconds, a busy test machine may need longer.
-                command = re.sub(r"^sleep \d+; (?=godwit)", "eventually ", command)
-                script += f"{command}\necho exit code $?\n"
+            # Where a reader waits a few seconds, a busy test machine may need longer.
+            command = re.sub(r"^sleep \d+; (?=godwit)", "eventually ", command)
+            script += f"{command}\necho exit code $?\n"
     return script
 
 
@@ -45,8 +44,9 @@ def test_tutorial(pytestconfig, build, source, target, tmp_path):
                      "127.0.0.1:7070": api}.items():
         assert old in script
         script = script.replace(old, new)
+    # The page starts and stops regions of its own, because other tests still need theirs.
     env = {"HOME": str(tmp_path), "PATH": os.environ["PATH"], "GODWIT_API_LISTEN": api,
-           "GODWIT_API": f"http://{api}", "GODWIT_RGW_DIR": os.environ["GODWIT_RGW_DIR"]}
+           "GODWIT_API": f"http://{api}", "GODWIT_RGW_DIR": os.environ["GODWIT_RGW_DIR"] + "/tutorial"}
     output = subprocess.run(["bash", "-c", script], stdout=subprocess.PIPE, text=True,
                             stderr=subprocess.STDOUT, env=env, cwd=tmp_path).stdout
 
