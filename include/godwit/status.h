@@ -104,11 +104,11 @@ struct TargetStatus {
   /// not reached the target. 0 if there is none.
   Duration lag{};
   /// With a primary and a node per store, the smoothed round trip between the target's node and the
-  /// primary's node. Otherwise the latency of health checks. 0: unknown.
+  /// primary's node. Otherwise from this node to the store's node, or to a local store. 0: unknown.
   Duration round_trip{};
   std::uint64_t workers = 0;   ///< maximum number of concurrent copies
   std::uint64_t active = 0;    ///< copies in flight
-  bool reads_locally = false;  ///< under a read lease, or within `max_staleness`
+  bool reads_locally = false;  ///< the store's node serves reads without asking another node
 
   /// Returns the end time of the last comparison of all keys, provided that the target now has
   /// everything that the comparison found missing.

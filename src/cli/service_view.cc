@@ -83,7 +83,7 @@ std::string node_versions_text(const ServiceJson& group) {
   return nodes.size() < 2 ? "" : fmt::format("  nodes: {}\n", fmt::join(nodes, ", "));
 }
 
-/// Lists each region's round trip to the primary. Returns "" for a group with one node.
+/// Lists each region's round trip. Returns "" for a group with one node.
 std::string distances_text(const ServiceJson& group) {
   std::vector<std::string> regions;
   for (const ServiceJson& target : targets_of(group)) {
@@ -93,7 +93,8 @@ std::string distances_text(const ServiceJson& group) {
                                   target.value("reads_locally", false) ? " (reads locally)" : ""));
   }
   if (regions.empty() || list_of(group, "nodes").size() < 2) return "";
-  return fmt::format("  round trip to the primary: {}\n", fmt::join(regions, ", "));
+  const char* const end = text_of(group, "primary").empty() ? "this node" : "the primary";
+  return fmt::format("  round trip to {}: {}\n", end, fmt::join(regions, ", "));
 }
 
 /// Describes how many keys the new primary is missing, and how many of them other stores have.
@@ -156,7 +157,7 @@ std::string group_view(const ServiceJson& group) {
   std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
-  if (!has_no_primary) text += distances_text(group);
+  text += distances_text(group);
   text += failover_text(group) + node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);

@@ -170,7 +170,8 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
                       .tasks = is_reachable ? report.tasks : 0,
                       .dead_letters = report.dead_letters,
                       .in_doubt = report.in_doubt,
-                      .caught_up = is_known && report.caught_up};
+                      .caught_up = is_known && report.caught_up,
+                      .round_trip = is_reachable ? remote.round_trip() : Duration()};
   add_sync_progress(report.sync, status);
   if (refusal) status.last_error = refusal->to_string();
   if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
@@ -223,6 +224,10 @@ GroupStatus StatusReporter::status() const {
   for (const replica::RemoteReplica* const remote : options_.remote) {
     status.targets.push_back(status_of(*remote, status.at));
     if (remote->report().scrub) status.scrubs.push_back(*remote->report().scrub);
+  }
+  if (options_.topology != Topology::primary_replica && options_.read_quorum == 1) {
+    for (TargetStatus& store : status.targets)
+      store.reads_locally = store.health == Health::healthy && store.state == State::active;
   }
   return status;
 }

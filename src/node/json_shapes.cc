@@ -62,9 +62,9 @@ Shape shape_of(const TargetStatus& target) {
        {"why_failed", if_any(target.why_failed)},
        {"last_error", if_any(target.last_error)},
        {"reads_locally", only_if(target.reads_locally, true),
-        "the target's node now serves reads under a lease or within max_staleness"},
+        "the target's node now serves reads without asking another node"},
        {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip),
-        "with a node per store: to the primary's node; otherwise of health checks"}}};
+        "with a primary and a node per store: to the primary's node; otherwise from this node"}}};
 }
 
 Shape shape_of(const Refusal& refusal) {

@@ -62,7 +62,7 @@ GODWIT_MAP(replica::SelfReport, SelfReport,
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
-            uncommitted_writes, clock, node, duplicates, report));
+            uncommitted_writes, clock, node, duplicates, report, waited));
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(MemberState, MemberState, (name, standing, is_leaving, is_paused, is_former));

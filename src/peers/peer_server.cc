@@ -251,20 +251,20 @@ Task<replica::Holding> PeerServer::apply_push(const Context& context, const std:
 Task<ReplicaReport> PeerServer::wait_for_change(const Context& context, replica::Replica& replica,
                                                 const std::string& arguments) const {
   GODWIT_CO_TRY(const auto request, decode<ReportRequest>(arguments));
-  const MonoTime until = world_.mono_now() + kLongPollTimeout;
-  if (replica.has_push_traffic(world_.mono_now())) {
-    GODWIT_CO_CHECK(co_await context.sleep(kPollPaceWithPushes));
-  }
+  const MonoTime begun = world_.mono_now();
+  if (replica.has_push_traffic(begun)) GODWIT_CO_CHECK(co_await context.sleep(kPollPaceWithPushes));
   ReplicaReport report = current_report(replica);
-  if (const std::uint64_t tag = tag_of(report); tag != request.tag) {
-    report.tag = tag;
-    co_return report;
+  std::uint64_t tag = tag_of(report);
+  if (tag == request.tag) {
+    while (current_report(replica) == report && context.check() &&
+           world_.mono_now() < begun + kLongPollTimeout) {
+      std::ignore = co_await replica.wait_for_commit(context, kPollInterval);
+    }
+    report = current_report(replica);
+    tag = tag_of(report);
   }
-  while (current_report(replica) == report && context.check() && world_.mono_now() < until) {
-    std::ignore = co_await replica.wait_for_commit(context, kPollInterval);
-  }
-  report = current_report(replica);
-  report.tag = tag_of(report);
+  report.tag = tag;
+  report.waited = world_.mono_now() - begun;
   co_return report;
 }
 

@@ -34,8 +34,11 @@ asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
     // The long poll returns once the state differs from ours, or immediately after a failure.
     const std::string request = encode(ReportRequest{last_error_.empty() ? last_report_.tag : 0});
+    const MonoTime sent = world_.mono_now();
     Result<ReplicaReport> report =
         validate(co_await ask<ReplicaReport>(context, client_, "self", request));
+    // The first poll also pays for the connection.
+    if (report && last_error_.empty()) round_trip_.add(world_.mono_now() - sent - report->waited);
     last_error_ = report ? "" : report.error().to_string();
     is_unresponsive_ = !report && report.error().code() == Code::timed_out;
     if (report) {

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "group/metrics.h"
 #include "peers/push_batcher.h"
 #include "peers/remote_store.h"
 #include "replica/peer.h"
@@ -50,6 +51,7 @@ class RemotePeer final : public replica::RemoteReplica {
   }
   [[nodiscard]] const std::string& last_error() const override { return last_error_; }
   [[nodiscard]] const replica::SelfReport& report() const override { return last_report_.report; }
+  [[nodiscard]] Duration round_trip() const override { return round_trip_.value; }
   [[nodiscard]] asio::awaitable<void> changed() override { return changed_.wait(); }
   void wake() override { changed_.notify_all(); }
   [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
@@ -108,6 +110,7 @@ class RemotePeer final : public replica::RemoteReplica {
   PushBatcher pushes_;
   World& world_;
   ReplicaReport last_report_;
+  MovingAverage round_trip_;
   catalog::ReplicaState self_;
   bool is_paused_by_group_ = false;
   std::string last_error_ = "the node has not responded yet";

@@ -70,6 +70,7 @@ struct ReplicaReport {
   /// The nodes, each named by a store, for which the sender has recently seen two processes.
   std::set<std::string> duplicates = {};
   replica::SelfReport report = {};
+  Duration waited{};  ///< how long the sender held the long poll; not covered by `tag`
   bool operator==(const ReplicaReport&) const = default;
 };
 

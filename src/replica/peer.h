@@ -99,6 +99,8 @@ class RemoteReplica : public Peer {
  public:
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
+  /// Returns the smoothed round trip to the node, or 0 before the first measurement.
+  [[nodiscard]] virtual Duration round_trip() const = 0;
   /// Makes the remote replica apply `push` now, and returns what that replica then durably holds.
   [[nodiscard]] virtual Task<Holding> take(const Context& context, const Push& push) = 0;
   /// Returns the remote replica's `ReplicaStatus::copied_bytes`.

@@ -101,6 +101,25 @@ def test_a_frozen_node_is_reported_by_all_others_without_any_write(nodes):
         eventually(lambda: "was unreachable for" in node.daemon.log())
 
 
+@pytest.mark.parametrize("topology, reads_locally", [("multi_primary", True), ("leaderless", False)])
+def test_status_shows_the_round_trip_to_each_region(nodes, topology, reads_locally):
+    sgp1, nyc3, _ = nodes
+    with Relay(nyc3.node_port, round_trip=0.2) as link:
+        for node in nodes:
+            node.configure(topology, {each.region: each.node_port for each in nodes} | {"nyc3": link.port})
+            node.start()
+        wait_settled(nodes)
+
+        def shows_the_distance():
+            nyc3.request("PUT", "k", b"x")
+            near, far = (sgp1.view_of(name).get("round_trip_ms", 0) for name in ("fra1", "nyc3"))
+            return 0 < near < 200 <= far < 400
+
+        eventually(shows_the_distance)
+        assert sgp1.view_of("nyc3").get("reads_locally", False) == reads_locally
+        assert "round trip to this node: " in sgp1.daemon.cli("status", expect=None).stdout
+
+
 def test_all_nodes_report_a_region_whose_disk_is_not_mounted(nodes, tmp_path):
     start_all(nodes, "multi_primary")
     sgp1, _, fra1 = nodes
