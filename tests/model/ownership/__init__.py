@@ -1,0 +1,1 @@
+"""An executable model of the ownership of a shard. See ../README.md."""
