@@ -31,6 +31,7 @@ export function Overview({group}) {
     <${Figures} group=${group}/>
     <${RegionMap} group=${group} history=${history.data}/>
     <${Attention}/>
+    <${Shards} shards=${group.shards}/>
     <${NodeCards} group=${group}/>
     <${Charts} fields=${['lag_ms', 'bytes_per_second']} history=${history} events=${events} range=${kChartRange}/>`;
 }
@@ -63,6 +64,13 @@ function Attention() {
         </li>`)}
       </ul>
     <//>`;
+}
+
+/** Shows the node that serves each shard in this region, and the shard's primary. */
+function Shards({shards}) {
+  const describe = ({owner, primary}, index) =>
+    [`Shard ${index}`, primary ? `on ${owner}, primary ${primary}` : 'not served'];
+  return shards && html`<${Card} title="Shards" id="shards"><${Facts} layout="inline" rows=${shards.map(describe)}/><//>`;
 }
 
 function Figures({group}) {

@@ -22,6 +22,7 @@
 ///   h KEY          since when an external delete has awaited review: Gap::held
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
+///   m              the numbers of the last marker, if several nodes share the catalog
 ///   o              present while the catalog may lack commits that `data_dir` has seen
 ///   p              the progress and the result of the scrub: replica/scrubber.h
 ///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
@@ -180,6 +181,7 @@ struct Intent {
 inline const std::string kSelfKey = "s";
 inline const std::string kComparisonKey = "c";
 inline const std::string kReplacedKey = "o";
+inline const std::string kMarkerNumbersKey = "m";
 inline const std::string kScrubKey = "p";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string exposure_key(std::string_view key);

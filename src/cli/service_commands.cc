@@ -161,7 +161,11 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(const ServiceJson before, co_await client.get(group_path(group, "")));
   const std::string primary = text_of(before, "primary");
   const std::string wanted = a.back ? text_of(before, "configured_primary") : a.target;
+  const auto is_there = [&](const ServiceJson& shard) {
+    return text_of(shard, "primary") == wanted;
+  };
   if (a.action == "switchover" && wanted == primary &&
+      std::ranges::all_of(list_of(before, "shards"), is_there) &&
       text_of(before, "primary_health") == "healthy" && !primary.empty()) {
     print_result(session, {{"from", primary}, {"to", primary}},
                  primary + " is the primary already. Nothing has changed.\n");

@@ -83,6 +83,18 @@ std::string node_versions_text(const ServiceJson& group) {
   return nodes.size() < 2 ? "" : fmt::format("  nodes: {}\n", fmt::join(nodes, ", "));
 }
 
+/// Lists the shards of each node in this region. Returns "" for a group without shards or standbys.
+std::string owners_text(const ServiceJson& group) {
+  std::map<std::string, std::vector<std::size_t>> shards;
+  for (std::size_t index = 0; const ServiceJson& shard : list_of(group, "shards"))
+    shards[text_of(shard, "owner")].push_back(index++);
+  std::vector<std::string> owners;
+  for (const auto& [node, indexes] : shards)
+    owners.push_back(
+        fmt::format("{} on {}", fmt::join(indexes, " "), node.empty() ? "no node" : node));
+  return owners.empty() ? "" : fmt::format("  shards: {}\n", fmt::join(owners, ", "));
+}
+
 /// Lists each region's round trip. Returns "" for a group with one node.
 std::string distances_text(const ServiceJson& group) {
   std::vector<std::string> regions;
@@ -157,7 +169,7 @@ std::string group_view(const ServiceJson& group) {
   std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
-  text += distances_text(group);
+  text += owners_text(group) + distances_text(group);
   text += failover_text(group) + node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);

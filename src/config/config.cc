@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <toml++/toml.h>
 #include <algorithm>
-#include <limits>
 #include <ranges>
 
 #include "base/suggest.h"
@@ -14,6 +13,7 @@
 #include "http/transport.h"
 #include "store/coding/coding_spec.h"
 #include "store/objects.h"
+#include "store/shard.h"
 
 namespace godwit::config {
 namespace {
@@ -27,30 +27,44 @@ std::vector<std::string> names_of(const std::map<std::string, T, Less>& by_name)
   return {names.begin(), names.end()};
 }
 
-/// Returns `port` plus a group's `nodes_port_offset`.
-Result<std::uint16_t> shifted(std::uint16_t port, std::uint32_t offset) {
-  const std::uint32_t limit = std::numeric_limits<std::uint16_t>::max() - port;
-  if (offset <= limit) return static_cast<std::uint16_t>(port + offset);
-  return fail(Code::invalid_argument,
-              fmt::format("'nodes_port_offset' must be from 0 to {}", limit));
-}
-
 /// Returns the URL at which the other nodes of a group reach `node`.
-Result<std::string> peer_url(const NodeEntry& node, std::uint32_t port_offset) {
-  GODWIT_TRY(http::Url url, http::parse_url(node.url));
-  GODWIT_TRY(url.endpoint.port, shifted(url.endpoint.port, port_offset));
+Result<std::string> peer_url(const NodeEntry& node) {
+  GODWIT_TRY(const http::Url url, http::parse_url(node.url));
   return url.endpoint.to_string() + (url.target == "/" ? "" : url.target);
 }
 
 /// Returns the address on which `node` listens for the other nodes of a group.
-Result<std::string> peer_listen_address(const NodeEntry& node, std::uint32_t port_offset) {
+Result<std::string> peer_listen_address(const NodeEntry& node) {
   GODWIT_TRY(const http::Url url, http::parse_url(node.url));
   ListenAt at = listen_for(url.endpoint.host, url.endpoint.port);
   if (!node.listen.empty()) {
     GODWIT_TRY(at, parse_listen(node.listen));
   }
-  GODWIT_TRY(at.port, shifted(at.port, port_offset));
   return at.to_string();
+}
+
+std::unexpected<Error> unsuitable(const std::string& message, const char* hint) {
+  return fail(Error(Code::invalid_argument, message).with_hint(hint));
+}
+
+/// Checks that one of this node's stores can be divided and shared as `layout` demands.
+Result<void> check_suits(const Layout& layout, const std::string& name, const StoreSpec& spec,
+                         const std::string& catalog) {
+  if (layout.shards > 1 && spec.scheme == "rocksdb")
+    return unsuitable(fmt::format("the RocksDB store {} cannot have shards", name),
+                      "use a directory");
+  if (layout.region.empty()) return {};
+  if (!layout.shared_stores.contains(name)) {
+    return unsuitable(fmt::format("[stores.{}] has one node, whose other store is shared", name),
+                      "give the store a node of its own");
+  }
+  if (spec.scheme != "s3" && spec.scheme != "azure") {
+    return unsuitable(fmt::format("several nodes cannot share the {}: store {}", spec.scheme, name),
+                      "use an S3 or Azure store, or give the store a `node`");
+  }
+  if (!catalog.empty()) return {};
+  return unsuitable(fmt::format("the nodes that share the store {} need a shared catalog", name),
+                    "add catalog = \"postgres://HOST/DATABASE\"");
 }
 
 /// Reads one file. Every error names the file, the line and the key.
@@ -82,6 +96,7 @@ class Reader : private TableReader {
   Result<void> read_members(const toml::table& table, GroupDraft& draft);
   Result<void> read_targets(const toml::node& targets, GroupDraft& draft);
   Result<void> read_node_link(const toml::table& table, GroupDraft& draft) const;
+  Result<void> read_layout(GroupDraft& draft);
   Result<void> read_coordinator(const toml::table& table, GroupDraft& draft) const;
   Result<void> read_detection(const toml::table& table, GroupDraft& draft) const;
   /// Checks that [stores.`name`] exists. The key `key` of `table` refers to that store.
@@ -89,13 +104,13 @@ class Reader : private TableReader {
                            const char* key) const;
   /// Fills in the location of `member`, a StoreConfig or a ReplicaTarget that has only its name.
   template <class Member>
-  Result<void> locate(Member& member, const toml::table& table, const char* key,
-                      std::uint32_t port_offset) const;
+  Result<void> locate(Member& member, const toml::table& table, const char* key) const;
 
   const std::string& working_directory_;
   Config& config_;
   std::map<std::string, NodeEntry> nodes_;
   std::map<std::string, std::string> node_of_store_;
+  std::set<std::string> shared_stores_;
 };
 
 Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
@@ -136,6 +151,9 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
     }
     node_of_store_[name] = draft.node;
     if (draft.node != config_.node.name) return {};
+  } else if (has_node_in(nodes_, draft.region)) {
+    shared_stores_.insert(name);
+    if (draft.region != nodes_.at(config_.node.name).region) return {};
   }
   if (draft.url.empty()) {
     return error_at(node, fmt::format("[stores.{}] has no url", name), "add url = \"s3://BUCKET\"");
@@ -170,12 +188,14 @@ Result<void> Reader::check_store(const std::string& name, const toml::table& tab
 }
 
 template <class Member>
-Result<void> Reader::locate(Member& member, const toml::table& table, const char* key,
-                            std::uint32_t port_offset) const {
+Result<void> Reader::locate(Member& member, const toml::table& table, const char* key) const {
   GODWIT_CHECK(check_store(member.name, table, key));
-  if (!nodes_.empty() && !node_of_store_.contains(member.name)) {
-    return error_at(*table.get(key), fmt::format("[stores.{}] has no 'node'", member.name),
-                    "with [nodes], each store of a group names the node that serves it");
+  const bool is_shared = shared_stores_.contains(member.name);
+  if (is_shared) config_.layout.shared_stores.insert(member.name);
+  if (!nodes_.empty() && !is_shared && !node_of_store_.contains(member.name)) {
+    return error_at(
+        *table.get(key), fmt::format("[stores.{}] has no 'node'", member.name),
+        "with [nodes], each store of a group names its node, or the region of its nodes");
   }
   member.region = config_.regions.at(member.name);
   if (const auto local = config_.stores.find(member.name); local != config_.stores.end()) {
@@ -184,7 +204,11 @@ Result<void> Reader::locate(Member& member, const toml::table& table, const char
     member.catalog = config_.catalogs.at(member.name);
     return {};
   }
-  const auto url = peer_url(nodes_.at(node_of_store_.at(member.name)), port_offset);
+  if (is_shared) {
+    member.node = fmt::format("http://{}.invalid", member.region);  // the daemon finds the owners
+    return {};
+  }
+  const auto url = peer_url(nodes_.at(node_of_store_.at(member.name)));
   if (!url) return error_at_key(table, url.error());
   member.node = *url;
   return {};
@@ -203,8 +227,7 @@ Result<void> Reader::read_targets(const toml::node& targets, GroupDraft& draft) 
         fmt::format("groups.{}.targets{}{}", draft.config.name, store.empty() ? "" : ".", store);
     ReplicaTarget& target = draft.config.targets.emplace_back();
     GODWIT_CHECK(read_table(node, target_keys(), path, target));
-    target.max_retry_delay = std::max(target.max_retry_delay, target.retry_delay);
-    GODWIT_CHECK(locate(target, table, "store", draft.port_offset));
+    GODWIT_CHECK(locate(target, table, "store"));
   }
   return {};
 }
@@ -214,12 +237,12 @@ Result<void> Reader::read_members(const toml::table& table, GroupDraft& draft) {
   // Read `primary` even if the topology has none, so that `validate` can reject the setting.
   if (group.topology == Topology::primary_replica || !draft.primary.empty()) {
     group.primary.name = draft.primary;
-    GODWIT_CHECK(locate(group.primary, table, "primary", draft.port_offset));
+    GODWIT_CHECK(locate(group.primary, table, "primary"));
   }
   if (const toml::node* targets = table.get(kTargets)) GODWIT_CHECK(read_targets(*targets, draft));
   for (const std::string& store : draft.replicas) {
     group.replicas.push_back({.name = store});
-    GODWIT_CHECK(locate(group.replicas.back(), table, "replicas", draft.port_offset));
+    GODWIT_CHECK(locate(group.replicas.back(), table, "replicas"));
   }
   return {};
 }
@@ -234,9 +257,9 @@ Result<void> Reader::read_node_link(const toml::table& table, GroupDraft& draft)
   offer_region(group.primary);
   std::ranges::for_each(group.targets, offer_region);
   std::ranges::for_each(group.replicas, offer_region);
-  if (group.remote_stores().empty()) return {};
+  if (group.remote_stores().empty() && config_.layout.shared_stores.empty()) return {};
   const NodeEntry& own = nodes_.at(config_.node.name);
-  const auto listen = peer_listen_address(own, draft.port_offset);
+  const auto listen = peer_listen_address(own);
   if (!listen) return error_at_key(table, listen.error());
   group.nodes.listen = *listen;
   if (!own.listen.empty())
@@ -259,13 +282,19 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   GODWIT_CHECK(read_node_link(table, draft));
   GODWIT_CHECK(read_coordinator(table, draft));
   GODWIT_CHECK(read_detection(table, draft));
-  auto valid = group.validate();
+  auto valid = read_layout(draft);
+  if (valid) valid = group.validate();
   if (!valid) return error_at_key(table, valid.error());
   for (const ReplicationConfig& other : config_.groups) {
-    const std::string& listen = other.nodes.listen;
-    if (listen.empty() || listen.ends_with(":0") || listen != group.nodes.listen) continue;
-    return error_at(node, fmt::format("the group '{}' also listens on {}", other.name, listen),
-                    "give each group its own nodes_port_offset");
+    const auto tls = [](const NodeLink& link) {
+      return std::tie(link.certificate_file, link.key_file, link.client_ca_file);
+    };
+    if (other.nodes.listen.empty() || group.nodes.listen.empty() ||
+        tls(other.nodes) == tls(group.nodes))
+      continue;
+    return error_at(
+        node, fmt::format("the group '{}' uses the same port with other certificates", other.name),
+        "give both groups the same nodes_certificate, nodes_key and nodes_client_ca");
   }
   if (!draft.event_webhook.empty()) {
     const auto url = http::parse_url(draft.event_webhook);
@@ -274,6 +303,38 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   }
   config_.detect[name] = std::move(draft.detect);
   config_.groups.push_back(std::move(group));
+  return {};
+}
+
+Result<void> Reader::read_layout(GroupDraft& draft) {
+  Layout& layout = config_.layout;
+  ReplicationConfig& group = draft.config;
+  if (draft.shards < 1 || draft.shards > Shard::kMaxCount)
+    return fail(Code::invalid_argument, "'shards' must be from 1 to 64");
+  layout.shards = std::max(layout.shards, draft.shards);
+  if (layout.is_plain()) return {};
+  if (!config_.groups.empty() || group.topology != Topology::primary_replica) {
+    return unsuitable(
+        "shards and regions of several nodes need a config with one group, which has a primary",
+        "run other groups in a daemon of their own");
+  }
+  for (const auto& [name, spec] : draft.detect.places) {
+    if (shared_stores_.contains(name)) layout.region = config_.regions.at(name);
+  }
+  for (const auto& [name, spec] : draft.detect.places) {
+    GODWIT_CHECK(check_suits(layout, name, spec, config_.catalogs.at(name)));
+  }
+  if (!layout.shared_stores.empty() && (group.etcd.endpoints.empty() || group.nodes.token.empty()))
+    return unsuitable("a region of several nodes needs etcd and a token",
+                      "set `etcd` and `nodes_token`");
+  while (group.etcd.prefix.ends_with('/')) group.etcd.prefix.pop_back();
+  for (const auto& [name, node] : nodes_) layout.nodes[name] = node.url;
+  layout.link = group.nodes;
+  layout.etcd = group.etcd;
+  if (!layout.region.empty() && group.remote_stores().empty()) {
+    group.nodes.listen.clear();
+    group.etcd.endpoints.clear();
+  }
   return {};
 }
 
@@ -363,6 +424,8 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   objects::Config& s3 = config_.s3->gateway;
   if (const auto valid = objects::check_bucket_name(name); !valid)
     return error_at(node, valid.error());
+  if (config_.layout.shards > 1)
+    return error_at(node, "a group with shards has no configured buckets", "use new_buckets_in");
   objects::BucketLocation& bucket = s3.buckets[name];
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, bucket));
   GODWIT_CHECK(check_group(bucket.group, node));
@@ -507,7 +570,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
     return fail(Error(Code::invalid_argument, fmt::format("{}: there is no [nodes.{}]", file, own))
                     .with_hint(suggest(own, names_of(nodes))));
   }
-  if (!nodes.empty()) reduce_to_node(root, own, nodes.at(own));
+  if (!nodes.empty()) reduce_to_node(root, own, nodes);
   if (!own.empty()) config.node.name = own;
   GODWIT_CHECK(reader.read(root, overrides));
   if (!config.node.data_dir.starts_with('/')) {

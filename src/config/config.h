@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,11 +50,26 @@ struct DetectConfig {
   [[nodiscard]] bool any() const { return webhook || scan || inotify; }
 };
 
+/// How the only group of a config is spread over event loops and nodes (decision 69).
+struct Layout {
+  std::uint32_t shards = 1;
+  std::set<std::string> shared_stores;       ///< those that any node of their region can serve
+  std::string region;                        ///< set if this node's stores are among those
+  std::map<std::string, std::string> nodes;  ///< the URLs in [nodes]
+  // The group's own config lacks these two settings if all its stores are in this region.
+  NodeLink link;
+  EtcdConfig etcd;
+
+  /// Returns true if each group is whole, and each store has one node.
+  [[nodiscard]] bool is_plain() const { return shards == 1 && shared_stores.empty(); }
+};
+
 /// The parsed godwit.toml, with secrets resolved.
 struct Config : CommonConfig {
   NodeConfig node;
   /// The names in [nodes], if none was chosen. The config is then that of the first valid node.
   std::vector<std::string> unchosen_nodes;
+  Layout layout;
   std::optional<S3Config> s3;
   std::map<std::string, StoreSpec> stores;            ///< without the stores of other nodes
   std::map<std::string, std::string> regions;         ///< by store

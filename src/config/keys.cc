@@ -18,6 +18,7 @@ namespace godwit::config {
 namespace {
 
 Result<void> check_node_entry(const NodeEntry& node) {
+  if (!node.region.empty()) GODWIT_CHECK(check_region(node.region));
   if (!node.url.empty()) GODWIT_CHECK(http::parse_url(node.url));
   for (const std::string* const listen : {&node.listen, &node.api_listen, &node.s3_listen}) {
     if (!listen->empty()) GODWIT_CHECK(parse_listen(*listen));
@@ -83,9 +84,7 @@ Keys<GroupDraft> make_quorum_keys() {
 /// Keys for replication between nodes, including the witness and etcd.
 Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
-  Keys<T> keys = {
-      key("nodes_port_offset", GODWIT_FIELD(port_offset),
-          "added to the port of each node, because each group needs a port of its own")};
+  Keys<T> keys;
   add_login_secret(keys, "nodes_token", GODWIT_FIELD(config.nodes.token),
                    "the token that all nodes of the group share");
   keys.push_back(
@@ -305,6 +304,8 @@ Keys<NodeEntry> node_entry_keys() {
       key("url", GODWIT_FIELD(url),
           "required; where the other nodes reach this node, such as "
           "`https://nyc3.example.com:7071`"),
+      key("region", GODWIT_FIELD(region),
+          "the nodes of a region share each store that has this `region` and no `node`"),
       key("listen", GODWIT_FIELD(listen),
           "ADDRESS:PORT for the other nodes (default: the port of `url` on all addresses, or on "
           "its host if that is loopback)"),
@@ -436,7 +437,10 @@ Keys<GroupDraft> group_keys() {
   Keys<T> keys = {
       key("topology", GODWIT_FIELD(config.topology),
           "whether one store accepts writes and the others follow, or all stores accept writes; "
-          "with `leaderless`, each write and read needs a quorum")};
+          "with `leaderless`, each write and read needs a quorum"),
+      key("shards", GODWIT_FIELD(shards),
+          "number of parts, 1 to 64, that divide the buckets among event loops and nodes; cannot "
+          "change later")};
   for (const auto make : {make_write_keys, make_quorum_keys, make_node_link_keys,
                           make_conflict_keys, make_health_keys}) {
     append(keys, make());
@@ -458,8 +462,6 @@ Keys<ReplicaTarget> target_keys() {
           key("max_retry_attempts", GODWIT_FIELD(max_retry_attempts),
               "failed attempts to copy a write to this target before the write is reported as a "
               "dead letter; the delay then doubles from a minute up to a day"),
-          key("retry_delay", GODWIT_FIELD(retry_delay),
-              "delay before the first retry; doubles with each attempt, up to a minute"),
           key("workers", GODWIT_FIELD(workers),
               "limit for the adaptive number of concurrent copies, 1 to 768; can be reloaded"),
           key("bandwidth", GODWIT_FIELD(bandwidth),

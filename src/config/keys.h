@@ -13,6 +13,7 @@ namespace godwit::config {
 /// A [nodes.NAME] table. An empty field keeps the shared setting.
 struct NodeEntry {
   std::string url;
+  std::string region;
   std::string listen;
   std::string api_listen;
   std::string s3_listen;
@@ -36,7 +37,7 @@ struct GroupDraft {
   std::string primary;
   std::vector<std::string> replicas;
   std::string coordinator;
-  std::uint32_t port_offset = 0;
+  std::uint32_t shards = 1;
 };
 
 /// A [s3.keys.ID] table before `all` is added to each right.

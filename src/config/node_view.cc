@@ -46,9 +46,19 @@ std::vector<std::string> stores_in(toml::node_view<const toml::node> group) {
 
 }  // namespace
 
-void reduce_to_node(toml::table& root, const std::string& own, const NodeEntry& entry) {
+bool has_node_in(const std::map<std::string, NodeEntry>& nodes, const std::string& region) {
+  const auto is_there = [&](const auto& node) { return node.second.region == region; };
+  return !region.empty() && std::ranges::any_of(nodes, is_there);
+}
+
+void reduce_to_node(toml::table& root, const std::string& own,
+                    const std::map<std::string, NodeEntry>& nodes) {
+  const NodeEntry& entry = nodes.at(own);
   const auto is_remote = [&](const std::string& store) {
-    return root["stores"][store]["node"].value_or(own) != own;
+    const auto table = root["stores"][store];
+    if (table["node"]) return table["node"].value_or(own) != own;
+    const std::string region = table["region"].value_or("");
+    return region != entry.region && has_node_in(nodes, region);
   };
   if (toml::table* const stores = root["stores"].as_table()) {
     for (auto&& [key, store] : *stores) {

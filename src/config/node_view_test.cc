@@ -48,9 +48,9 @@ TEST_F(SharedConfig, each_node_gets_its_own_view_without_the_secrets_of_others) 
   EXPECT_TRUE(parse("c").value().groups.empty());
 
   world_.variables["ONLY_ON_A"] = "secret";
-  const Config a = parse("a", kSharedConfig + "nodes_port_offset = 2\n").value();
-  EXPECT_EQ(a.groups.at(0).nodes.listen, "0.0.0.0:7073");
-  EXPECT_EQ(a.groups.at(0).targets.at(0).node, "http://127.0.0.2:8073");
+  const Config a = parse("a").value();
+  EXPECT_EQ(a.groups.at(0).nodes.listen, "0.0.0.0:7071");
+  EXPECT_EQ(a.groups.at(0).targets.at(0).node, "http://127.0.0.2:8071");
   EXPECT_EQ(a.groups.at(0).targets.at(0).region, "eu-b");
 }
 
@@ -74,9 +74,27 @@ TEST_F(SharedConfig, errors_name_the_line_and_the_key) {
   expect_error(kSharedConfig + "[stores.x]\nurl = \"/x\"\n[groups.h]\nprimary = \"x\"\n",
                "f.toml:17: [stores.x] has no 'node'");
   expect_error(kSharedConfig + "etcd = [\"e\"]\n", "etcd: ");
-  expect_error(kSharedConfig + "nodes_port_offset = 60000\n", "'nodes_port_offset' must be");
-  expect_error(kSharedConfig + "[groups.h]\nprimary = \"one\"\ntargets = [{ store = \"two\" }]\n",
-               "the group 'g' also listens");
+  expect_error(kSharedConfig + "shards = 65\n", "'shards' must be");
+  expect_error(kSharedConfig + "shards = 2\n[groups.h]\nprimary = \"two\"\n", "with one group");
+}
+
+TEST_F(SharedConfig, the_nodes_of_a_region_share_only_a_service_with_a_shared_catalog) {
+  const auto config = [](const std::string& store, const std::string& group) {
+    return R"([nodes]
+a = { url = "http://127.0.0.1:1", region = "fra" }
+b = { url = "http://127.0.0.1:2", region = "fra" }
+[stores.s]
+region = "fra"
+)" + store +
+           "[groups.g]\nprimary = \"s\"\n" + group;
+  };
+  const std::string bucket = "url = \"s3://bucket\"\n";
+  const std::string catalog = "catalog = \"postgres://db/godwit\"\n";
+  const std::string etcd = "etcd = [\"http://etcd\"]\nnodes_token = \"the-token-of-the-nodes\"\n";
+  EXPECT_EQ(parse("b", config(bucket + catalog, etcd)).value().layout.region, "fra");
+  expect_error(config("url = \"/srv\"\n" + catalog, etcd), "cannot share the file: store");
+  expect_error(config(bucket, etcd), "need a shared catalog");
+  expect_error(config(bucket + catalog, ""), "needs etcd");
 }
 
 TEST_F(SharedConfig, each_node_serves_one_store_of_a_group_with_a_primary) {
@@ -98,13 +116,12 @@ TEST_F(SharedConfig, replicas_are_found_at_their_nodes) {
   const Config b = parse("b", kSharedConfig + R"([groups.h]
 topology = "multi_primary"
 replicas = ["one", "two"]
-nodes_port_offset = 1
 )")
                        .value();
   const ReplicationConfig& group = b.groups.at(1);
-  EXPECT_EQ(group.replicas.at(0).node, "http://a.example:7072");
+  EXPECT_EQ(group.replicas.at(0).node, "http://a.example:7071");
   EXPECT_TRUE(group.replicas.at(1).url.starts_with("file:///srv/b"));
-  EXPECT_EQ(group.nodes.listen, "127.0.0.2:8072");
+  EXPECT_EQ(group.nodes.listen, "127.0.0.2:8071");
 }
 
 TEST_F(SharedConfig, changes_are_detected_at_a_target_that_may_become_the_primary) {

@@ -179,7 +179,10 @@ class GatewayClient final : public Client {
                          {"target", "MOD"},
                          {"result", "EQUAL"},
                          {"mod_revision", std::to_string(next.changed)}};
-    const json put{{"request_put", {{"key", key}, {"value", to_base64(as_bytes(next.value))}}}};
+    const json put{{"request_put",
+                    {{"key", key},
+                     {"value", to_base64(as_bytes(next.value))},
+                     {"lease", std::to_string(next.lease)}}}};
     json transaction{{"compare", json::array({unchanged})}, {"success", json::array({put})}};
     GODWIT_CO_TRY(const json response,
                   co_await call(context, "/v3/kv/txn", std::move(transaction)));

@@ -102,13 +102,20 @@ std::optional<LastMarker> LastMarkers::of(const std::string& store) const {
   return found == stores_.end() ? std::nullopt : std::optional(found->second);
 }
 
+void LastMarkers::keep_elsewhere(const std::string& store, const LastMarker& known, Save save) {
+  is_copy_ = false;
+  stores_[store] = known;
+  elsewhere_[store] = std::move(save);
+  if (known.confirmed != known.sent) mark_in_doubt(store);
+}
+
 Task<void> LastMarkers::mark(NextMarker next) {
   const std::string& store = next.store;
   const Context unlimited(world_);
   GODWIT_CO_TRY(const KeyLocks::Held lock, co_await marking_.acquire(unlimited, store));
   const std::uint64_t number = std::max(stores_[store].sent, next.above) + 1;
   stores_[store].sent = number;
-  GODWIT_CO_CHECK(co_await save());
+  GODWIT_CO_CHECK(co_await save(store));
   auto location = co_await next.put(number);
   if (!location && location.error().outcome() != Outcome::not_applied) mark_in_doubt(store);
   if (!location) co_return std::unexpected(std::move(location).error());
@@ -117,7 +124,7 @@ Task<void> LastMarkers::mark(NextMarker next) {
   found->second.location = *std::move(location);
   std::uint64_t& confirmed = found->second.confirmed;
   confirmed = has_late_write(store) ? std::max<std::uint64_t>(confirmed, 1) : number;
-  co_return co_await save();
+  co_return co_await save(store);
 }
 
 /// Records that a PUT of the store's rollback-detection marker object has an unknown outcome.
@@ -133,14 +140,19 @@ bool LastMarkers::has_late_write(const std::string& store) const {
 
 Task<void> LastMarkers::move(const std::string& store, std::string location) {
   stores_[store].location = std::move(location);
-  co_return co_await save();
+  co_return co_await save(store);
 }
 
 Task<void> LastMarkers::distrust(const std::string& store) {
   const auto found = stores_.find(store);
   if (found == stores_.end()) co_return Result<void>();
   found->second.confirmed = 0;
-  co_return co_await save();
+  co_return co_await save(store);
+}
+
+Task<void> LastMarkers::save(const std::string& store) {
+  const auto other = elsewhere_.find(store);
+  return other == elsewhere_.end() ? save() : other->second(stores_[store]);
 }
 
 Task<void> LastMarkers::close() {
@@ -180,6 +192,7 @@ Task<void> LastMarkers::save() {
 std::string LastMarkers::to_text() const {
   Json stores = Json::object();
   for (const auto& [name, marker] : stores_) {
+    if (elsewhere_.contains(name)) continue;
     stores[name] = {{"place", marker.location}, {"shown", marker.confirmed}, {"sent", marker.sent}};
   }
   const Json json = {

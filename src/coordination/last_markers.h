@@ -63,6 +63,10 @@ class LastMarkers {
   /// Loads the number of each store's last marker object. Errors: corrupted; disk errors.
   [[nodiscard]] static Task<std::unique_ptr<LastMarkers>> open(World& world, Options options);
 
+  /// Keeps the numbers of `store` through `save` instead of in the directory, starting at `known`.
+  using Save = std::function<Task<void>(const LastMarker&)>;
+  void keep_elsewhere(const std::string& store, const LastMarker& known, Save save);
+
   /// Returns true if this directory is a backup taken while godwit ran. The original catalogs may
   /// have advanced since, so nothing in the copy can be trusted.
   [[nodiscard]] bool is_copy() const { return is_copy_; }
@@ -83,6 +87,7 @@ class LastMarkers {
   [[nodiscard]] Task<void> load();
   void mark_in_doubt(const std::string& store);
   [[nodiscard]] bool has_late_write(const std::string& store) const;
+  [[nodiscard]] Task<void> save(const std::string& store);
   [[nodiscard]] Task<void> save();
   [[nodiscard]] std::string to_text() const;
 
@@ -93,6 +98,7 @@ class LastMarkers {
   bool is_copy_ = false;
   bool is_closed_ = false;
   std::map<std::string, LastMarker> stores_;
+  std::map<std::string, Save> elsewhere_;
   KeyLocks marking_;                                ///< by store; held during a marker write
   std::map<std::string, MonoTime> in_doubt_until_;  ///< by store; see `late_write_window`
   std::uint64_t changes_ = 0;

@@ -47,7 +47,7 @@ asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchang
   record.status = reply.status;
   record.bytes_received = exchange.body_size().value_or(0);
   record.duration = service.world().mono_now() - began;
-  service.access_log().add(record);
+  service.outermost().access_log().add(record);
   service.log().line(head.method == "GET" ? LogLevel::debug : LogLevel::info, "forwarded request",
                      group,
                      {{"request_id", call.id},

@@ -32,7 +32,8 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
   if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
   const Context context = Context(service.world()).with_cancel(call.exchange.stopping());
-  Facts facts{.node = service.node_facts(), .groups = {}, .state = service.monitor().state()};
+  Facts facts{
+      .node = service.outermost().node_facts(), .groups = {}, .state = service.monitor().state()};
   auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
     return disk.space(data_dir);
   };

@@ -9,9 +9,6 @@
 namespace godwit::daemon {
 namespace {
 
-/// Maximum size of a webhook body: 1 MiB, well above the 256 KiB that Amazon SNS can send.
-constexpr Bytes kMaxNotificationBytes = kMiB;
-
 /// Returns the response's JSON entry for a bucket event that was ignored for the reason `why`.
 Json ignored_event(const S3Event& event, const std::string& why) {
   return {{"event", event.name}, {"key", event.keys.front()}, {"why", why}};
@@ -119,6 +116,8 @@ Task<Reply> s3_hook(Call& call) {
   for (const S3Event& event : notification.events) {
     GODWIT_CO_CHECK(classify(group->detect, status.primary, event, classified));
   }
+  std::erase_if(classified.changes,
+                [&](const Change& change) { return !call.service.shard().holds(change.key); });
   const std::size_t queued = classified.changes.size();
   GODWIT_CO_CHECK(group->detector->offer(std::move(classified.changes)));
   co_return Reply{.body = {{"queued", queued}, {"ignored", std::move(classified.ignored)}}};

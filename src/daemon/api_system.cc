@@ -30,14 +30,7 @@ Task<Reply> readyz(Call& call) {
   co_return Reply{.status = ready ? 200U : 503U, .body = std::move(body)};
 }
 
-Task<Reply> role(Call& call) {
-  const auto access = granted_access(call.service, call.exchange.head());
-  const auto& s3 = call.service.config().s3;
-  const std::string new_buckets_in = s3 ? s3->gateway.new_buckets_in : "";
-  co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"},
-                           {"s3", s3.has_value()},
-                           {"new_buckets_in", new_buckets_in}}};
-}
+Task<Reply> role(Call& call) { co_return role_reply(call.service, call.service.config(), call); }
 
 Json s3_traffic_json(const http::Endpoint& address, const gateway::RequestMetrics& counts) {
   std::uint64_t requests = 0;
@@ -122,26 +115,37 @@ Task<Reply> reload_all(Call& call, Handler handler) {
   GODWIT_CO_TRY(Reply merged, co_await handler(call));
   const std::vector<NodeRef> kept = other_nodes(call);
   std::erase_if(nodes, [&](const NodeRef& node) { return std::ranges::count(kept, node) == 0; });
-  for (const NodeRef& node : nodes) {
-    Reply reply = co_await forward_to(call, node);
-    if (reply.body.contains("error")) {
-      const std::string why = reply.body["error"].value("message", "");
-      merged.body["refused"].push_back(
-          {{"key", node.store}, {"why", why}, {"needs_restart", false}});
-    }
-    const std::string prefix = node.store + ": ";
-    for (const Json& key : reply.body["applied"]) {
-      merged.body["applied"].push_back(prefix + key.get<std::string>());
-    }
-    for (Json& refused : reply.body["refused"]) {
-      refused["key"] = prefix + refused.value("key", "");
-      merged.body["refused"].push_back(std::move(refused));
-    }
-  }
+  for (const NodeRef& node : nodes)
+    add_reload_of(node.store, co_await forward_to(call, node), merged);
   co_return merged;
 }
 
 }  // namespace
+
+Reply role_reply(const ApiService& service, const config::Config& config,
+                 const ApiRequest& request) {
+  const auto access = granted_access(service, request.exchange.head());
+  const auto& s3 = config.s3;
+  const std::string new_buckets_in = s3 ? s3->gateway.new_buckets_in : "";
+  return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"},
+                        {"s3", s3.has_value()},
+                        {"new_buckets_in", new_buckets_in}}};
+}
+
+void add_reload_of(const std::string& node, Reply reply, Reply& merged) {
+  if (reply.body.contains("error")) {
+    const std::string why = reply.body["error"].value("message", "");
+    merged.body["refused"].push_back({{"key", node}, {"why", why}, {"needs_restart", false}});
+  }
+  const std::string prefix = node + ": ";
+  for (const Json& key : reply.body["applied"]) {
+    merged.body["applied"].push_back(prefix + key.get<std::string>());
+  }
+  for (Json& refused : reply.body["refused"]) {
+    refused["key"] = prefix + refused.value("key", "");
+    merged.body["refused"].push_back(std::move(refused));
+  }
+}
 
 std::vector<Route> system_routes() {
   const Argument group{.name = "group", .help = "only events of this group"};

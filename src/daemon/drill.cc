@@ -37,8 +37,12 @@ std::string bytes_of(std::uint64_t seed) {
   return bytes;
 }
 
-std::string key_of(WallTime at, std::uint64_t seed) {
-  return fmt::format("{}{}-{:08x}", kDrillPrefix, timestamp(at), seed & 0xFFFFFFFFU);
+/// Returns kDrillPrefix, with a number that places the folder in `shard` if necessary.
+std::string drill_folder_of(const Shard& shard) {
+  std::string folder(kDrillPrefix);
+  const std::string name = folder.substr(0, folder.size() - 1);
+  for (int number = 1; !shard.holds(folder); ++number) folder = fmt::format("{}-{}/", name, number);
+  return folder;
 }
 
 /// When each target applied the test object's write or deletion, or why the target rejected it.
@@ -58,7 +62,8 @@ class Drill {
     const std::uint64_t seed = world_.random();
     bytes_ = bytes_of(seed);
     report_.began = world_.wall_now();
-    report_.key = key_of(report_.began, seed);
+    report_.key = fmt::format("{}{}-{:08x}", drill_folder_of(session.hosting().shard),
+                              timestamp(report_.began), seed & 0xFFFFFFFFU);
     report_.size = kSize;
   }
 
@@ -150,7 +155,7 @@ class Drill {
 
   /// Deletes objects left by interrupted drills.
   asio::awaitable<void> remove_leftovers() {
-    const ListRange range{.prefix = std::string(kDrillPrefix)};
+    const ListRange range{.prefix = std::string(drill_folder_of(session_.hosting().shard))};
     const auto entries = co_await node::list_objects(session_, range, kMaxLeftovers, {});
     if (!entries) co_return;  // the next drill tries again
     for (const ListEntry& entry : *entries) {

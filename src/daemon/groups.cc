@@ -76,8 +76,14 @@ asio::awaitable<void> Groups::open_group(ServedGroup& group) {
   LogSink& log = *config->log;
   warn_if_failed(log, "cannot load earlier events",
                  co_await run_blocking(world_, [&group] { return group.record->load(); }));
-  auto host = std::make_unique<node::Host>(*config);
-  Result<void> opened = co_await host->open(*config);
+  node::Hosting hosting = hosting_;
+  hosting.listen = port_.factory_of(config->name, hosting_.listen);
+  auto host = std::make_unique<node::Host>(*config, std::move(hosting));
+  Result<void> opened;
+  auto find_shards = [&] { return world_.disk().stat(config->data_dir + "/shards"); };
+  if (co_await run_blocking(world_, find_shards))  // the setting has been removed
+    opened = co_await node::check_sharding(Context(world_), *config, 1);
+  if (opened) opened = co_await host->open(*config);
   warn_if_failed(log, "cannot load the last drill report", co_await group.drills->load());
   if (!opened) {
     group.failure = std::move(opened).error();
@@ -146,14 +152,14 @@ Result<void> Groups::prepare(const config::Config& config) {
 
 /// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
 /// because each group protects its own subdirectory.
-asio::awaitable<void> Groups::make_data_dir_private() {
+asio::awaitable<void> make_data_dir_private(World& world, const config::Config& config) {
   std::vector<std::string> own;
-  for (const auto& [name, group] : groups_) own.push_back(group.config->data_dir);
+  for (const ReplicationConfig& group : config.groups) own.push_back(group.data_dir);
   if (own.empty()) co_return;
-  auto protect = [&disk = world_.disk(), &directory = data_dir_, own = std::move(own)] {
+  auto protect = [&disk = world.disk(), &directory = config.node.data_dir, own = std::move(own)] {
     return make_private_directory(disk, directory, own);
   };
-  (void)co_await run_blocking(world_, std::move(protect));
+  (void)co_await run_blocking(world, std::move(protect));
 }
 
 Task<void> Groups::open(const config::Config& config) {
@@ -164,7 +170,8 @@ Task<void> Groups::open(const config::Config& config) {
                 {{"key", key}});
     }
   }
-  co_await make_data_dir_private();
+  GODWIT_CO_CHECK(port_.open(world_, config.groups, log_));
+  co_await make_data_dir_private(world_, config);
   TaskGroup openings(world_.executor());
   for (auto& [name, group] : groups_) openings.spawn(open_group(group));
   co_await openings.join();
@@ -191,6 +198,7 @@ asio::awaitable<std::vector<GroupClosing>> Groups::close(Duration drain) {
     tasks.spawn(close_group(group, drain, closings.back()));
   }
   co_await tasks.join();
+  co_await port_.close();
   co_return closings;
 }
 
@@ -261,6 +269,11 @@ Task<void> Groups::set_remote_stores(ServedGroup& group, const ReplicationConfig
   GODWIT_CO_CHECK(co_await group.host->call(change));
   group.config = std::move(config);
   co_return Result<void>();
+}
+
+Task<void> Groups::renew_nodes(ServedGroup& group, const NodeLink& link) {
+  if (!link.listen.empty()) GODWIT_CO_CHECK(port_.renew(link));
+  co_return co_await group.host->call(node::renew_nodes, link);
 }
 
 Task<void> Groups::set_alerts(ServedGroup& group, const AlertLimits& alerts) {

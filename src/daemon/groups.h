@@ -12,6 +12,7 @@
 #include "daemon/common/line_log.h"
 #include "daemon/drill.h"
 #include "daemon/history.h"
+#include "daemon/shared_port.h"
 #include "node/host.h"
 
 namespace godwit::daemon {
@@ -39,18 +40,20 @@ struct GroupClosing {
   Result<CloseReport> report;
 };
 
+/// Creates `node.data_dir`, or restricts it to its owner. `Groups::open` also does so.
+[[nodiscard]] asio::awaitable<void> make_data_dir_private(World& world,
+                                                          const config::Config& config);
+
 /// Opens and owns all configured groups. Use only on the main event loop. Each group runs
 /// on another event loop, and is reached through its `host`.
 class Groups {
  public:
   /// `world` and `log` must outlive this object.
-  Groups(World& world, LineLog& log, std::shared_ptr<EventHub> events)
-      : world_(world), log_(log), events_(std::move(events)) {}
+  Groups(World& world, LineLog& log, std::shared_ptr<EventHub> events, node::Hosting hosting = {})
+      : world_(world), log_(log), events_(std::move(events)), hosting_(std::move(hosting)) {}
 
   /// Lists the configured groups as "not open yet". Call first. Errors: those of `check_places`.
   [[nodiscard]] Result<void> prepare(const config::Config& config);
-  /// Creates `node.data_dir`, or restricts it to its owner. `open` also does so.
-  [[nodiscard]] asio::awaitable<void> make_data_dir_private();
   /// Opens all groups concurrently. Logs the groups that fail and serves the rest.
   /// Errors: if no group opens, the error of the first group by name.
   [[nodiscard]] Task<void> open(const config::Config& config);
@@ -75,6 +78,8 @@ class Groups {
   /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
   [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group,
                                                     const ReplicationConfig& wanted);
+  /// Renews the token and the certificate for other nodes, but leaves `config` unchanged.
+  [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& link);
   [[nodiscard]] static Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 
   /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
@@ -91,6 +96,8 @@ class Groups {
   World& world_;
   LineLog& log_;
   std::shared_ptr<EventHub> events_;
+  const node::Hosting hosting_;
+  SharedPort port_;
   std::map<std::string, ServedGroup> groups_;
   std::string data_dir_;  ///< parent of the groups' data directories
 };

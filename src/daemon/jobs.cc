@@ -107,7 +107,10 @@ Result<void> Jobs::check_start(const JobRequest& request) const {
 Result<std::uint64_t> Jobs::start(ServedGroup& group, const JobRequest& request) {
   GODWIT_CHECK(check_start(request));
   erase_old_jobs();
-  const std::uint64_t number = ++last_number_;
+  const std::uint64_t number = request.number == 0 ? last_number_ + 1 : request.number;
+  if (number <= last_number_)
+    return fail(Code::precondition_failed, fmt::format("the job number {} is taken", number));
+  last_number_ = number;
   Job& job = jobs_[number];
   job.request = request;
   job.began = world_.wall_now();

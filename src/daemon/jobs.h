@@ -32,6 +32,7 @@ struct JobRequest {
   Extra extra = Extra::keep;
   std::optional<std::uint64_t> max_delete;   ///< see RepairOptions
   Duration timeout = std::chrono::hours(1);  ///< for a drill, `DrillOptions::timeout`
+  std::uint64_t number = 0;                  ///< 0: the next free number
 };
 
 /// Runs long operations on groups and keeps their reports. Use only on the main event loop.

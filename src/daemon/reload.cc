@@ -233,7 +233,7 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
                                   (running.certificate_file == wanted.nodes.certificate_file &&
                                    running.key_file == wanted.nodes.key_file);
   if (!is_same_port || !keeps_client_files) co_return;
-  const auto renewed = co_await perform(group.host->call(node::renew_nodes, wanted.nodes));
+  const auto renewed = co_await perform(running_.groups.renew_nodes(group, wanted.nodes));
   if (renewed && !is_dry_run_) {  // links to nodes that are added later need the new token too
     auto config = std::make_shared<ReplicationConfig>(*group.config);
     config->nodes = wanted.nodes;

@@ -71,15 +71,24 @@ S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, Log
   gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
 }
 
-Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config) {
-  GODWIT_CO_TRY(const config::ListenAt at, config::parse_listen(config.listen));
-  const http::ServerOptions options{.address = at.address,
-                                    .port = at.port,
-                                    .max_connections = config.max_connections,
-                                    .certificate_file = config.certificate_file,
-                                    .key_file = config.key_file};
+Result<http::ServerOptions> port_options_of(const config::S3Config& config) {
+  GODWIT_TRY(const config::ListenAt at, config::parse_listen(config.listen));
+  return http::ServerOptions{.address = at.address,
+                             .port = at.port,
+                             .max_connections = config.max_connections,
+                             .certificate_file = config.certificate_file,
+                             .key_file = config.key_file};
+}
+
+Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config,
+                                        const Embedding& embedding) {
+  GODWIT_CO_TRY(const http::ServerOptions options, port_options_of(config));
   const auto start = [&]() -> Result<http::Endpoint> {
-    GODWIT_CHECK(gateway_->listen(options));
+    if (const Shard& own = embedding.hosting.shard; !own.is_whole()) {
+      other_shards_ = embedding.reach_shards(engine_.world());
+      GODWIT_CHECK(gateway_->join_shards(own, *other_shards_, embedding.shards));
+    }
+    GODWIT_CHECK(gateway_->listen(options, embedding.s3));
     if (adopted_) {
       importer_.emplace(engine_.world(), gateway_->registry(), adopted_->store, adopted_->spec,
                         adopted_->ca_file);
@@ -150,6 +159,7 @@ Task<void> S3Endpoint::stop_gateway(Duration grace) {
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(engine_.world())));
   importer_.reset();
   gateway_.reset();
+  if (const auto transport = std::move(other_shards_)) co_return co_await transport->close();
   co_return Result<void>();
 }
 

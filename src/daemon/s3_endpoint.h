@@ -4,6 +4,7 @@
 
 #include "config/config.h"
 #include "daemon/common/access_log.h"
+#include "daemon/embedding.h"
 #include "daemon/groups.h"
 #include "daemon/node_state.h"
 #include "gateway/bucket_importer.h"
@@ -19,6 +20,9 @@ struct AdoptedService {
   std::string ca_file;
 };
 
+/// Returns the options of the port for S3 clients. Errors: invalid_argument for the address.
+[[nodiscard]] Result<http::ServerOptions> port_options_of(const config::S3Config& config);
+
 /// Runs the S3 gateway (src/gateway) on the event loop of the groups that have buckets.
 /// Use only on the main event loop.
 class S3Endpoint {
@@ -29,7 +33,8 @@ class S3Endpoint {
   S3Endpoint(S3Endpoint&&) = delete;
 
   /// Starts listening. Errors: see `http::listen`.
-  [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config);
+  [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config,
+                                            const Embedding& embedding);
   /// Returns the address for clients. If the endpoint listens on all addresses, the host is that
   /// of this node in [nodes], if any. REQUIRES: `listen` has succeeded.
   [[nodiscard]] const http::Endpoint& address() const { return address_; }
@@ -57,7 +62,8 @@ class S3Endpoint {
 
   node::Engine engine_;
   http::Endpoint address_;
-  std::optional<gateway::Gateway> gateway_;  ///< used and destroyed on the gateway's thread
+  std::unique_ptr<http::Transport> other_shards_;  ///< like `gateway_`; null without shards
+  std::optional<gateway::Gateway> gateway_;        ///< used and destroyed on the gateway's thread
   std::optional<AdoptedService> adopted_;
   std::optional<gateway::BucketImporter> importer_;  ///< like `gateway_`; present with `adopted_`
   Imports imports_;                                  ///< used on the gateway's thread

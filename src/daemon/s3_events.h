@@ -4,10 +4,14 @@
 #include <string_view>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/result.h"
 
 // Parses S3 bucket event notifications, which are untrusted input. Does no I/O.
 namespace godwit::daemon {
+
+/// Maximum size of a webhook body, well above the 256 KiB that Amazon SNS can send.
+inline constexpr Bytes kMaxNotificationBytes = kMiB;
 
 /// One event about an object.
 struct S3Event {

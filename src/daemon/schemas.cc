@@ -25,7 +25,7 @@ std::vector<Schema> system_schemas() {
       derive(shape_of_error(Error(Code::not_found, ""))),
       {"Readiness",
        {{"ready", "boolean"},
-        {"groups", "{open|no_store|no_primary|no_quorum|opening|not_served}"}}},
+        {"groups", "{open|some_shards|no_store|no_primary|no_quorum|opening|not_served}"}}},
       {"Role",
        {{"role", "read|operate"},
         {"s3", "boolean", "true if this daemon has an S3 endpoint"},
@@ -65,7 +65,13 @@ std::vector<Schema> group_schemas() {
   return {
       {"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
       derive(shape_of_unopened("", std::nullopt)),
-      derive(shape_of(GroupStatus(), ReplicationConfig(), "", Json())),
+      derive(shape_of(GroupStatus(), ReplicationConfig(), "", Json())
+                 .with({{"shards", only_if(false, JsonValue(Json(), "[Shard]")),
+                         "by index; only with shards or a region of several nodes"}})),
+      {"Shard",
+       {{"owner", "string", "the node in this region; empty if there is none"},
+        {"primary", "string", "empty if unknown"},
+        {"epoch", "integer"}}},
       derive(Refusal()),
       derive(FailoverHold()),
       derive(shape_of(LastMove())),

@@ -51,17 +51,21 @@ asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSo
 
 }  // namespace
 
-Service::Service(World& world, config::Config config, Reader reader, std::ostream& log)
+Service::Service(World& world, config::Config config, Reader reader, std::ostream& log,
+                 Embedding embedding)
     : ApiService(world, config, log),
       config_(std::move(config)),
       reader_(std::move(reader)),
-      groups_(world, log_, events_),
+      embedding_(std::move(embedding)),
+      groups_(world, log_, events_, embedding_.hosting),
       jobs_(world),
       helpers_(world.executor()),
-      background_(world.executor()) {}
+      background_(world.executor()) {
+  if (!shard().is_whole()) log_.set_shard(shard().index);
+}
 
 Result<void> Service::listen_and_list_groups() {
-  GODWIT_CHECK(listen());
+  GODWIT_CHECK(listen(embedding_.api));
   // List the groups before the first request, which would otherwise find nothing amiss.
   return groups_.prepare(config_);
 }
@@ -76,41 +80,43 @@ std::string Service::hook_secret(const ApiRequest& request) {
   return group == groups_.all().end() ? "" : group->second.detect.hook_secret;
 }
 
-/// Listens with the token in `data_dir`, which is created if necessary. Without a token, any local
-/// user could bypass the S3 access keys through the API.
-Task<void> Service::listen_with_generated_token() {
-  const std::string path = config::generated_token_path(config_.node);
-  Disk& disk = world_.disk();
+Task<void> listen_with_token(ApiService& service, config::Config& config,
+                             std::function<Result<void>()> listen) {
+  if (!config.s3) co_return listen();
+  World& world = service.world();
+  const std::string path = config::generated_token_path(config.node);
+  Disk& disk = world.disk();
   auto read = [&] { return read_secret_if_there(disk, path, kKiB); };
-  GODWIT_CO_TRY(const auto saved, co_await run_blocking(world_, std::move(read)));
-  std::string& token = config_.api.generated_token;
+  GODWIT_CO_TRY(const auto saved, co_await run_blocking(world, std::move(read)));
+  std::string& token = config.api.generated_token;
   token = http::first_token(saved.value_or(""));
   const bool is_new = token.empty();
-  if (is_new) token = new_secret(world_, 32);
-  GODWIT_CO_CHECK(listen_and_list_groups());
-  if (config_.api.operate_token.empty()) {
-    log_.write(LogLevel::info, "the API requires the generated token", {{"file", path}});
+  if (is_new) token = new_secret(world, 32);
+  GODWIT_CO_CHECK(listen());
+  if (config.api.operate_token.empty()) {
+    service.log().write(LogLevel::info, "the API requires the generated token", {{"file", path}});
   }
   if (!is_new) co_return Result<void>();
-  co_await groups_.make_data_dir_private();
+  co_await make_data_dir_private(world, config);
   auto save = [&] {
     return replace_file(disk, path, as_bytes(token + "\n"), godwit::Access::owner_only);
   };
-  auto file = co_await run_blocking(world_, std::move(save));
+  auto file = co_await run_blocking(world, std::move(save));
   if (!file) co_return fail(std::move(file).error().with_context("data_dir"));
   co_return Result<void>();
 }
 
 Task<void> Service::open() {
   GODWIT_CO_CHECK(co_await open_access_log());
-  if (config_.s3) {
-    GODWIT_CO_CHECK(co_await listen_with_generated_token());
-  } else {
+  if (embedding_.front != nullptr) {
     GODWIT_CO_CHECK(listen_and_list_groups());
+  } else {
+    GODWIT_CO_CHECK(
+        co_await listen_with_token(*this, config_, [this] { return listen_and_list_groups(); }));
+    background_.spawn(access_log_loop(drained_.token()));
+    log_.write(LogLevel::info, "listening",
+               {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   }
-  background_.spawn(access_log_loop(drained_.token()));
-  log_.write(LogLevel::info, "listening",
-             {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   start_webhooks();
   co_await monitor_.check_certificates();
   GODWIT_CO_CHECK(co_await groups_.open(config_));
@@ -119,16 +125,17 @@ Task<void> Service::open() {
   ready_ = true;
   helpers_.spawn(history_loop());
   helpers_.spawn(monitor_.run(Context(world_).with_cancel(closing_.token()), s3_.get()));
-  background_.spawn(warn_of_exposure());
+  if (shard().index == 0) background_.spawn(warn_of_exposure());
   co_return Result<void>();
 }
 
 Task<void> Service::open_s3() {
   const config::S3Config& config = *config_.s3;
-  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_, access_log_);
-  auto at = co_await s3_->listen(config);
+  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_, outermost().access_log());
+  auto at = co_await s3_->listen(config, embedding_);
   if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
-  log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
+  if (embedding_.front == nullptr)
+    log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
   background_.spawn(upload_expiry_loop());
   co_return Result<void>();
 }
@@ -191,13 +198,12 @@ asio::awaitable<void> Service::close() {
   closing_.cancel();
   co_await helpers_.join();
   if (webhook_client_) (void)co_await webhook_client_->close();
+  const Duration drain = embedding_.hosting.limit_drain(config_.node.drain_timeout);
   TaskGroup stopping(world_.executor());
   // Keep connections open while targets catch up, so that waiting clients still get their result.
   CancelSource server_stopped;
-  stopping.spawn(
-      stop_server(server_.get(), config_.node.drain_timeout + 2 * kGrace, server_stopped));
+  stopping.spawn(stop_server(server_.get(), drain + 2 * kGrace, server_stopped));
   const MonoTime begun = world_.mono_now();
-  const Duration drain = config_.node.drain_timeout;
   const Duration grace = std::max(drain, kGrace);
   if (s3_) co_await s3_->close(grace);
   (void)co_await world_.sleep_until(begun + grace, server_stopped.token());
@@ -207,7 +213,13 @@ asio::awaitable<void> Service::close() {
   // Closing the groups also ends the HTTP requests that are still waiting for a store.
   const std::vector<GroupClosing> closings = co_await groups_.close(left);
   co_await stopping.join();
-  for (const GroupClosing& closing : closings) log_closing(log_, closing);
+  for (const GroupClosing& closing : closings) {
+    if (closing.report && embedding_.hosting.has_successor()) {
+      log_.line(LogLevel::info, "the shard is left to its next owner", closing.name, {});
+    } else {
+      log_closing(log_, closing);
+    }
+  }
   co_await jobs_.join();
   drained_.cancel();
   co_await background_.join();
@@ -235,7 +247,7 @@ Task<ReloadReport> Service::reload(ReloadMode mode) {
   if (mode == ReloadMode::dry_run) co_return report;
   co_await monitor_.check_certificates(report.applied);
   co_await monitor_.check_secret(s3_.get());
-  finish_reload(report);
+  if (embedding_.front == nullptr) finish_reload(report);
   co_return report;
 }
 

@@ -29,7 +29,8 @@ class Service final : public ApiService {
   /// Rereads the config for a reload.
   using Reader = std::function<Result<config::Config>()>;
 
-  Service(World& world, config::Config config, Reader reader, std::ostream& log);
+  Service(World& world, config::Config config, Reader reader, std::ostream& log,
+          Embedding embedding = {});
 
   /// Starts the API, then opens all groups. The API reports "not ready" until then. Call `close`
   /// even after a failure. Errors: port in use, a public address without a token, and the errors of
@@ -49,6 +50,11 @@ class Service final : public ApiService {
   [[nodiscard]] Task<Reply> handle(std::size_t route, ApiRequest request) override;
   [[nodiscard]] std::string hook_secret(const ApiRequest& request) override;
 
+  /// Returns the service whose API the clients reach: the front of a shard, or else this one.
+  [[nodiscard]] ApiService& outermost() {
+    return embedding_.front != nullptr ? *embedding_.front : *this;
+  }
+  [[nodiscard]] const Shard& shard() const { return embedding_.hosting.shard; }
   [[nodiscard]] Groups& groups() { return groups_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   [[nodiscard]] NodeMonitor& monitor() { return monitor_; }
@@ -60,7 +66,6 @@ class Service final : public ApiService {
 
  private:
   [[nodiscard]] Result<void> listen_and_list_groups();
-  [[nodiscard]] Task<void> listen_with_generated_token();
   [[nodiscard]] Task<void> open_s3();
   [[nodiscard]] asio::awaitable<void> upload_expiry_loop();
   [[nodiscard]] asio::awaitable<void> warn_of_exposure();
@@ -69,6 +74,7 @@ class Service final : public ApiService {
 
   config::Config config_;
   Reader reader_;
+  const Embedding embedding_;
   Groups groups_;
   Jobs jobs_;
   NodeMonitor monitor_{world_, config_, groups_, log_};
@@ -82,6 +88,16 @@ class Service final : public ApiService {
   TaskGroup background_;  ///< unlike `helpers_`, joined only after the groups are closed
   bool ready_ = false;
 };
+
+/// Calls `listen`. With [s3], first sets the API token from `data_dir`, which is created if
+/// necessary. Without a token, any local user could bypass the S3 access keys through the API.
+[[nodiscard]] Task<void> listen_with_token(ApiService& service, config::Config& config,
+                                           std::function<Result<void>()> listen);
+/// Returns the response of /api/v1/role.
+[[nodiscard]] Reply role_reply(const ApiService& service, const config::Config& config,
+                               const ApiRequest& request);
+/// Adds the response of `node` to a reload to `merged`, with each key as "NODE: KEY".
+void add_reload_of(const std::string& node, Reply reply, Reply& merged);
 
 /// Returns the group that the request's path names. Errors: those of `Groups::find`.
 [[nodiscard]] inline Result<ServedGroup*> find_group(const Call& call) {

@@ -99,9 +99,10 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
 
 TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
   group = "health_check_interval = \"50ms\"\n";
-  targets = R"({ store = "b", retry_delay = "10ms" })";
+  targets = R"({ store = "b" })";
   write("b", "no directory");
   config::Config config = read_config().value();
+  config.groups.at(0).targets.at(0).retry_delay = std::chrono::milliseconds(10);
   config.groups.at(0).targets.at(0).max_retry_delay = std::chrono::milliseconds(50);
   ASSERT_TRUE(try_open(std::move(config)));
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);

@@ -212,11 +212,15 @@ Result<std::string> read_cluster_secret(const std::string& path) {
                   .with_hint("restore the file cluster_secret from your backup"));
 }
 
-Result<std::vector<node::CatalogHome>> catalog_homes(World& world, const ReplicationConfig& group) {
+Result<std::vector<node::CatalogHome>> catalog_homes(World& world, const ReplicationConfig& group,
+                                                     std::uint32_t shards) {
   GODWIT_TRY(const node::Plan plan, node::make_plan(group));
   std::vector<node::CatalogHome> homes;
   for (const node::Member& member : plan.members) {
-    homes.push_back(node::home_of(world, plan.data_dir, group.name, member));
+    for (Shard shard{.count = shards}; shard.index < shards; ++shard.index) {
+      homes.push_back(
+          node::home_of(world, plan.data_dir + shard.path(), group.name, member, {.shard = shard}));
+    }
   }
   return homes;
 }

@@ -52,7 +52,8 @@ struct Recovery {
 
 /// Returns the configured places of the catalogs of this node's stores in `group`.
 [[nodiscard]] Result<std::vector<node::CatalogHome>> catalog_homes(World& world,
-                                                                   const ReplicationConfig& group);
+                                                                   const ReplicationConfig& group,
+                                                                   std::uint32_t shards);
 
 /// The dry run of adopting an S3 service.
 using gateway::plan_imports;

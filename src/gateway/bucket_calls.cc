@@ -4,6 +4,7 @@
 #include "base/timestamp.h"
 #include "base/utf8.h"
 #include "gateway/call.h"
+#include "gateway/other_shards.h"
 #include "gateway/version_calls.h"
 #include "http/url.h"
 
@@ -94,6 +95,7 @@ Reply list_buckets(const Call& call) {
   const std::string& region = call.config.region;
   const bool is_this_region = request.parameter("bucket-region").value_or(region) == region;
   GODWIT_CO_TRY(std::vector<BucketInfo> buckets, co_await call.buckets.all(call.id));
+  if (call.shards != nullptr) GODWIT_CO_CHECK(co_await call.shards->add_buckets(buckets));
   std::erase_if(buckets, [&](const BucketInfo& bucket) {
     return !is_this_region || bucket.name <= query.after ||
            !bucket.name.starts_with(query.prefix) ||

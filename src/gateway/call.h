@@ -20,6 +20,8 @@ namespace godwit::gateway {
 
 using objects::Object;  // hides the library type godwit::Object
 
+class OtherShards;
+
 /// The state of a request that has been authenticated and authorized for its bucket.
 struct Call {
   World& world;
@@ -37,6 +39,7 @@ struct Call {
   /// The settings as of the start of the request, or null if the bucket has no record.
   const BucketSettings* settings = nullptr;
   ClientOrigin origin = {};
+  const OtherShards* shards = nullptr;  ///< null unless the group has several shards
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
   bool may_be_local = false;  ///< see `may_read_locally`

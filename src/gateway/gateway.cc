@@ -27,12 +27,15 @@ http::Login failed_login(const S3Error& error) {
 }
 
 /// Rejects an unsigned request unless its bucket has public content.
-S3Result<void> check_anonymous(const Config& config, const std::string& bucket,
+S3Result<void> check_anonymous(Registry& registry, const std::string& bucket,
                                const BucketSettings* settings) {
   if (settings != nullptr && settings->admits_anonymous()) return {};
+  const Config& config = registry.config();
+  // The record of a bucket that this node has just created is still on its way.
+  const bool is_new = registry.buckets().is_known(bucket) && !registry.buckets().is_current(bucket);
   // A folder without a record counts as absent, because finding the folder would cost a listing.
   const bool is_folder = !config.new_buckets_in.empty() && !config.buckets.contains(bucket);
-  if (settings == nullptr && !bucket.empty() && is_folder) {
+  if (settings == nullptr && !bucket.empty() && is_folder && !is_new) {
     return refuse(kNoSuchBucket, "the request is not signed, and there is no such public bucket");
   }
   return refuse(kAccessDenied, "the request is not signed");
@@ -49,7 +52,22 @@ std::string_view health_check_of(const http::RequestHead& head) {
                                                                                           : "";
 }
 
+std::string new_request_id(World& world) {
+  const std::uint64_t number = world.random();
+  return to_hex(std::as_bytes(std::span(&number, 1)));
+}
+
 }  // namespace
+
+http::ServerResponse error_response(World& world, const S3Error& error, const std::string& id) {
+  http::ServerResponse response = new_response(world, id, error.code.status);
+  if (error.code.status == kUnavailable.status) response.headers.add("Retry-After", "1");
+  return with_document(std::move(response), error_document(error, id));
+}
+
+http::ServerResponse refusal_response(World& world, unsigned status, const std::string& why) {
+  return error_response(world, {code_of_status(status), why}, new_request_id(world));
+}
 
 /// What is known about a request before its operation starts.
 struct Gateway::Visitor {
@@ -75,16 +93,23 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
       authenticator_(registry_.keys().usable()),
       admission_(world) {}
 
-Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& make_server) {
+Result<void> Gateway::join_shards(Shard own, http::Transport& transport,
+                                  const http::ServerFactory& make_server) {
+  shards_ = std::make_unique<OtherShards>(own, transport, registry_,
+                                          std::bind_front(&Gateway::open_source_for, this));
+  GODWIT_TRY(shard_server_,
+             make_server(world_, {}, std::bind_front(&OtherShards::answer, shards_.get())));
+  return {};
+}
+
+Result<void> Gateway::listen(http::ServerOptions options, const http::ServerFactory& make_server) {
   listener_.has_tls = !options.certificate_file.empty();
   for (const std::string& text : registry_.config().trusted_proxies) {
     if (const auto proxies = Network::parse(text)) listener_.trusted_proxies.push_back(*proxies);
   }
   options.log = &log_;
   options.name = "s3";
-  options.refuse = [this](unsigned status, const std::string& why) {
-    return error_response({code_of_status(status), why}, new_request_id());
-  };
+  options.refuse = std::bind_front(refusal_response, std::ref(world_));
   GODWIT_TRY(server_, make_server(world_, std::move(options),
                                   [this](http::Exchange& exchange) { return handle(exchange); }));
   registry_.start();
@@ -107,6 +132,7 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
   });
   set_forwarded_handler(nullptr);
   co_await server_->stop(grace);
+  if (shard_server_) co_await shard_server_->stop(grace);
   const Context unlimited(world_);
   std::ignore = co_await forwarded_ended_.wait_until(unlimited, [this] { return forwarded_ == 0; });
   (void)co_await grace_timer.stop();
@@ -120,7 +146,7 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   const MonoTime begun = world_.mono_now();
   const http::RequestHead& head = exchange.head();
   AccessRecord record{
-      .time = world_.wall_now(), .request_id = new_request_id(), .address = head.peer};
+      .time = world_.wall_now(), .request_id = new_request_id(world_), .address = head.peer};
   http::Headers headers;
   S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers);
   co_await respond(exchange, std::move(reply), record, headers);
@@ -157,7 +183,7 @@ asio::awaitable<void> Gateway::respond(http::Exchange& exchange,
   if (!reply) {
     record.error = reply.error().code.name;
     cause = reply.error().to_error().to_string();
-    reply = error_response(reply.error(), record.request_id);
+    reply = error_response(world_, reply.error(), record.request_id);
     for (const auto& [name, value] : headers.fields()) reply->headers.add(name, value);
   }
   record.status = reply->status;
@@ -227,12 +253,14 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
                             http::Headers& headers) {
   S3Result<void> admitted = co_await identify(exchange, visitor);
   const Request& request = visitor.request;
+  if (admitted && shards_ && !request.bucket.empty() && !shards_->own().holds(request.bucket))
+    co_return refuse(kUnavailable, "the request has reached the wrong shard: check its host name");
   const auto settings = co_await registry_.buckets().settings(request.bucket);
   visitor.settings = settings.value_or(nullptr);
   const bool has_cors_rule = add_cors_headers(visitor.settings.get(), request, headers);
   if (admitted && settings && is_anonymous(*visitor.authenticated.key)) {
     if (request.method != "OPTIONS") {
-      admitted = check_anonymous(registry_.config(), request.bucket, visitor.settings.get());
+      admitted = check_anonymous(registry_, request.bucket, visitor.settings.get());
     } else if (!has_cors_rule) {
       admitted = std::unexpected(preflight_error(request));
     }
@@ -289,7 +317,8 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
             record,
             headers,
             visitor.settings.get(),
-            forwarded != nullptr ? forwarded->origin : listener_.origin_of(exchange.head())};
+            forwarded != nullptr ? forwarded->origin : listener_.origin_of(exchange.head()),
+            shards_.get()};
   if (forwarded == nullptr) co_return co_await execute(call, *route, visitor);
 
   GODWIT_CO_TRY(const std::string view, co_await view_of(call));
@@ -324,15 +353,28 @@ Reply Gateway::execute(Call& call, const Route& route, const Visitor& visitor) {
   co_return reply;
 }
 
-http::ServerResponse Gateway::error_response(const S3Error& error, const std::string& id) {
-  http::ServerResponse response = new_response(world_, id, error.code.status);
-  if (error.code.status == kUnavailable.status) response.headers.add("Retry-After", "1");
-  return with_document(std::move(response), error_document(error, id));
-}
-
-std::string Gateway::new_request_id() {
-  const std::uint64_t number = world_.random();
-  return to_hex(std::as_bytes(std::span(&number, 1)));
+/// Opens the source of a copy whose destination is in another shard.
+S3Task<OpenSource> Gateway::open_source_for(ForwardedExchange& exchange,
+                                            std::optional<ByteRange> range,
+                                            http::Headers& headers) {
+  Visitor visitor;
+  GODWIT_CO_CHECK(co_await identify(exchange, visitor));
+  Payload unused(world_, exchange);
+  AccessRecord record{.request_id = exchange.request().request_id};
+  Call call{world_,
+            registry_.config(),
+            registry_.buckets(),
+            uploads_,
+            admission_,
+            exchange,
+            record.request_id,
+            visitor.request,
+            *visitor.authenticated.key,
+            unused,
+            record,
+            headers};
+  call.origin = exchange.request().origin;
+  co_return co_await open_copy_source(call, range);
 }
 
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.

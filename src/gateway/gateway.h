@@ -8,11 +8,19 @@
 #include "gateway/call.h"
 #include "gateway/client_origin.h"
 #include "gateway/forwarder.h"
+#include "gateway/other_shards.h"
 #include "godwit/log.h"
 #include "objects/expiry.h"
 #include "objects/registry.h"
 
 namespace godwit::gateway {
+
+/// Returns the response for `error` in the request `id`.
+[[nodiscard]] http::ServerResponse error_response(World& world, const S3Error& error,
+                                                  const std::string& id);
+/// Returns the response for an error of the HTTP server itself; see `http::ServerOptions::refuse`.
+[[nodiscard]] http::ServerResponse refusal_response(World& world, unsigned status,
+                                                    const std::string& why);
 
 /// Serves the S3 API on top of replication groups. Requests run as coroutines, and each body
 /// streams to or from one store. Unsupported features return NotImplemented.
@@ -21,16 +29,17 @@ namespace godwit::gateway {
 /// destroying the gateway.
 class Gateway {
  public:
-  /// Creates the HTTP server, like http::listen. Tests supply a server without sockets.
-  using ServerFactory = std::function<decltype(http::listen)>;
-
   /// `groups` are the open replication groups in `config`. They and `log` must outlive the gateway.
   Gateway(World& world, Config config, Groups groups, LogSink& log);
   Gateway(Gateway&&) = delete;
 
+  /// Makes this gateway serve only the buckets of `own`, and answer the other shards on a server
+  /// from `make_server`. Call before `listen`. See OtherShards for `transport`.
+  [[nodiscard]] Result<void> join_shards(Shard own, http::Transport& transport,
+                                         const http::ServerFactory& make_server);
   /// Starts the server. Call once. Errors: see `http::listen`.
   [[nodiscard]] Result<void> listen(http::ServerOptions options,
-                                    const ServerFactory& make_server = http::listen);
+                                    const http::ServerFactory& make_server = http::listen);
   /// REQUIRES: `listen` has succeeded.
   [[nodiscard]] http::Server& server() { return *server_; }
   /// Returns the buckets and access keys. Changes apply to subsequent requests.
@@ -63,8 +72,9 @@ class Gateway {
   [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers,
                             Forwarded* forwarded = nullptr);
   [[nodiscard]] Reply execute(Call& call, const Route& route, const Visitor& visitor);
-  [[nodiscard]] http::ServerResponse error_response(const S3Error& error, const std::string& id);
-  [[nodiscard]] std::string new_request_id();
+  [[nodiscard]] S3Task<OpenSource> open_source_for(ForwardedExchange& exchange,
+                                                   std::optional<ByteRange> range,
+                                                   http::Headers& headers);
   void log_request(const http::RequestHead& head, const AccessRecord& record,
                    const std::string& cause);
   void count(const AccessRecord& record);
@@ -87,6 +97,8 @@ class Gateway {
   std::function<void(const AccessRecord&)> observer_;
   std::function<bool()> is_ready_;
   std::unique_ptr<http::Server> server_;
+  std::unique_ptr<OtherShards> shards_;
+  std::unique_ptr<http::Server> shard_server_;
 };
 
 }  // namespace godwit::gateway

@@ -39,6 +39,8 @@ struct GroupOptions {
   std::string group;
   std::string region;    ///< this node's region; if empty, the region of the first store
   std::string data_dir;  ///< the directory of the catalogs
+  /// Another node may open the catalogs next, so no state may depend on `data_dir`.
+  bool is_shared = false;
   Topology topology = Topology::multi_primary;
   std::string primary = {};  ///< primary_replica: the initial primary; empty if unknown
   /// primary_replica: the primary that the configuration names, to which other programs may write.

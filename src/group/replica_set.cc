@@ -91,7 +91,8 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .detection = options_.detection,
       .keep_versions = options_.keep_versions,
       .scrub_interval = options_.scrub_interval,
-      .is_configured_primary = store.name == options_.configured_primary};
+      .is_configured_primary = store.name == options_.configured_primary,
+      .is_shared = options_.is_shared};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));

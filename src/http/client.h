@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "http/transport.h"
@@ -13,6 +14,8 @@ struct ClientOptions {
   /// Maximum connections per host in each of two quotas (`Lane`). More requests wait in FIFO order.
   std::size_t connections_per_host = 256;
   TlsOptions tls;  ///< default for requests without their own TLS options
+  /// If set, is called immediately before each write of a request, which fails unless it is true.
+  std::function<bool()> may_send = {};
 };
 
 /// Cumulative counters of a client.

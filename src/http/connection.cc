@@ -71,6 +71,7 @@ Error Lease::explain(std::string_view doing, const error_code& error) const {
   return failure;
 }
 
+const ClientOptions& Lease::options() const { return pool_->options(); }
 ClientStats& Lease::stats() const { return pool_->stats(); }
 World& Lease::world() const { return pool_->world(); }
 

@@ -71,6 +71,7 @@ class Lease {
   void keep() { keep_ = true; }
   /// Converts a socket error to an `Error`, or returns the reason for an earlier abort.
   [[nodiscard]] Error explain(std::string_view doing, const boost::system::error_code& error) const;
+  [[nodiscard]] const ClientOptions& options() const;
   [[nodiscard]] ClientStats& stats() const;
   [[nodiscard]] World& world() const;
 

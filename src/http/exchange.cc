@@ -179,6 +179,10 @@ std::unexpected<Error> ClientExchange::ended_early(Bytes got) {
 }
 
 Task<void> ClientExchange::write(ByteSpan bytes) {
+  if (const auto& may_send = lease_.options().may_send; may_send && !may_send()) {
+    sent_completely_ = false;
+    co_return source_failed(Error(Code::unavailable, "this node no longer owns the shard"));
+  }
   lease_.extend(context_.deadline());
   error_code error;
   co_await lease_->stream->write(bytes, error);

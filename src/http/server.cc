@@ -287,6 +287,15 @@ asio::awaitable<void> AsioServer::stop(Duration grace) {
 
 }  // namespace
 
+Task<void> send_to_end(Exchange& exchange, Body& body, Bytes size) {
+  std::vector<std::byte> buffer(std::clamp<Bytes>(size, 1, 256 * kKiB));
+  while (true) {
+    GODWIT_CO_TRY(const std::size_t count, co_await body.read(buffer));
+    if (count == 0) co_return co_await exchange.end();
+    GODWIT_CO_CHECK(co_await exchange.send(ByteSpan(buffer.data(), count)));
+  }
+}
+
 std::string http_date(WallTime time) { return format_time("%a, %d %b %Y %H:%M:%S GMT", time); }
 
 Result<std::unique_ptr<Server>> listen(World& world, ServerOptions options, Handler handler) {

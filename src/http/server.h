@@ -123,6 +123,13 @@ class Server {
 [[nodiscard]] Result<std::unique_ptr<Server>> listen(World& world, ServerOptions options,
                                                      Handler handler);
 
+/// Creates a server, like `listen`. Tests and `Inlet` supply servers without sockets.
+using ServerFactory = std::function<decltype(listen)>;
+
+/// Sends the rest of `body`, which has about `size` bytes, and completes the streamed response.
+/// Errors: those of the body and of the exchange.
+[[nodiscard]] Task<void> send_to_end(Exchange& exchange, Body& body, Bytes size);
+
 /// Formats a time for HTTP headers: "Sat, 21 Nov 2026 05:31:10 GMT".
 [[nodiscard]] std::string http_date(WallTime time);
 

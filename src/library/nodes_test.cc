@@ -338,7 +338,8 @@ TEST_F(Nodes, a_token_is_rotated_during_writes) {
   const Node fra1 = start("fra1");
   ASSERT_TRUE(eventually(
       [&] { return token_is_rejected(fra1, "sgp1") && token_is_rejected(fra1, "nyc3"); }));
-  EXPECT_EQ(read(fra1, "a"), "not_found") << "the old token is still accepted";
+  EXPECT_TRUE(eventually([&] { return read(fra1, "a") == "not_found"; }))
+      << "the old token is still accepted";
 }
 
 TEST_F(Nodes, a_certificate_and_its_ca_are_reloaded_from_their_files) {

@@ -61,7 +61,8 @@ Task<void> add_target(Session& session, const ReplicaTarget& target) {
       leaving && (*leaving)->replica->store().identity().url == store->identity().url;
   if (is_same && session.membership().keep(target.name)) co_return co_await store->close();
   const group::GroupOptions& options = session.stores().options();
-  session.catalogs().place(home_of(session.world(), options.data_dir, options.group, member));
+  session.catalogs().place(
+      home_of(session.world(), options.data_dir, options.group, member, session.hosting()));
   group::ReplicaStore replica{target.name, target.region, std::move(store)};
   GODWIT_CO_CHECK(co_await group->add_target(context, std::move(replica), role_of(target)));
   GODWIT_CO_TRY(const group::Member* const added, session.stores().replicas().find(target.name));

@@ -123,6 +123,27 @@ Result<std::unique_ptr<PostgresDatabase>> open_remote(const CatalogHome& home,
   return database;
 }
 
+Result<void> mark_as_replaced(PostgresDatabase::Options options) {
+  ++options.claim.token;
+  GODWIT_TRY(const auto database, PostgresDatabase::open(options));
+  return put_row(*database, catalog::kReplacedKey, "");
+}
+
+/// Takes the catalog over. A receipt can vouch only for this node's own last tenure, so the
+/// database must not lose commits. The store's marker still reveals a restored database.
+Result<std::unique_ptr<PostgresDatabase>> open_shared(const CatalogHome& home,
+                                                      PostgresDatabase::Options options) {
+  options.claim.has_lease = std::bind_front(&Tenure::is_valid, home.tenure);
+  options.on_refusal = [again = options, tenure = home.tenure](const Error& refusal) {
+    // Only this owner knows of the lost commits, so it stays until the catalog records their loss.
+    if (refusal.code() != Code::corrupted || mark_as_replaced(again)) tenure->end();
+  };
+  GODWIT_TRY(auto database, PostgresDatabase::open(options));
+  GODWIT_TRY(const auto self, database->get(catalog::kSelfKey));
+  if (!self) GODWIT_CHECK(make_empty(database, options));
+  return database;
+}
+
 /// Copies all rows. The replica's own row comes last, and so marks a complete copy.
 Result<void> copy_rows(kv::Database& from, kv::Database& to, const MoveProgress& progress) {
   constexpr std::size_t kRowsPerCommit = 5000;
@@ -186,13 +207,14 @@ Result<void> copy_to_home(kv::Database& source, const CatalogHome& home,
 }  // namespace
 
 CatalogHome home_of(World& world, const std::string& data_dir, const std::string& group,
-                    const Member& member) {
+                    const Member& member, const Hosting& hosting) {
   return {.disk = world.disk(),
           .directory = group::catalog_directory(data_dir, group, member.name),
           .url = member.catalog,
-          .name = fmt::format("{}/{}", group, member.name),
+          .name = fmt::format("{}/{}{}", group, member.name, hosting.shard.path()),
           .subject = member.spec.to_url(),
-          .token = static_cast<std::int64_t>(catalog::random_id(world))};
+          .token = static_cast<std::int64_t>(catalog::random_id(world)),
+          .tenure = hosting.tenure};
 }
 
 Result<void> check_catalog_url(const std::string& url) {
@@ -202,16 +224,12 @@ Result<void> check_catalog_url(const std::string& url) {
 
 Result<std::unique_ptr<kv::Database>> open_catalog(const CatalogHome& home,
                                                    const std::stop_token& stop, LogSink& log) {
-  GODWIT_TRY(const auto elsewhere, find_misplaced(home));
-  if (elsewhere) {
-    return fail(
-        Error(Code::invalid_argument, "the catalog is still in " + *elsewhere)
-            .with_hint("run `godwit config move-catalogs`, or undo the change of `catalog`"));
-  }
+  GODWIT_CHECK(check_place(home));
   if (home.url.empty()) return open_local(home);
   PostgresDatabase::Options options = claim_at(home, home.url);
   options.stop = stop;
-  return in_field("catalog", open_remote(home, options, log));
+  if (!home.tenure) return in_field("catalog", open_remote(home, options, log));
+  return in_field("catalog", open_shared(home, std::move(options)));
 }
 
 Result<std::optional<std::string>> find_misplaced(const CatalogHome& home) {
@@ -232,6 +250,16 @@ Result<std::optional<std::string>> find_misplaced(const CatalogHome& home) {
   if (is_local) return home.directory;
   if (!receipt || is_own || receipt->url == home.url) return std::nullopt;
   return receipt->url;
+}
+
+Result<void> check_place(const CatalogHome& home) {
+  GODWIT_TRY(const auto elsewhere, find_misplaced(home));
+  if (elsewhere) {
+    return fail(
+        Error(Code::invalid_argument, "the catalog is still in " + *elsewhere)
+            .with_hint("run `godwit config move-catalogs`, or undo the change of `catalog`"));
+  }
+  return {};
 }
 
 Result<void> move_catalog(const CatalogHome& home, const MoveProgress& progress) {

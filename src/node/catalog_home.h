@@ -5,6 +5,7 @@
 #include <string>
 
 #include "kv/database.h"
+#include "node/hosting.h"
 #include "node/plan.h"
 #include "world/failure_log.h"
 
@@ -22,10 +23,12 @@ struct CatalogHome {
   std::string name;       ///< "GROUP/STORE"
   std::string subject;    ///< the store's URL
   std::int64_t token = 0;
+  std::shared_ptr<Tenure> tenure = {};  ///< set for a catalog that several nodes share
 };
 /// Returns the home of the catalog of `member`, with a new token. Call on the engine thread.
 [[nodiscard]] CatalogHome home_of(World& world, const std::string& data_dir,
-                                  const std::string& group, const Member& member);
+                                  const std::string& group, const Member& member,
+                                  const Hosting& hosting = {});
 
 /// Validates a `catalog` setting, which may be empty. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_catalog_url(const std::string& url);
@@ -41,6 +44,9 @@ struct CatalogHome {
 /// Returns the directory or URL that holds the catalog instead of `home`, or nullopt if there is
 /// nothing to move. Changes nothing. Blocks. Errors: as for `open_catalog`.
 [[nodiscard]] Result<std::optional<std::string>> find_misplaced(const CatalogHome& home);
+
+/// Fails with invalid_argument if `find_misplaced` finds the catalog, and with its errors.
+[[nodiscard]] Result<void> check_place(const CatalogHome& home);
 
 /// Copies the catalog to `home`, and deletes the original. Reports the number of copied rows to
 /// `progress`, whose error aborts the move. Repeat an interrupted move. Blocks.

@@ -14,8 +14,9 @@ namespace godwit::node {
 /// is destroyed, and the destructor does not run on the engine thread.
 class Host {
  public:
-  explicit Host(const ReplicationConfig& config)
-      : engine_(config.max_pending_calls, config.event_loop), session_(engine_, config.log) {}
+  explicit Host(const ReplicationConfig& config, Hosting hosting = {})
+      : engine_(config.max_pending_calls, config.event_loop),
+        session_(engine_, config.log, std::move(hosting)) {}
 
   /// See ReplicatedStore::open.
   [[nodiscard]] Task<void> open(const ReplicationConfig& config) {

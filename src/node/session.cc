@@ -19,6 +19,8 @@ namespace {
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(5);
 /// Minimum time that `close` allows for a switchover to another node.
 constexpr Duration kMinHandOverTimeout = std::chrono::seconds(5);
+/// How long the calls of other regions can delay a takeover by another node of this region.
+constexpr Duration kTakeoverDrain = std::chrono::milliseconds(500);
 /// Minimum timeout for connections to other nodes. A live node sends data at least once per second.
 constexpr Duration kMinNodeTimeout = std::chrono::seconds(3);
 
@@ -44,8 +46,8 @@ CloseReport close_report_of(const GroupStatus& status) {
 
 }  // namespace
 
-Session::Session(Engine& engine, std::shared_ptr<LogSink> log)
-    : engine_(engine), log_(std::move(log)), handlers_(this->log()) {}
+Session::Session(Engine& engine, std::shared_ptr<LogSink> log, Hosting hosting)
+    : engine_(engine), log_(std::move(log)), hosting_(std::move(hosting)), handlers_(this->log()) {}
 
 Task<void> Session::open(const ReplicationConfig& config) {
   GODWIT_CO_TRY(const Plan plan, make_plan(config));
@@ -53,6 +55,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
   call_timeout_ = config.call_timeout;
   http::ClientOptions client;
   client.tls.ca_file = config.ca_file;
+  if (hosting_.tenure) client.may_send = std::bind_front(&Tenure::is_valid, hosting_.tenure);
   // A full window of background work must leave the usual number of connections to clients.
   client.connections_per_host += Window::max_size(world());
   client_ = http::make_client(world(), client);
@@ -62,6 +65,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
   opener_.emplace(world(), *client_, databases_, plan.data_dir,
                   SlowCalls{log_.get(), config.slow_call},
                   config.sheds_overload ? OnOverload::shed : OnOverload::wait);
+  opener_->confine(config.name, hosting_);
   Result<void> opened = co_await open_group(context({}), config, plan);
   if (opened) opened = listen_to_nodes(config.nodes);
   if (!opened) {
@@ -87,13 +91,14 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
     GODWIT_CO_TRY(saved, co_await coordinator_->read(context, config.name));
   }
   const bool is_first_open = saved.revision == 0;
-  const peers::Transports transports{.nodes = *node_client_, .forwarded = *client_};
+  const peers::Transports transports{.nodes = to_owners(*node_client_),
+                                     .forwarded = to_owners(*client_)};
   links_ = std::make_unique<peers::Links>(world(), transports, node_info_of(config, plan),
                                           std::move(remote));
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, opener_->open(member));
-    catalogs_.place(home_of(world(), plan.data_dir, config.name, member));
+    catalogs_.place(home_of(world(), plan.data_dir, config.name, member, hosting_));
     // Create a store's directory only at the first open. Later, its absence means a lost disk.
     if (is_first_open) co_await opener_->try_create(context, member, *store);
     stores.push_back(
@@ -101,6 +106,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   }
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
   options.log = &log();
+  options.is_shared = hosting_.tenure != nullptr;
   if (decides_primary) options.primary = is_first_open ? config.primary.name : saved.state.primary;
   GODWIT_CO_TRY(auto base, co_await group::Group::open(context, catalogs_, std::move(options),
                                                        std::move(stores)));
@@ -117,6 +123,14 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
       .failover = config.failover,
       .nodes = links_->nodes(),
       .has_shared_coordinator = plan.witness || !config.etcd.endpoints.empty()};
+  if (hosting_.owners != nullptr) {
+    roles.expects_takeover = [owners = hosting_.owners](const std::string& region) {
+      return !owners->candidates_in(region).empty();
+    };
+    roles.on_catalog_failure = [this] {
+      if (hosting_.has_successor()) hosting_.tenure->end();  // another node may reach the database
+    };
+  }
   roles.on_change = std::bind_front(update_settings, std::ref(*links_));
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(base)));
@@ -133,42 +147,41 @@ Task<void> Session::open_coordinator(const Context& context, const ReplicationCo
     GODWIT_CO_TRY(coordinator_, open_witness(world(), *node_client_, *plan.witness, config.name));
     co_return Result<void>();
   }
-  if (config.etcd.endpoints.empty()) {
+  const EtcdConfig& shared = hosting_.tenure ? hosting_.etcd : config.etcd;
+  if (shared.endpoints.empty()) {
     auto local = co_await LocalCoordinator::open(context, plan.data_dir + "/coordinator");
     GODWIT_CO_TRY(coordinator_, in_field("data_dir", std::move(local)));
     co_return Result<void>();
   }
-  etcd::Options options{.endpoints = config.etcd.endpoints,
-                        .user = config.etcd.user,
-                        .password = config.etcd.password,
-                        .tls = {.ca_file = config.ca_file,
-                                .certificate_file = config.etcd.certificate_file,
-                                .key_file = config.etcd.key_file},
-                        .timeout = config.failover.check_timeout};
+  etcd::Options options = etcd_options_of(shared, config);
   GODWIT_CO_TRY(auto client, etcd::Client::make(*node_client_, options));
   etcd_members_.emplace(world(), *node_client_, std::move(options), log());
-  coordinator_ = make_etcd_coordinator(std::move(client), config.etcd.prefix);
+  coordinator_ = make_etcd_coordinator(std::move(client), shared.prefix);
   co_return Result<void>();
 }
 
 Result<void> Session::listen_to_nodes(const NodeLink& nodes) {
   if (nodes.listen.empty()) return {};
-  GODWIT_TRY(const http::Url url, http::parse_url("http://" + nodes.listen));
-  peers::PeerServerOptions options{.http = {.address = url.endpoint.host,
-                                            .port = url.endpoint.port,
-                                            .certificate_file = nodes.certificate_file,
-                                            .key_file = nodes.key_file,
-                                            .client_ca_file = nodes.client_ca_file,
-                                            .log = &log(),
-                                            .name = "nodes"},
-                                   .token = nodes.token};
+  GODWIT_TRY(http::ServerOptions port, peers::port_options_of(nodes, log()));
+  peers::PeerServerOptions options{.http = std::move(port),
+                                   .token = nodes.token,
+                                   .listen = hosting_.listen,
+                                   .path = hosting_.shard.path()};
   return in_field("nodes.listen", links_->listen(std::move(options), {*stores_, with_primary_}));
+}
+
+/// Returns a transport that also reaches the owners in regions with several nodes.
+http::Transport& Session::to_owners(http::Transport& client) {
+  if (hosting_.owners == nullptr) return client;
+  return owner_transports_.emplace_back(world(), client, *hosting_.owners);
 }
 
 Task<CloseReport> Session::close(Duration drain_for) {
   const Context draining = Context(world()).with_timeout(drain_for);
   catalogs_.stop_waiting();
-  if (with_primary_ != nullptr) {
+  if (hosting_.has_successor()) {
+    co_await links_->drain(context(kTakeoverDrain));
+  } else if (with_primary_ != nullptr) {
     const Context handing_over = context(std::max(drain_for, kMinHandOverTimeout), "close");
     co_await with_primary_->hand_over(handing_over);
     co_await links_->drain(handing_over);
@@ -205,6 +218,7 @@ Task<void> Session::release() {
   coordinator_.reset();
   if (etcd_members_) co_await etcd_members_->stop();
   etcd_members_.reset();
+  for (OwnerTransport& transport : owner_transports_) record(co_await transport.close());
   for (auto* const client : {&client_, &node_client_}) {
     record(co_await (*client)->close());
     client->reset();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,7 +29,7 @@ namespace godwit::node {
 class Session {
  public:
   /// `engine` must outlive the session. `log` may be null.
-  Session(Engine& engine, std::shared_ptr<LogSink> log);
+  Session(Engine& engine, std::shared_ptr<LogSink> log, Hosting hosting = {});
   Session(Session&&) = delete;
 
   /// See ReplicatedStore::open. Leaves nothing open on failure.
@@ -64,6 +65,7 @@ class Session {
   [[nodiscard]] World& world() const { return engine_.world(); }
   [[nodiscard]] LogSink& log() const { return log_ ? *log_ : null_log(); }
   [[nodiscard]] const std::string& region() const { return region_; }
+  [[nodiscard]] const Hosting& hosting() const { return hosting_; }
   [[nodiscard]] Duration call_timeout() const { return call_timeout_; }
 
  private:
@@ -72,11 +74,13 @@ class Session {
   [[nodiscard]] Task<void> open_coordinator(const Context& context, const ReplicationConfig& config,
                                             const Plan& plan);
   [[nodiscard]] Result<void> listen_to_nodes(const NodeLink& nodes);
+  [[nodiscard]] http::Transport& to_owners(http::Transport& client);
   [[nodiscard]] Task<void> release();
   [[nodiscard]] bool is_drained() const;
 
   Engine& engine_;
   std::shared_ptr<LogSink> log_;
+  const Hosting hosting_;
   std::string region_;
   Duration call_timeout_{};
   CancelSource cancel_;    ///< cancels operations still running at the end of `close`
@@ -84,6 +88,7 @@ class Session {
   std::shared_ptr<RetryBudget> budget_ = std::make_shared<RetryBudget>();
   std::unique_ptr<http::Client> client_;
   std::unique_ptr<http::Client> node_client_;  ///< for the other nodes of the group, and for etcd
+  std::list<OwnerTransport> owner_transports_;
   kv::RocksEngine databases_;
   CatalogOpener catalogs_{log()};
   std::optional<StoreOpener> opener_;

@@ -3,9 +3,12 @@
 #include <utility>
 
 #include "node/item_objects.h"
+#include "replica/marker.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/adaptive_limit.h"
+#include "store/layers/etag_fence.h"
 #include "store/layers/layers.h"
+#include "store/layers/shard_view.h"
 #include "store/schemes/schemes.h"
 
 namespace godwit::node {
@@ -38,8 +41,19 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   GODWIT_TRY(auto store, in_field(member.name, registry_.open(world_, spec)));
   // A local disk refuses no requests. The threads of its store limit the load instead.
   if (!spec.on_disk()) store = with_adaptive_limit(std::move(store));
-  return in_field(member.name, coding::with_coding(world_, with_layers(std::move(store), layers),
-                                                   coding, coding::Listed::often));
+  if (is_shared_) store = with_etag_fence(std::move(store));
+  GODWIT_TRY(store, in_field(member.name,
+                             coding::with_coding(world_, with_layers(std::move(store), layers),
+                                                 coding, coding::Listed::often)));
+  const replica::MarkerNames names{group_, member.name, shard_.count};
+  return with_shard_view(std::move(store), shard_,
+                         std::bind_front(replica::ensure_marker_names, names));
+}
+
+void StoreOpener::confine(const std::string& group, const Hosting& hosting) {
+  group_ = group;
+  shard_ = hosting.shard;
+  is_shared_ = hosting.tenure != nullptr;
 }
 
 asio::awaitable<void> StoreOpener::try_create(const Context& context, const Member& member,

@@ -5,6 +5,7 @@
 
 #include "http/transport.h"
 #include "kv/rocks_engine.h"
+#include "node/hosting.h"
 #include "node/plan.h"
 #include "store/layers/slow_calls.h"
 #include "store/registry.h"
@@ -23,6 +24,8 @@ class StoreOpener {
   [[nodiscard]] Task<void> check_location(const Member& member);
   /// Returns the store, wrapped for retries, logging, compression and encryption. Performs no I/O.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(const Member& member);
+  /// Makes `open` return only the shard's part of a store of `group`, and fence a shared store.
+  void confine(const std::string& group, const Hosting& hosting);
   /// Creates the store's directory or database, so that it exists even if nothing is written.
   /// Ignores errors, because a group also opens with unreachable stores.
   [[nodiscard]] asio::awaitable<void> try_create(const Context& context, const Member& member,
@@ -34,6 +37,9 @@ class StoreOpener {
   SlowCalls slow_;
   OnOverload overload_;
   StoreRegistry registry_;
+  std::string group_;
+  Shard shard_;
+  bool is_shared_ = false;
 };
 
 }  // namespace godwit::node

@@ -164,6 +164,10 @@ SecretUse AccessKeys::count_records(const std::string& secrets) const {
 }
 
 Task<std::uint64_t> AccessKeys::reencrypt() {
+  if (records_ && records_->is_read_only()) {
+    GODWIT_CO_CHECK(co_await records_->refresh());
+    co_return 0;
+  }
   GODWIT_CO_TRY(RecordFolder* const folder, records());
   GODWIT_CO_CHECK(co_await folder->refresh());
   const RecordFolder::Values listed = folder->values();

@@ -45,6 +45,10 @@ class AccessKeys {
 
   /// Follows the changes of other nodes until the groups' context is cancelled.
   [[nodiscard]] asio::awaitable<void> run();
+  /// Takes the run-time keys from another shard, where all changes must be made. Call before `run`.
+  void follow(RecordFolder::Source source) {
+    if (records_) records_->follow(std::move(source));
+  }
   /// Replaces the configured keys.
   void configure(std::vector<AccessKey> keys);
   /// Changes the `generation`. Call after a change of the cluster secret.

@@ -301,7 +301,7 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
   if (bucket.has_primary) {
     const Context context = bucket.operation_context();
     const Result<Receipt> created = co_await bucket.apply(context, bucket.prefix, request, {});
-    if (states_.contains(name)) state_of(name)->is_outdated = true;
+    if (created || states_.contains(name)) state_of(name)->is_outdated = true;
     if (!created && created.error().code() == Code::precondition_failed)
       co_return bucket_exists(name);
     GODWIT_CO_CHECK(created);

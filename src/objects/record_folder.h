@@ -33,6 +33,12 @@ class RecordFolder {
   /// `group` must outlive this object. `folder` is a name such as "keys".
   RecordFolder(const Group& group, std::string folder);
 
+  /// Takes the changes from `source` instead of the group. The copy is then read-only.
+  using Source =
+      std::function<Task<group::RecordChanges>(const Context&, const group::RecordQuery&)>;
+  void follow(Source source) { source_ = std::move(source); }
+  [[nodiscard]] bool is_read_only() const { return source_ != nullptr; }
+
   /// Applies the group's changes until the group's context is cancelled.
   [[nodiscard]] asio::awaitable<void> run();
   /// Refreshes the copy now. Errors: those of the group's reads.
@@ -78,6 +84,7 @@ class RecordFolder {
   const Group& group_;
   const std::string folder_;
   const std::string prefix_;
+  Source source_;
   Values values_;
   std::uint64_t generation_ = 0;
   group::RecordCursor cursor_;

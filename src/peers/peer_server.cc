@@ -19,8 +19,6 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(250);
 /// Minimum duration of a long poll while writes are pushed between nodes. Each report makes its
 /// receiver read the change feed, which then holds little that was not pushed.
 constexpr Duration kPollPaceWithPushes = std::chrono::milliseconds(100);
-/// Each other node may have hundreds of copies, acks and forwarded calls in flight.
-constexpr std::size_t kMaxConnections = 4096;
 
 Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& store,
                      const std::string& arguments) {
@@ -62,16 +60,30 @@ std::uint64_t tag_of(const ReplicaReport& report) {
 
 }  // namespace
 
+Result<http::ServerOptions> port_options_of(const NodeLink& link, LogSink& log) {
+  // Each other node may have hundreds of copies, acks and forwarded calls in flight.
+  constexpr std::size_t kMaxConnections = 4096;
+  GODWIT_TRY(const http::Url url, http::parse_url("http://" + link.listen));
+  return http::ServerOptions{.address = url.endpoint.host,
+                             .port = url.endpoint.port,
+                             .max_head = 2 * kMaxArgumentsSize,
+                             .max_connections = kMaxConnections,
+                             .certificate_file = link.certificate_file,
+                             .key_file = link.key_file,
+                             .client_ca_file = link.client_ca_file,
+                             .log = &log,
+                             .name = "nodes"};
+}
+
 PeerServer::PeerServer(World& world, PeerServerOptions options, const Served& served)
     : world_(world), options_(std::move(options)), served_(served) {}
 
 Result<std::unique_ptr<PeerServer>> PeerServer::start(World& world, PeerServerOptions options,
                                                       const Served& served) {
-  options.http.max_connections = kMaxConnections;
-  options.http.max_head = 2 * kMaxArgumentsSize;
   auto server = std::make_unique<PeerServer>(world, std::move(options), served);
   auto handler = [self = server.get()](http::Exchange& exchange) { return self->answer(exchange); };
-  GODWIT_TRY(server->server_, http::listen(world, server->options_.http, std::move(handler)));
+  GODWIT_TRY(server->server_,
+             server->options_.listen(world, server->options_.http, std::move(handler)));
   return server;
 }
 
@@ -95,7 +107,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (login.result != http::Login::Result::accepted) {
     co_return co_await http::refuse_call(exchange, 401);
   }
-  const std::string own = fmt::format("/{}/", served_.stores.options().group);
+  const std::string own = fmt::format("{}/{}/", options_.path, served_.stores.options().group);
   const std::size_t end = head.target.find('/', std::min(own.size(), head.target.size()));
   const bool is_call = head.target.starts_with(own) && end != std::string::npos;
   const std::string store = is_call ? head.target.substr(own.size(), end - own.size()) : "";

@@ -27,10 +27,15 @@ struct Served {
 /// Executes an admin request of another node. The daemon defines the encoding of both strings.
 using AdminHandler = std::function<Task<std::string>(std::string request)>;
 
+/// Returns the options of the port for other nodes. Errors: invalid_argument for the address.
+[[nodiscard]] Result<http::ServerOptions> port_options_of(const NodeLink& link, LogSink& log);
+
 struct PeerServerOptions {
   http::ServerOptions http;
   std::string token;  ///< required from other nodes (see http::check_token); empty: none
   KnownNodes known = {};
+  http::ServerFactory listen = http::listen;
+  std::string path = {};  ///< precedes the name of the group in each call
 };
 
 /// Serves this node's replicas and their objects to other nodes; see wire.h. If two processes claim

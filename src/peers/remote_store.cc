@@ -172,20 +172,12 @@ std::string object_head(const http::Response& response) {
 
 Task<void> send_object(http::Exchange& exchange, const std::string& head, GetResult& object,
                        const GetOptions& part) {
-  constexpr Bytes kBufferSize = 256 * kKiB;
   http::ServerResponse response;
   response.headers.set(kInfoHeader, to_base64(as_bytes(head)));
   GODWIT_CO_TRY(const ByteRange range, resolve_range(part, object.info.size));
   const http::ResponseLength size{.bytes = range.size};
   GODWIT_CO_CHECK(co_await exchange.begin(std::move(response), size));
-  std::vector<std::byte> buffer(std::min(kBufferSize, range.size + 1));
-  while (true) {
-    GODWIT_CO_TRY(const std::size_t read, co_await object.body->read(buffer));
-    if (read == 0) break;
-    const ByteSpan bytes(buffer.data(), read);
-    GODWIT_CO_CHECK(co_await exchange.send(bytes));
-  }
-  co_return co_await exchange.end();
+  co_return co_await http::send_to_end(exchange, *object.body, range.size + 1);
 }
 
 }  // namespace godwit::peers

@@ -26,6 +26,8 @@ constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 /// The interval between heartbeats while the primary appears to have just died. Their responses
 /// tell whether the other nodes agree.
 constexpr Duration kUrgentHeartbeatInterval = std::chrono::milliseconds(50);
+/// How long a failover leaves to another node of the primary's region.
+constexpr Duration kTakeoverPatience = std::chrono::seconds(8);
 /// How long a failover waits for other nodes to report which keys they hold.
 constexpr Duration kQueryTimeout = std::chrono::milliseconds(500);
 /// Limits of the interval between two offers to replace the same silent primary.
@@ -78,6 +80,7 @@ class MultiNodeLease final : public PrimaryLease {
         own_(*replicas_.members().front()),
         coordinator_(cluster.coordinator),
         has_shared_coordinator_(cluster.has_shared_coordinator),
+        expects_takeover_(cluster.expects_takeover),
         ttl_(std::max(kMinTtl,
                       std::chrono::ceil<std::chrono::seconds>(node.failover.detection_window))) {
     for (OtherNode* const other : cluster.nodes) others_.push_back({.node = other});
@@ -232,8 +235,11 @@ class MultiNodeLease final : public PrimaryLease {
   Health provisional_health() const override { return Health::unknown; }
 
   bool is_primary_lost() const override {
-    if (find(role_.primary()) != nullptr) return is_primary_dead() || outage() >= ttl_;
-    return node_.detector.is_lost() || node_.detector.catalog_failure();
+    const Neighbour* const primary = find(role_.primary());
+    if (primary == nullptr) return node_.detector.is_lost() || node_.detector.catalog_failure();
+    if (!is_primary_dead() && outage() < ttl_) return false;
+    return outage() >= kTakeoverPatience || !expects_takeover_ ||
+           !expects_takeover_(primary->node->replica().region());
   }
 
   // Changing the primary.
@@ -719,6 +725,7 @@ class MultiNodeLease final : public PrimaryLease {
   Member& own_;  ///< the store that this node serves
   Coordinator& coordinator_;
   const bool has_shared_coordinator_;
+  const std::function<bool(const std::string&)> expects_takeover_;
   const std::chrono::seconds ttl_;  ///< the lease period
   std::list<Neighbour> others_;
   std::list<Neighbour> removed_;    ///< kept, because an exchange may still be in flight

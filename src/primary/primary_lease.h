@@ -142,6 +142,7 @@ struct LocalNode {
   /// Checks the primary's store if it is local, and otherwise this node's own store.
   group::FailureDetector& detector;
   const FailoverConfig& failover;
+  std::function<void()> on_catalog_failure = [] {};  ///< see PrimaryReplicaOptions
 
   /// Pings the local targets, or just the target `only`, and returns those that do not respond.
   [[nodiscard]] asio::awaitable<StoreNames> ping_targets(const Context& context,
@@ -158,6 +159,7 @@ struct Cluster {
   std::vector<OtherNode*> nodes;
   Coordinator& coordinator;
   bool has_shared_coordinator = false;  ///< false: `coordinator` is local to this node
+  std::function<bool(const std::string& region)> expects_takeover = {};  ///< may be null
 };
 
 /// Creates the lease for a node that serves all stores. The node may always serve, because no other

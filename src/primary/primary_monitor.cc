@@ -155,6 +155,7 @@ void PrimaryMonitor::check_primary(const Context& context) {
   if (role_.has_writes()) node_.detector.record_pending_write();
   node_.detector.tick(context,
                       local != nullptr ? *local : *node_.group.replicas().members().front());
+  if (node_.detector.catalog_failure()) node_.on_catalog_failure();
   if (const auto result = lease_.assess_primary()) health_.record(*result);
   check_coordinator();
   check_blockage(local);

@@ -57,11 +57,11 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       role_(world, coordinator, role_options()),
       saved_epoch_(world, role_, group_->options().group),
       detector_(world, options_.failover, role_.availability()),
-      node_{world, *group_, role_, detector_, options_.failover},
-      lease_(options_.nodes.empty()
-                 ? make_single_node_lease(node_)
-                 : make_multi_node_lease(
-                       node_, {options_.nodes, coordinator, options_.has_shared_coordinator})),
+      node_{world, *group_, role_, detector_, options_.failover, options_.on_catalog_failure},
+      lease_(options_.nodes.empty() ? make_single_node_lease(node_)
+                                    : make_multi_node_lease(node_, {options_.nodes, coordinator,
+                                                                    options_.has_shared_coordinator,
+                                                                    options_.expects_takeover})),
       takeover_(world, group_->replicas(), role_, *lease_),
 
       monitor_(node_, *lease_, gate_),
@@ -108,7 +108,8 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   auto opened = std::unique_ptr<PrimaryReplica>(
       new PrimaryReplica(world, coordinator, std::move(options), std::move(stores)));
   Result<void> synced;
-  if (opened->options_.has_shared_coordinator) {
+  // The previous owner of a shared replica may have seen a later epoch than this node's disk.
+  if (opened->options_.has_shared_coordinator && !opened->group_->options().is_shared) {
     const std::string directory = opened->group_->options().data_dir + "/coordinator";
     synced = co_await opened->saved_epoch_.open(context, directory);
   } else {

@@ -21,6 +21,10 @@ struct PrimaryReplicaOptions {
   std::vector<OtherNode*> nodes = {};
   bool has_shared_coordinator = false;  ///< required for automatic failover between nodes
   std::function<void(const GroupState&)> on_change = {};  ///< called with each new group state
+  /// If set, returns true if `region` has a live node that would take its replica over.
+  std::function<bool(const std::string& region)> expects_takeover = {};
+  /// Is called, ahead of any failover, while this node cannot commit to its catalog.
+  std::function<void()> on_catalog_failure = [] {};
 };
 
 /// The primary-replica topology: one store accepts writes and the others follow it. Built on a

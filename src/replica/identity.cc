@@ -134,14 +134,8 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   restored_until_ = restored_until(json, got->info.modified);
   if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
   if (copy_) restored_until_ = std::max(restored_until_, copy_->made);
-  if (names.group == group_ && names.store == name_)
-    co_return json.value("number", std::uint64_t{1});
-  co_return fail(
-      Error(Code::precondition_failed, fmt::format("{} belongs to the group '{}', as '{}'",
-                                                   store_.identity().url, names.group, names.store))
-          .with_hint(fmt::format("use another bucket or prefix, or delete '{}' from the store if "
-                                 "that group no longer exists",
-                                 kMarkerKey)));
+  GODWIT_CO_CHECK(check_marker_names(store_, names, {group_, name_}));
+  co_return json.value("number", std::uint64_t{1});
 }
 
 Task<void> Identity::mark(const Context& context, const std::optional<RestoredStore>& copy) {

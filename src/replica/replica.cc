@@ -2,8 +2,33 @@
 
 #include <utility>
 
+#include "base/described.h"
+
 namespace godwit::replica {
 namespace {
+
+Task<void> save_marker_numbers(catalog::Catalog& catalog, LastMarker marker) {
+  auto step = [&marker](catalog::CatalogTables& /*tables*/, catalog::RowBatch& changes) {
+    changes.put(catalog::kMarkerNumbersKey, pack(marker.confirmed, marker.sent));
+    return Result<void>();
+  };
+  co_return co_await catalog.write(step, kv::Durability::now);
+}
+
+/// Makes a shared catalog hold the numbers of its store's marker, where the next owner finds them.
+Task<void> share_marker_numbers(const ReplicaCore& core, LastMarkers& markers) {
+  if (!core.options.is_shared) co_return Result<void>();
+  auto read = [](catalog::CatalogTables& /*tables*/, catalog::RowBatch& rows) {
+    return rows.get(catalog::kMarkerNumbersKey);
+  };
+  GODWIT_CO_TRY(const auto row, co_await core.catalog.write(read, kv::Durability::later));
+  LastMarker known;
+  if (row && !unpack(*row, known.confirmed, known.sent))
+    co_return fail(Code::corrupted, "the marker numbers in the catalog are malformed");
+  markers.keep_elsewhere(core.options.name, known,
+                         std::bind_front(save_marker_numbers, std::ref(core.catalog)));
+  co_return Result<void>();
+}
 
 /// Makes a catalog that was lost or restored on its own look like one of a restored `data_dir`.
 Task<void> distrust_if_replaced(const ReplicaCore& core, LastMarkers& markers) {
@@ -44,7 +69,8 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
                 co_await catalog::Catalog::open(world, shared.engine, options.directory));
   auto replica = std::unique_ptr<Replica>(
       new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
-  auto loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
+  auto loaded = co_await share_marker_numbers(replica->core_, shared.markers);
+  if (loaded) loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
   if (loaded) loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->scrubber_.load();

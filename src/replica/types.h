@@ -39,6 +39,7 @@ struct ReplicaOptions {
   Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
   std::optional<Duration> scrub_interval = {};  ///< see ReplicationConfig
   bool is_configured_primary = false;  ///< the configuration names this store as the primary
+  bool is_shared = false;              ///< see GroupOptions
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }
 };

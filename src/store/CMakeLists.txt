@@ -1,5 +1,6 @@
 godwit_add_library(store
   SOURCES apart.cc driver.cc etag.cc objects.cc packed_metadata.cc permissions.cc receive.cc registry.cc spec.cc store.cc
+          shard.cc
   DEPS base world
   TESTS store_test.cc)
 add_subdirectory(layers)

@@ -4,6 +4,8 @@
 
 #include "base/utf8.h"
 #include "store/etag.h"
+#include "store/objects.h"
+#include "store/shard.h"
 
 namespace godwit {
 namespace {
@@ -18,7 +20,10 @@ std::unexpected<Error> no_key(const char* why) {
 }  // namespace
 
 Result<void> check_key(std::string_view key) {
-  const std::size_t extra = key.starts_with(".godwit/versions/") ? kVersionKeyOverhead : 0;
+  const std::string_view name = internal_name(key);
+  const std::size_t shard_folder = name.empty() ? 0 : key.size() - name.size() - kOwnKeys.size();
+  const std::size_t extra =
+      shard_folder + (name.starts_with("versions/") ? kVersionKeyOverhead : 0);
   if (key.empty() || key.size() > kLongestKey + extra)
     return no_key("the length must be 1 to 1024 bytes");
   if (!is_utf8(key)) return no_key("not UTF-8");

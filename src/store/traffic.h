@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "store/objects.h"
+#include "store/shard.h"
 #include "world/bulkhead.h"
 
 namespace godwit {
@@ -11,9 +12,8 @@ namespace godwit {
 /// Returns true for the objects that health checks use: the probes, and the objects directly below
 /// `.godwit/`, such as the marker. Calls for these keys never queue behind other calls.
 [[nodiscard]] inline bool is_health_check_key(std::string_view key) {
-  if (!key.starts_with(kOwnKeys)) return false;
-  key.remove_prefix(kOwnKeys.size());
-  return key.starts_with("probes/") || !key.contains('/');
+  const std::string_view name = internal_name(key);
+  return !name.empty() && (name.starts_with("probes/") || !name.contains('/'));
 }
 
 /// Describes a job that reads the object `key`.

@@ -324,7 +324,7 @@ def test_every_admin_command_works_through_a_target(cluster):
 
     cluster.init("--keep-versions", "1d")
     cluster.edit("[node]", f'[log]\naccess_file = "{cluster.home}/{{node}}/access.log"\n[node]')
-    cluster.edit('store = "fra1" }', 'store = "fra1", max_retry_attempts = 1, retry_delay = "1h" }')
+    cluster.edit('store = "fra1" }', 'store = "fra1", max_retry_attempts = 1 }')
     cluster.start()
     nyc3, at_fra1 = cluster["nyc3"], cluster.home / "fra1/objects"
     for command in ("targets", "status --events", "doctor --drill", "bucket list", "key list",

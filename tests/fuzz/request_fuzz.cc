@@ -1,8 +1,10 @@
 #include <cstdint>
 
+#include "base/checksum.h"
 #include "config/config.h"
 #include "daemon/common/request.h"
 #include "daemon/forwarding.h"
+#include "daemon/front/tunnel.h"
 #include "support/must.h"
 
 /// Matches a request target against every route. An accepted body must have the fields of the
@@ -13,6 +15,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::size_t line = std::min(text.find('\n'), text.size());
   const std::string body = text.substr(std::min(line + 1, text.size()));
   (void)parse_forwarded(body);
+  (void)Tunnelled::decode(godwit::to_base64(godwit::as_bytes(text)));
   (void)is_loopback_host(text);
   (void)godwit::config::parse_listen(text);
   const godwit::WallTime now(std::chrono::days(20'000));

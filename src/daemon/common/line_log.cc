@@ -32,6 +32,7 @@ void LineLog::line(LogLevel level, std::string_view message, std::string_view gr
   if (format_ == config::LogFormat::json) {
     Json json{{"at", at}, {"level", config::show_value(level)}, {"message", message}};
     if (!group.empty()) json["group"] = group;
+    if (shard_) json["shard"] = *shard_;
     for (const LogField& field : fields) {
       if (field.value.empty()) continue;
       json[std::string(field.name)] =
@@ -41,6 +42,7 @@ void LineLog::line(LogLevel level, std::string_view message, std::string_view gr
   } else {
     text = fmt::format("{} {} {}", at, config::show_value(level), message);
     if (!group.empty()) text += " group=" + quoted(std::string(group));
+    if (shard_) text += fmt::format(" shard={}", *shard_);
     for (const LogField& field : fields) {
       if (!field.value.empty()) text += fmt::format(" {}={}", field.name, quoted(field.value));
     }

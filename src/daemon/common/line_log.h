@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <optional>
 #include <ostream>
 #include <string>
 
@@ -21,6 +22,8 @@ class LineLog final : public LogSink {
 
   /// Changes the level and format of subsequent lines.
   void configure(const config::LogConfig& config);
+  /// Adds a `shard` field to each line. Call before the first line.
+  void set_shard(std::uint32_t index) { shard_ = index; }
   [[nodiscard]] bool wants(LogLevel level) const override { return level >= level_; }
   void write(LogLevel level, std::string_view message,
              std::initializer_list<LogField> fields) override {
@@ -33,7 +36,8 @@ class LineLog final : public LogSink {
  private:
   World& world_;
   std::ostream& out_;
-  std::mutex mutex_;
+  static inline std::mutex mutex_;  ///< the logs of all shards share a stream
+  std::optional<std::uint32_t> shard_;
   std::atomic<LogLevel> level_;
   std::atomic<config::LogFormat> format_;
 };

@@ -62,10 +62,6 @@ pq::Statement commit_statement(const NetChanges& changes, const Position& positi
           std::move(arguments)};
 }
 
-bool is_refusal(const Error& error) {
-  return error.code() == Code::precondition_failed || error.code() == Code::corrupted;
-}
-
 /// Waits between two attempts. Returns false as soon as `stop` is requested.
 bool pause_unless(const std::stop_token& stop) {
   constexpr std::chrono::milliseconds kPause{100};

@@ -9,6 +9,11 @@
 
 namespace godwit::kv::postgres {
 
+/// Returns true if `error` comes from the fence, so that repeating the statement is useless.
+[[nodiscard]] inline bool is_refusal(const Error& error) {
+  return error.code() == Code::precondition_failed || error.code() == Code::corrupted;
+}
+
 /// The table of one claimed catalog. Each call is one statement, which also checks that the server
 /// holds this owner's token and all of its commits.
 ///

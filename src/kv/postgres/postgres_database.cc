@@ -89,6 +89,7 @@ PostgresDatabase::PostgresDatabase(const Options& options, pq::Parameters parame
                                    const Position& inherited)
     : inherited_(inherited),
       stop_(options.stop),
+      on_refusal_(options.on_refusal),
       table_(std::move(parameters), std::move(connection),
              {inherited.id, options.claim.token, inherited.commits}),
       cache_(options.memory) {}
@@ -135,6 +136,7 @@ Result<void> PostgresDatabase::write(const Batch& batch, Durability durability) 
   cache_.begin_write(changes);
   Result<void> committed = table_.commit(changes, stop_);
   cache_.end_write(committed);
+  if (!committed && is_refusal(committed.error())) on_refusal_(committed.error());
   if (committed && observer_) observer_(position());
   return committed;
 }

@@ -16,6 +16,8 @@ class PostgresDatabase final : public Database {
     Claim claim;
     Bytes memory = DatabaseOptions().memory;  ///< the capacity of the row cache
     std::stop_token stop = {};                ///< ends the wait for a lost response
+                                              /// Is called when the fence refuses a commit.
+    std::function<void(const Error&)> on_refusal = [](const Error&) {};
   };
   /// Creates or claims a catalog. Blocks. Errors: those of `connect` and `claim_catalog`.
   [[nodiscard]] static Result<std::unique_ptr<PostgresDatabase>> open(const Options& options);
@@ -50,6 +52,7 @@ class PostgresDatabase final : public Database {
 
   const Position inherited_;
   const std::stop_token stop_;
+  const std::function<void(const Error&)> on_refusal_;
   FencedTable table_;
   RowCache cache_;
   std::mutex writing_;

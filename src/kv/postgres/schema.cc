@@ -64,6 +64,22 @@ Result<void> check_unowned(pq::Connection& connection, std::int64_t id) {
                   .with_hint("stop that process; if its machine is lost, retry in 10 seconds"));
 }
 
+/// Replaces the token in `previous`, which must have been read before this call. A process that
+/// stalls here and loses its lease thus cannot fence its successor. Holds no lock between
+/// statements, so such a process cannot block its successor either.
+Result<Position> take_over(pq::Connection& connection, const Claim& claim, Position previous) {
+  constexpr const char* kTakeOver =
+      "update godwit_catalogs set token = {} where id = {} and token = {} returning commits";
+  const Error lost(Code::precondition_failed, "another node has taken the catalog over");
+  if (!claim.has_lease()) return fail(lost);
+  GODWIT_TRY(const auto claimed,
+             execute(connection, fmt::format(kTakeOver, claim.token, previous.id, previous.token)));
+  if (claimed.rows() == 0) return fail(lost);
+  previous.commits = claimed.number(0, 0);
+  GODWIT_CHECK(connection.run(announce_owner(previous.id), kMaxSilence));
+  return previous;
+}
+
 }  // namespace
 
 std::string table_name(std::int64_t id) { return fmt::format("godwit_catalog_{}", id); }
@@ -89,10 +105,18 @@ Result<void> check_may_create(pq::Connection& connection) {
 }
 
 Result<Position> claim_catalog(pq::Connection& connection, const Claim& claim) {
+  if (claim.has_lease && schema_version(connection) == kMigrations.size()) {
+    GODWIT_TRY(const auto existing, find_catalog(connection, claim.name));
+    if (existing) return take_over(connection, claim, existing->position);
+  }
   GODWIT_CHECK(execute(connection, "begin"));
   GODWIT_CHECK(execute(connection, "select pg_advisory_xact_lock(hashtext('godwit_schema'), 0)"));
   GODWIT_CHECK(migrate(connection));
   GODWIT_TRY(const auto found, find_catalog(connection, claim.name));
+  if (found && claim.has_lease) {
+    GODWIT_CHECK(execute(connection, "commit"));
+    return take_over(connection, claim, found->position);
+  }
   Position previous = found ? found->position : Position{.id = claim.token};
   GODWIT_CHECK(check_unowned(connection, previous.id));
   if (!found) GODWIT_CHECK(execute(connection, fmt::format(kCreateRows, table_name(previous.id))));

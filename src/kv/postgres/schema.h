@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 
 #include "pq/connection.h"
@@ -27,6 +28,9 @@ struct Claim {
   std::string name;  ///< identifies the catalog within the database
   std::string subject;
   std::int64_t token = 0;  ///< positive, and never used before
+  /// If set, returns true while a lease makes this process the owner. The claim then ousts a
+  /// previous owner that is still connected.
+  std::function<bool()> has_lease = {};
 };
 
 [[nodiscard]] std::string table_name(std::int64_t id);

@@ -1,6 +1,7 @@
 #include "store/file/file_key.h"
 
 #include "store/escaping/escaped_name.h"
+#include "store/shard.h"
 #include "store/store.h"
 
 namespace godwit::file {
@@ -22,6 +23,7 @@ constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
 constexpr std::string_view kStaged = "staged";
 constexpr std::string_view kSystem = "system";
+constexpr std::string_view kShards = "shards";
 
 /// Returns true if `key` is reserved for the file store's internal files.
 bool is_reserved(std::string_view key) {
@@ -31,7 +33,7 @@ bool is_reserved(std::string_view key) {
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
   if (rest.substr(1) == kGroupMarker || rest.substr(1) == kCandidate) return false;
   return name != kProbes && name != kVersions && name != kConflicts && name != kStaged &&
-         name != kSystem && name != kParts;
+         name != kSystem && name != kParts && name != kShards;
 }
 
 bool is_in_escaped_folder(std::string_view key) {
@@ -41,9 +43,8 @@ bool is_in_escaped_folder(std::string_view key) {
 }  // namespace
 
 bool may_be_link(std::string_view key) {
-  constexpr std::string_view kFolder = ".godwit/versions/";
-  static const std::string kEscapedFolder = escaping::escaped_prefix(kFolder);
-  return key.starts_with(kFolder) || key.starts_with(kEscapedFolder);
+  const auto spelled = escaping::parse_escaped_name(key);
+  return internal_name(spelled ? spelled->text : key).starts_with("versions/");
 }
 
 Result<void> check_key(std::string_view key) {

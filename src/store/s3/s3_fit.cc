@@ -12,6 +12,7 @@
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_probe_object.h"
 #include "store/s3/s3_xml.h"
+#include "store/shard.h"
 
 namespace godwit::s3 {
 namespace {
@@ -30,10 +31,8 @@ constexpr std::array<std::string_view, 7> kTemporaryPrefixes = {
     "parts/", "system/parts/", "system/uploads/", "staged/", "safety/", "probes/", "candidate"};
 
 bool is_own_key_below(std::string_view key, std::span<const std::string_view> prefixes) {
-  const auto matches = [key](std::string_view prefix) {
-    return key.substr(kOwnKeys.size()).starts_with(prefix);
-  };
-  return key.starts_with(kOwnKeys) && std::ranges::any_of(prefixes, matches);
+  const std::string_view name = internal_name(key);
+  return std::ranges::any_of(prefixes, [name](auto prefix) { return name.starts_with(prefix); });
 }
 
 bool is_denied(const Error& error) {

@@ -1,0 +1,89 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "coordination/owner_directory.h"
+#include "http/calls.h"
+#include "http/client.h"
+
+/// A tunnel is an HTTP request to the port for other nodes that carries another request: the same
+/// method and body, with the head in a header. The response is that of the inner request.
+namespace godwit::daemon {
+
+/// The servers of a shard. `node` is the API of a node's front, and accepts only reloads.
+enum class Door : std::uint8_t { s3, api, shards, peers, node };
+
+inline constexpr std::string_view kTunnelPath = "/.tunnel";
+/// The status with which a node refuses a tunnel, unread, because it does not serve the shard.
+inline constexpr unsigned kNotTheOwner = 421;
+/// How long a request waits for its shard to have an owner.
+inline constexpr Duration kOwnerPatience = std::chrono::seconds(10);
+
+/// The request inside a tunnel.
+struct Tunnelled {
+  Door door = Door::s3;
+  std::uint32_t shard = 0;
+  http::RequestHead head;
+  std::optional<Bytes> body_size = {};
+  /// The only tenure in which the request may run. Its sender gives up when that tenure ends.
+  std::uint64_t claim = 0;
+
+  [[nodiscard]] std::string encode() const;
+  [[nodiscard]] static std::optional<Tunnelled> decode(std::string_view text);
+};
+
+/// Where the shards of this region are. Thread-safe once `loopback` is set.
+class Addresses {
+ public:
+  Addresses(std::string own_region, std::string own_node, std::string trusted_cas)
+      : region(std::move(own_region)), node(std::move(own_node)), ca_file(std::move(trusted_cas)) {}
+
+  /// Returns the credentials for other nodes, without an endpoint.
+  [[nodiscard]] http::Node credentials() const;
+  void set_credentials(http::Node credentials);
+  /// Returns the owner of a shard in this region. Its name is empty if there is none.
+  [[nodiscard]] OwnerDirectory::Owner owner_of(std::uint32_t shard) const;
+
+  OwnerDirectory owners;
+  std::string region;  ///< empty if this node has all shards
+  std::string node;
+  std::string ca_file;
+  http::Node loopback;  ///< a private port of this process, for tunnels to its own shards
+
+ private:
+  mutable std::mutex mutex_;
+  http::Node credentials_;
+};
+
+/// Opens tunnels. Use on one event loop, and await `close` before destruction.
+class TunnelClient final : public http::Transport {
+ public:
+  /// `addresses` must outlive this object.
+  TunnelClient(World& world, const Addresses& addresses);
+
+  /// Sends `request` to the owner of its shard. `body` may be null. Until `patience` ends, repeats
+  /// a request that has had no effect, if its body can rewind.
+  /// Errors: those of `http::Transport`; permission_denied for a wrong token.
+  [[nodiscard]] Task<http::Response> open(const Context& context, Tunnelled request, Body* body,
+                                          Duration patience);
+  /// Sends `request` once, to `node`.
+  [[nodiscard]] Task<http::Response> open_at(const Context& context, const http::Node& node,
+                                             const Tunnelled& request, Body* body);
+  /// Sends the body of `exchange` with `request`, relays the response, and returns its status.
+  /// Errors: those of `open` and of the exchange; invalid_argument if the client's body fails.
+  [[nodiscard]] Task<unsigned> relay(http::Exchange& exchange, const Tunnelled& request);
+
+  /// Calls `Door::shards` of the shard whose index is the request's port.
+  [[nodiscard]] Task<http::Response> send(const Context& context, http::Request& request) override;
+  [[nodiscard]] Task<void> close() override;
+
+ private:
+  World& world_;
+  const Addresses& addresses_;
+  std::unique_ptr<http::Client> client_;
+  OwnerTransport transport_;
+};
+
+}  // namespace godwit::daemon

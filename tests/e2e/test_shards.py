@@ -1,0 +1,289 @@
+"""Shards, and regions of several nodes (docs/guides/scaling.md)."""
+import contextlib
+import json
+import shutil
+import signal
+import socket
+
+import botocore.exceptions
+import pytest
+
+from support import relay
+from support.daemon import GROUP
+from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
+from support.minio import Minio
+from support.ports import reserve_port
+from support.relay import Relay
+from support.sharded import TOKEN, Node, ShardedGroup, bucket_in
+from support.wait import eventually
+
+S3_ERRORS = (botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError)
+BUCKETS = [bucket_in(shard, 4) for shard in range(4)]
+SEMI_SYNC = 'mode = "semi_sync"'
+
+
+def read(s3, bucket, key="k"):
+    return s3.get_object(Bucket=bucket, Key=key)["Body"].read()
+
+
+def write_everywhere(s3, body, buckets=BUCKETS):
+    for bucket in buckets:
+        eventually(lambda: s3.put_object(Bucket=bucket, Key="k", Body=body), ignoring=S3_ERRORS)
+
+
+# Four shards on one node.
+
+def configure(node, shards=4):
+    return node.configure(
+        stores={name: node.home / name for name in "ab"}, api=f'operate_token = "{TOKEN}"\n',
+        node=f'cluster_secret = "{"5e" * 32}"\n',
+        group=f'{SEMI_SYNC}\nshards = {shards}\nkeep_versions = "1d"\n',
+        extra=f'[s3]\nlisten = "127.0.0.1:{node.s3_port}"\nnew_buckets_in = "g"\n'
+              f'[s3.keys.{KEY}]\nsecret_key = "{SECRET}"\nall = ["*"]\n')
+
+
+@pytest.fixture
+def node(build, tmp_path):
+    with Node(build / "godwit", tmp_path, "one") as node:
+        s3 = configure(node).start().s3()
+        for bucket in BUCKETS:
+            s3.create_bucket(Bucket=bucket)
+        write_everywhere(s3, b"1")
+        node.wait_settled()
+        yield node
+        assert node.stop() == 0, node.log()
+
+
+def check_s3_across_shards(node):
+    s3, (first, second, *_) = node.s3(), BUCKETS
+    assert [each["Name"] for each in s3.list_buckets()["Buckets"]] == sorted(BUCKETS)
+    s3.put_bucket_versioning(Bucket=first, VersioningConfiguration={"Status": "Enabled"})
+    body = noise(6 << 20)
+    old = s3.put_object(Bucket=first, Key="big", Body=body, Metadata={"a": "b"}, Tagging="t=1")
+    s3.put_object(Bucket=first, Key="big", Body=b"new")
+    source = {"Bucket": first, "Key": "big", "VersionId": old["VersionId"]}
+    for bucket in BUCKETS[1:]:
+        copied = s3.copy_object(Bucket=bucket, Key="copy", CopySource=source)
+        assert copied["CopySourceVersionId"] == old["VersionId"]
+        assert read(s3, bucket, "copy") == body
+        assert s3.head_object(Bucket=bucket, Key="copy")["Metadata"] == {"a": "b"}
+        assert s3.get_object_tagging(Bucket=bucket, Key="copy")["TagSet"][0]["Key"] == "t"
+    upload = {"Bucket": second, "Key": "part"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    part = s3.upload_part_copy(**upload, PartNumber=1, CopySource=source, CopySourceRange="bytes=3-9")
+    parts = [{"PartNumber": 1, "ETag": part["CopyPartResult"]["ETag"]}]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    assert read(s3, second, "part") == body[3:10]
+    with raises_s3_error(404, "NoSuchKey"):
+        s3.copy_object(Bucket=second, Key="copy", CopySource=f"{first}/missing")
+
+    secret = json.loads(node.request("POST", "/api/v1/keys", {"name": "tenant"})[1])["secret"]
+    node.request("POST", "/api/v1/keys/tenant/allow", {"pattern": second, "rights": "read,write"})
+    tenant = node.s3("tenant", secret)
+    write_everywhere(tenant, b"2", [second])
+    with raises_s3_error(403, "AccessDenied"):
+        tenant.copy_object(Bucket=second, Key="stolen", CopySource=f"{first}/big")
+    assert node.request("DELETE", "/api/v1/keys/tenant")[0] == 204
+
+    def is_revoked():
+        try:
+            read(tenant, second)
+        except botocore.exceptions.ClientError as error:
+            return error.response["Error"]["Code"] == "InvalidAccessKeyId"
+        return False
+
+    eventually(is_revoked)
+
+
+def test_buckets_copies_and_access_keys_span_the_shards(node):
+    check_s3_across_shards(node)
+    assert (node.home / "b" / BUCKETS[3] / "k").read_bytes() == b"1"
+
+
+def test_commands_present_one_group(node):
+    assert "shards: 0 1 2 3 on " in node.run("status")
+    keys, page = [], {"more": True}
+    while page["more"]:
+        page = node.get_json(f"{GROUP}/objects?limit=3&start_after={''.join(keys[-1:])}")
+        keys += [each["key"] for each in page["objects"]]
+    assert keys == sorted(f"{bucket}/{key}" for bucket in BUCKETS for key in ("", "k"))
+    assert node.run("cat", f"g:{BUCKETS[2]}/k") == "1"
+    assert node.get_json(f"{GROUP}/usage")["bytes"] == 4
+    assert 'godwit_shard_open{shard="3"} 1' in node.request("GET", "/metrics")[1].decode()
+
+    def run_job(**request):
+        path = f"/api/v1/jobs/{json.loads(node.request('POST', f'{GROUP}/jobs', request)[1])['id']}"
+        eventually(lambda: node.get_json(path)["state"] != "running")
+        return node.get_json(path)
+
+    assert run_job(kind="drill")["report"]["result"] == "proven"
+    assert run_job(kind="verify", target="b")["all_well"]
+    (node.home / "b" / BUCKETS[2] / "k").unlink()
+    assert not run_job(kind="verify", target="b")["all_well"]
+    run_job(kind="repair", target="b")
+    node.run("switchover", "--yes")
+    assert {shard["primary"] for shard in node.status()["shards"]} == {"b"}
+
+    s3, page = node.s3(), {"next": ""}
+    for bucket in BUCKETS:
+        s3.delete_object(Bucket=bucket, Key="k")
+    for _ in BUCKETS:
+        request = {"dry_run": False, "prefix": "bucket", "start_after": page["next"]}
+        page = json.loads(node.request("POST", f"{GROUP}/undelete", request)[1])
+    assert not page["next"] and {read(s3, bucket) for bucket in BUCKETS} == {b"1"}
+
+
+def test_another_number_of_shards_is_refused_and_changes_nothing(node):
+    assert node.stop() == 0
+    files = lambda: {path for name in ("a", "b", node.data_dir) for path in (node.home / name).rglob("*")}
+    before = files()
+    for shards in (2, 1):
+        assert configure(node, shards).launch().wait_exit() != 0
+        assert f"was created with shards = 4, not {shards}" in node.log()
+        assert files() == before
+    assert read(configure(node).start().s3(), BUCKETS[1]) == b"1"
+
+
+def test_several_groups_share_the_port_for_other_nodes(make_daemon, tmp_path):
+    daemons = [make_daemon(name) for name in "ab"]
+    shared = "".join(f'[nodes.{name}]\nurl = "http://127.0.0.1:{reserve_port()}"\n' for name in "ab")
+    for group in "gh":
+        shared += "".join(f'[stores.{group}{name}]\nnode = "{name}"\nurl = "{tmp_path}/{group}{name}"\n'
+                          for name in "ab")
+        shared += (f'[groups.{group}]\nprimary = "{group}a"\ntargets = [{{ store = "{group}b" }}]\n'
+                   f'{SEMI_SYNC}\nnodes_token = "the-token-of-the-group-{group}"\n')
+    for daemon in daemons:
+        daemon.write_config(daemon.base_config(f'name = "{daemon.name}"\n') + shared).launch()
+    for group in "gh":
+        daemons[1].wait_ready().wait_settled(f"/api/v1/groups/{group}")
+        daemons[1].put("k", group.encode(), f"/api/v1/groups/{group}")
+        assert (tmp_path / f"{group}b/k").read_text() == group
+    assert [daemon.stop() for daemon in daemons] == [0, 0]
+
+
+@pytest.mark.databases
+@pytest.mark.usefixtures("postgres_servers")
+class TestSeveralNodes:
+    @pytest.fixture
+    def make_group(self, build, tmp_path):
+        with contextlib.ExitStack() as groups:
+            def make(**options):
+                group = groups.enter_context(ShardedGroup(build / "godwit", tmp_path, **options))
+                groups.callback(group.check_logs)
+                return group
+
+            yield make
+
+    def test_every_node_serves_every_request(self, make_group):
+        group = make_group(group=SEMI_SYNC).start()
+        group.create_buckets()
+        for node in group.nodes:
+            check_s3_across_shards(node)
+        group.extra = f'[s3.keys.new]\nsecret_key = "{SECRET}"\nall = ["*"]\n'
+        group.configure()
+        assert "fra-2: s3.keys.new" in group.fra[0].run("config", "reload", "--all")
+        write_everywhere(group.fra[0].s3("new"), b"3")
+        assert [node.stop() for node in group.nodes] == [0, 0, 0]
+
+    @pytest.mark.parametrize("others", [("nyc",), ()], ids=["two regions", "one region"])
+    def test_a_takeover_needs_no_epoch_and_no_scan(self, make_group, others):
+        group = make_group(others=others, group=SEMI_SYNC * len(others)).start()
+        group.create_buckets()
+        victim, survivor = group.fra
+        store = client_of(group.minio.url, Minio.ACCESS_KEY, Minio.SECRET_KEY)
+        for bucket in BUCKETS:  # A scan would import these objects.
+            store.put_object(Bucket=Minio.BUCKET, Key=f"{bucket}/unscanned", Body=b"x")
+        s3 = group.nodes[-1].s3()
+        for fault in (signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM):
+            write_everywhere(victim.s3(), b"old")
+            victim.send_signal(fault)
+            write_everywhere(s3, fault.name.encode())
+            if fault == signal.SIGSTOP:
+                victim.send_signal(signal.SIGCONT)
+            else:
+                assert victim.wait_exit() in (0, -signal.SIGKILL)
+                shutil.rmtree(victim.data_dir)
+                victim.start()
+            for bucket in BUCKETS:
+                body = eventually(lambda: read(victim.s3(), bucket), ignoring=S3_ERRORS)
+                assert body == fault.name.encode()
+            group.wait_settled()
+        assert survivor.status()["epoch"] == 1
+        assert {s3.list_objects_v2(Bucket=bucket)["KeyCount"] for bucket in BUCKETS} == {1}
+
+    def test_the_loss_of_the_whole_region_is_a_failover(self, make_group):
+        group = make_group(group=f'{SEMI_SYNC}\non_insufficient_acks = "degrade"').start()
+        group.create_buckets()
+        for node in group.fra:
+            node.kill()
+        write_everywhere(group.others[0].s3(), b"written in nyc")
+        group.fra[1].launch()
+        group.wait_settled()
+        group.fra[1].run("switchover", "--back", "--yes")
+        assert {shard["primary"] for shard in group.fra[1].status()["shards"]} == {"fra"}
+        assert read(group.fra[1].s3(), BUCKETS[3]) == b"written in nyc"
+
+    def test_a_delayed_tunnel_does_not_run_in_a_later_tenure(self, make_group, monkeypatch):
+        delayed, forward = [], relay._Link.add
+        monkeypatch.setattr(relay._Link, "add", lambda link, data: (
+            delayed.append(data) if data.startswith(b"DELETE /.tunnel") else forward(link, data)))
+        group = make_group(shards=2, others=())
+        links = {node: group.enter_context(Relay(node.peer_port)).endpoint for node in group.fra}
+        group.url_of = lambda node, _: links.get(node, group.etcd.url)
+        group.configure()
+        bucket = group.start().create_buckets()[1]
+        proxy, owner = group.owners()
+        with owner.frozen():
+            with raises_s3_error(503, "ServiceUnavailable"):
+                proxy.s3().delete_object(Bucket=bucket, Key="k")
+            write_everywhere(proxy.s3(), b"later", [bucket])
+        group.wait_settled()
+        with socket.create_connection(("127.0.0.1", group.owners()[1].peer_port)) as connection:
+            connection.sendall(delayed[0])
+            assert b" 421" in connection.recv(100)
+        assert read(proxy.s3(), bucket) == b"later"
+
+    def test_a_node_that_loses_the_database_leaves_its_shards_to_another(self, make_group):
+        group = make_group(group=SEMI_SYNC)
+        victim, survivor = group.fra
+        link = group.enter_context(Relay(group.database.port))
+        victim.write_config(group.config_of(victim).replace(f":{group.database.port}/", f":{link.port}/"))
+        group.start().create_buckets()
+        survivor.request("POST", f"{GROUP}/jobs", {"kind": "drill"})
+        eventually(lambda: survivor.get_json("/api/v1/jobs/1")["state"] == "completed")
+        link.cut()
+        write_everywhere(victim.s3(), b"1")
+        assert set(group.owners()) == {survivor} and survivor.status()["epoch"] == 1
+        assert not survivor.get_json("/api/v1/jobs")["jobs"][0]["all_well"]
+        link.heal()
+        group.wait_settled()
+
+    def test_a_region_that_stops_as_a_whole_replicates_its_last_writes(self, make_group):
+        group = make_group().start()
+        group.create_buckets()
+        with group.others[0].frozen():
+            write_everywhere(group.fra[0].s3(), b"last")
+            for node in group.fra:
+                node.send_signal(signal.SIGTERM)
+            eventually(lambda: all("stopping" in node.log() for node in group.fra))
+        assert [node.wait_exit() for node in group.fra] == [0, 0]
+        assert {(group.home / "nyc" / bucket / "k").read_text() for bucket in BUCKETS} == {"last"}
+
+    def test_status_explains_an_outage_of_etcd(self, make_group):
+        group = make_group(nodes=1, shards=1, others=()).start()
+        buckets, (node,) = group.create_buckets(), group.fra
+        group.etcd.kill()
+        eventually(lambda: "check etcd" in node.run("status", expect=1))
+        assert node.request("GET", "/readyz")[0] == 503
+        group.etcd.start()
+        write_everywhere(node.s3(), b"1", buckets)
+
+    def test_an_unreachable_database_or_a_foreign_catalog_is_refused(self, make_group):
+        group = make_group(nodes=1, others=()).start()
+        (node,) = group.fra
+        assert node.stop() == 0
+        group.store_url = group.store_url.replace("?", "/other/?")
+        group.configure()
+        assert node.launch().wait_exit() != 0 and "belongs to the store" in node.log()
+        group.database.stop()
+        assert node.launch().wait_exit() != 0 and "fra: catalog: " in node.log()
