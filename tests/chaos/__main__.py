@@ -1,4 +1,4 @@
-"""Entry point of `python3 tests/chaos`. See runner.py and guarantees_runner.py."""
+"""Entry point of `python3 tests/chaos`. See runner.py, guarantees_runner.py and takeovers.py."""
 import pathlib
 import signal
 import sys
@@ -15,6 +15,9 @@ signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
 try:
     if sys.argv[1:2] == ["guarantees"]:
         sys.exit(guarantees_runner.main(sys.argv[2:]))
+    if sys.argv[1:2] == ["takeovers"]:
+        from chaos import takeovers  # Only this command needs boto3.
+        sys.exit(takeovers.main(sys.argv[2:]))
     sys.exit(runner.main(sys.argv[1:]))
 except Exception:
     traceback.print_exc()

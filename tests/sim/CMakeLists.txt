@@ -14,7 +14,7 @@ target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)
 
 add_subdirectory(swarm)
 
-godwit_add_test(fencing_test SOURCES fencing_test.cc DEPS simulation)
+godwit_add_test(fencing_test SOURCES fencing_test.cc ownership_test.cc DEPS simulation)
 
 godwit_add_program(godwit_sim SOURCES main.cc DEPS simulation allocator)
 target_compile_definitions(godwit_sim

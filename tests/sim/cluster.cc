@@ -7,7 +7,10 @@
 #include <stdexcept>
 #include "coordination/witness.h"
 #include "node/settings.h"
+#include "replica/marker.h"
 #include "sim/region.h"
+#include "store/layers/etag_fence.h"
+#include "store/layers/shard_view.h"
 #include "store/memory/memory_store.h"
 #include "store/objects.h"
 
@@ -36,6 +39,7 @@ class Cluster::Route {
   Task<void> travel(const Context& context) {
     const Duration one_way = cluster_.options_.round_trip / 2 + up_to(cluster_.world_, 20ms);
     GODWIT_CO_CHECK(co_await context.sleep(one_way));
+    if (node_.is_claiming) co_return Result<void>();
     if (node_.reaches_etcd && !happens(cluster_.world_, cluster_.lost_)) co_return Result<void>();
     (void)co_await context.sleep(up_to(cluster_.world_, 1s));
     co_return fail(Code::unavailable, "no answer");
@@ -166,6 +170,11 @@ Cluster::Node& Cluster::node_of(const std::string& store) {
   return options_.nodes ? *std::ranges::find(nodes_, store, &Node::name) : nodes_.front();
 }
 
+std::unique_ptr<Store> Cluster::view_of(const std::string& name) {
+  return with_shard_view(registry_.open(world_, {.scheme = "memory", .name = name}).value(),
+                         options_.shard, nullptr);
+}
+
 std::vector<Store*> Cluster::stores() {
   std::vector<Store*> all;
   for (const auto& [name, store] : stores_) all.push_back(store.get());
@@ -232,6 +241,10 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
   auto reached = with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
                              std::move(border));
   if (options_.wrap) reached = options_.wrap(store, std::move(reached));
+  if (options_.is_shared) reached = with_etag_fence(std::move(reached));
+  const replica::MarkerNames names{kGroup, store, options_.shard.count};
+  reached = with_shard_view(std::move(reached), options_.shard,
+                            std::bind_front(replica::ensure_marker_names, names));
   if (options_.round_trip == 0s) return reached;
   const bool is_local = node_of(store).name == store;
   return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);
@@ -241,6 +254,7 @@ group::GroupOptions Cluster::group_options(const Node& node) const {
   group::GroupOptions options{.group = kGroup,
                               .region = node.name,
                               .data_dir = data_dir_of(node),
+                              .is_shared = options_.is_shared,
                               .topology = options_.topology,
                               .mode = options_.mode,
                               .on_insufficient_acks = options_.on_insufficient_acks,
@@ -337,8 +351,11 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node,
                                       ReadPreference::nearest};
     roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
   }
+  if (options_.is_shared) roles.expects_takeover = [](const std::string&) { return true; };
+  node.is_claiming = options_.is_shared;
   auto group = co_await primary::PrimaryReplica::open(context, *node.coordinator, std::move(roles),
                                                       std::move(stores));
+  node.is_claiming = false;
   if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
   node.group = *std::move(group);
   node.group->events().subscribe([this](const Event& event) {

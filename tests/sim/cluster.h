@@ -44,8 +44,10 @@ class Cluster {
     std::vector<std::string> stores = kStores;
     std::vector<std::string> spares = {};  ///< stores that can join later
     bool nodes = true;
-    bool etcd = true;      ///< the nodes coordinate through etcd
-    bool witness = false;  ///< with `etcd`: a witness takes the place of etcd
+    bool etcd = true;        ///< the nodes coordinate through etcd
+    bool witness = false;    ///< with `etcd`: a witness takes the place of etcd
+    bool is_shared = false;  ///< each start of a node is a takeover by another machine
+    Shard shard = {};
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
     double late = 0;  ///< fraction of store writes that get no response but take effect later
@@ -84,8 +86,9 @@ class Cluster {
     std::string last_primary = {};  ///< when the last process ended
     bool takes_clients = true;      ///< false: the operator sends the clients to other nodes
     bool reaches_etcd = true;
-    std::size_t calls = 0;    ///< client calls in flight, awaited before the process ends
-    CancelSource ended = {};  ///< cancels those calls
+    bool is_claiming = false;  ///< no message to etcd is lost, or another claim would follow
+    std::size_t calls = 0;     ///< client calls in flight, awaited before the process ends
+    CancelSource ended = {};   ///< cancels those calls
     std::unique_ptr<Coordinator> coordinator = {};
     std::unique_ptr<peers::Links> links = {};
     std::unique_ptr<primary::PrimaryReplica> group = {};  ///< null in other topologies
@@ -138,6 +141,8 @@ class Cluster {
   [[nodiscard]] Node& node_of(const std::string& store);
   /// Returns a store for direct access that bypasses its node.
   [[nodiscard]] Store& store(const std::string& name) { return *stores_.at(name); }
+  /// Like `store`, but returns only the shard's part.
+  [[nodiscard]] std::unique_ptr<Store> view_of(const std::string& name);
   [[nodiscard]] std::vector<Store*> stores();
   /// Returns the primary of the latest epoch that any node knows, or else the first store.
   [[nodiscard]] std::string primary() const;

@@ -56,11 +56,12 @@ class Run:
 
 
 class Simulator:
-    def __init__(self, program, jobs, without):
+    def __init__(self, program, jobs, without, required=None):
+        self.required = required
         self.program, self.jobs, self.without = program, jobs, without
 
     def run(self, seed, only=None, timing=0):
-        arguments = ["--seed", str(seed)]
+        arguments = ["--seed", str(seed)] + (["--with", self.required] if self.required else [])
         if timing:
             arguments += ["--timing", str(timing)]
         if only is not None:
@@ -149,6 +150,7 @@ def parse_arguments():
     action.add_argument("--fresh", type=int, metavar="COUNT", help="run seeds from a random start")
     action.add_argument("--shrink", type=int, metavar="SEED", help="shrink each violation of one seed")
     parser.add_argument("--without", metavar="NAMES", help="leave out these features and faults (plan.h)")
+    parser.add_argument("--with", dest="required", metavar="NAMES", help="give every run these features and faults")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="parallel runs (default: one per core)")
     parser.add_argument("--program", default="build/release/tests/sim/swarm/godwit_swarm", help="the simulator")
     options = parser.parse_args()
@@ -163,7 +165,7 @@ def parse_arguments():
 
 def main():
     options = parse_arguments()
-    simulator = Simulator(options.program, options.jobs, options.without)
+    simulator = Simulator(options.program, options.jobs, options.without, options.required)
     if options.shrink is not None:
         run = simulator.run(options.shrink)
         print_shrunk(simulator, [(rule, run) for rule in sorted(run.rules)])

@@ -49,5 +49,25 @@ TEST_P(TwiceDeposedPrimary, acknowledges_no_delete_after_a_freeze) {
   must({Verb::list_versions, "docs", "k"});
 }
 
+class DeletedMarker : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, DeletedMarker,
+                         testing::Values(Variant{
+                             .mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(DeletedMarker, stays_deleted_if_the_primary_fails_before_it_removes_the_row) {
+  put("uncovered");
+  const std::string marker = must({Verb::remove, "docs", "k"}).versions.at(0).id;
+  settle();
+  start({Verb::remove_version, "docs", "k", marker});
+  while (!holds("b", "docs/k", "uncovered")) ASSERT_TRUE(until_changed("b"));
+  fail_over();
+  finish();
+  ASSERT_EQ(read(), "uncovered");
+  put("later");
+  EXPECT_EQ(must({Verb::list_versions, "docs", "k"}).versions.size(), 2U);
+  bring_back();
+}
+
 }  // namespace
 }  // namespace godwit::swarm

@@ -684,25 +684,6 @@ TEST_P(AsyncHistory, versions_and_markers_return_below_a_version_of_the_new_prim
   EXPECT_EQ(read(), "third");
 }
 
-class DeletedMarker : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, DeletedMarker,
-                         Values(Variant{.mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
-                         PrintToStringParamName());
-
-TEST_P(DeletedMarker, stays_deleted_if_the_primary_fails_before_it_removes_the_row) {
-  const std::string version = put("uncovered");
-  const std::string marker = must({Verb::remove, "docs", "k"}).versions.at(0).id;
-  settle();
-  start(remove_version(marker));
-  while (!holds("b", "docs/k", "uncovered")) ASSERT_TRUE(until_changed("b"));
-  fail_over();
-  finish();
-  ASSERT_EQ(read(), "uncovered");
-  const std::string later = put("later");
-  EXPECT_THAT(ids_of(must(kListVersions)), ElementsAre(later, version));
-  bring_back();
-}
-
 class HiddenNullVersion : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, HiddenNullVersion,
                          Values(Variant{.mode = Mode::async, .versioning = "Suspended"},

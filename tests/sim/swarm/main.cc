@@ -17,7 +17,9 @@ using godwit::swarm::Plan;
 using godwit::swarm::Report;
 
 constexpr const char* kUsage =
-    "usage: godwit_swarm --seed N [--timing N] [--only NAMES] [--without NAMES] [--verbose]\n"
+    "usage: godwit_swarm --seed N [--with NAMES] [--timing N] [--only NAMES] [--without NAMES]\n"
+    "                    [--verbose]\n"
+    "  --with     draws a plan that has these features and faults; must follow --seed\n"
     "Runs the plan of one seed, and prints each violation with its evidence.\n"
     "  --timing   varies the latencies, but neither the requests nor the faults\n"
     "  --only     keeps only these of the seed's features and faults, and adds none\n"
@@ -39,6 +41,9 @@ Result<Plan> parse_arguments(std::span<const std::string_view> words) {
       if (!number) return reject(fmt::format("{} needs a number, not '{}'", option, words[1]));
       if (option == "--seed") plan = Plan::draw(*number);
       if (option == "--timing") plan.timing = *number;
+    } else if (option == "--with") {
+      GODWIT_TRY(const auto required, godwit::swarm::parse_ingredients(words[1]));
+      plan = Plan::draw(plan.seed, required);
     } else if (option == "--only" || option == "--without") {
       GODWIT_TRY(const auto named, godwit::swarm::parse_ingredients(words[1]));
       const bool drops_named = option == "--without";

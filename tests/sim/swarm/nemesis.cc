@@ -86,6 +86,12 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
     case Ingredient::kill: co_await cluster_.kill(node, Crash::process); break;
     case Ingredient::power_loss: co_await cluster_.kill(node, Crash::power); break;
     case Ingredient::blackout: co_await lose_power_everywhere(); break;
+    case Ingredient::takeover:
+      co_await cluster_.kill(node, dice.chance(50) ? Crash::process : Crash::power);
+      co_await wait_until(now() + dice.between(0s, 4s));
+      story_.add("another machine serves " + store);
+      if (!node.is_up && !node.config.empty()) co_await cluster_.start(node);
+      break;
     case Ingredient::freeze: cluster_.freeze(node, dice.between(1s, 10s)); break;
     case Ingredient::cut_from_nodes: cluster_.network().cut(node.name, true); break;
     case Ingredient::cut_from_etcd: node.reaches_etcd = false; break;

@@ -50,11 +50,13 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"witness", 45, kEtcd},
     {"degrade", 40, kPrimary},
     {"stale_reads", 15, kEtcd},
+    {"shards", 20, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
     {"power_loss", 20},
     {"blackout", 10, kNodes},
+    {"takeover", 20, kEtcd},
     {"freeze", 20},
     {"cut_off", 45, kNodes},
     {"cut_from_nodes", 15, kEtcd},
@@ -163,12 +165,23 @@ Result<Ingredients> parse_ingredients(std::string_view text) {
   return ingredients;
 }
 
-Plan Plan::draw(std::uint64_t seed) {
+Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   Dice dice{seed};
   Plan plan{.seed = seed};
   draw_group(dice, plan);
+  for (const Ingredient each : required) {
+    const int needs = kIngredients[std::to_underlying(each)].needs;
+    if ((needs & (kPrimary | kChangingMembers)) != 0) plan.topology = Topology::primary_replica;
+    if ((needs & kNodes) != 0) plan.has_node_per_store = true;
+    if ((needs & kThreeStores) != 0) plan.stores = 3;
+  }
+  plan.drawn = required;
   draw_ingredients(plan);
   draw_episodes(dice, plan);
+  for (const Ingredient each : required) {
+    if (is_episode(each) && plan.drawn.insert(each).second) plan.episodes.back().fault = each;
+  }
+  if (plan.drawn.contains(Ingredient::takeover)) plan.drawn.erase(Ingredient::witness);
   plan.enabled = plan.drawn;
   return plan;
 }

@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/result.h"
 #include "godwit/types.h"
+#include "store/shard.h"
 
 /// Swarm testing: each seed runs a random subset of the features under a random subset of the
 /// faults. See README.md. Source: Groce et al.: "Swarm Testing", ISSTA 2012.
@@ -36,12 +37,14 @@ enum class Ingredient : std::uint8_t {
   witness,      ///< a witness takes the place of etcd, also in the faults that name etcd
   degrade,      ///< writes go on without lost targets
   stale_reads,  ///< the group has `max_staleness`
+  shards,       ///< the group is one of two shards, and its stores hold objects of the other
   // Faults that last for an episode.
   switchover,
   stop,
   kill,
   power_loss,
   blackout,  ///< all nodes lose power together
+  takeover,  ///< the catalogs are shared, and another machine replaces a lost node within seconds
   freeze,
   cut_off,  ///< a node reaches neither the other nodes nor etcd
   cut_from_nodes,
@@ -71,6 +74,9 @@ using Ingredients = std::set<Ingredient>;
 /// Parses the result of `to_text`. Errors: invalid_argument, with the valid names.
 [[nodiscard]] Result<Ingredients> parse_ingredients(std::string_view text);
 
+/// The shard of the buckets "docs" and "vault", with `Ingredient::shards`.
+inline constexpr Shard kSimulatedShard{1, 2};
+
 /// One fault. Times count from the start of the run.
 struct Episode {
   Ingredient fault = Ingredient::kill;
@@ -96,8 +102,9 @@ struct Plan {
   std::vector<Episode> episodes;
   Duration end{};  ///< when the clients stop
 
-  /// Returns the plan of a seed, with all drawn ingredients enabled.
-  [[nodiscard]] static Plan draw(std::uint64_t seed);
+  /// Returns the plan of a seed, with all drawn ingredients enabled. The plan also has the
+  /// `required` ingredients, and a group that allows them.
+  [[nodiscard]] static Plan draw(std::uint64_t seed, const Ingredients& required = {});
 
   [[nodiscard]] bool has(Ingredient ingredient) const { return enabled.contains(ingredient); }
   [[nodiscard]] bool has_primary() const { return topology == Topology::primary_replica; }

@@ -10,6 +10,7 @@
 #include "sim/region.h"
 #include "sim/swarm/nemesis.h"
 #include "sim/swarm/workload.h"
+#include "support/store_calls.h"
 #include "support/vendor_store.h"
 
 namespace godwit::swarm {
@@ -21,6 +22,8 @@ using sim::Cluster;
 /// The length of a day for lifecycle rules.
 constexpr Duration kShortDay = 4s;
 constexpr Duration kMaxStaleness = 2s;
+/// An object of the other shard. It differs in each store, and must stay so.
+constexpr const char* kNeighbour = "d/k";
 
 Cluster::Options options_of(const Plan& plan, Story& story) {
   Cluster::Options options{
@@ -32,6 +35,8 @@ Cluster::Options options_of(const Plan& plan, Story& story) {
                 .cluster_secret = "the secret of the simulated cluster"};
   if (!plan.has(Ingredient::short_timeouts)) options.timeouts = Cluster::default_timeouts();
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
+  if (plan.has(Ingredient::shards)) options.shard = kSimulatedShard;
+  options.is_shared = plan.has(Ingredient::takeover);
   options.witness = plan.has(Ingredient::witness);
   if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (plan.has(Ingredient::stale_reads)) options.max_staleness = kMaxStaleness;
@@ -111,6 +116,10 @@ class Run {
   asio::awaitable<void> sleep(Duration duration) { (co_await context_.sleep(duration)).value(); }
 
   asio::awaitable<void> play() {
+    for (Store* const store : cluster_.stores()) {
+      if (!plan_.has(Ingredient::shards)) break;
+      (co_await test::put_object(context_, *store, kNeighbour, store->identity().url)).value();
+    }
     co_await cluster_.open();
     co_await until_all_is_well();
     co_await workload_.set_up();
@@ -181,7 +190,11 @@ class Run {
     const Cluster::Names members = cluster_.nodes().front().config;
     std::map<std::string, std::map<std::string, std::string>> digests;  // by key and store
     for (const std::string& name : members) {
-      Store& store = cluster_.store(name);
+      const auto neighbour = co_await test::read_object(context_, cluster_.store(name), kNeighbour);
+      if (plan_.has(Ingredient::shards) && neighbour != cluster_.store(name).identity().url)
+        co_return kNeighbour;
+      const std::unique_ptr<Store> view = cluster_.view_of(name);
+      Store& store = *view;
       const auto listing = store.list({.page_size = 1'000'000});
       const std::vector<ListEntry> entries = (co_await listing->next(context_)).value();
       for (const ListEntry& entry : entries) {

@@ -209,6 +209,9 @@ void Workload::renew(Slot& slot, Dice& dice) {
                   .writes_left = 4 + dice.below(16)};
   if (slot.kind == kSettings) subject = {.kind = kSettings, .bucket = kDocs, .writes_left = 1000};
   if (slot.kind == kBucket) subject.bucket = fmt::format("bucket{:02}", number);
+  while (slot.kind == kBucket && plan_.has(Ingredient::shards) &&
+         !kSimulatedShard.holds(subject.bucket))
+    subject.bucket += 'x';
   if (slot.kind == kAccessKey) subject.bucket.clear();
   subject.allows_races = dice.chance(35);
   slot.subject = &subjects_.emplace_back(std::move(subject));

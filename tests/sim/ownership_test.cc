@@ -1,0 +1,191 @@
+// Runs the real Ownership of three nodes against a simulated etcd.
+
+#include "coordination/ownership.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "sim/node_world.h"
+#include "world/condition.h"
+#include "world/sim/sim_world.h"
+
+namespace godwit::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint32_t kShards = 7;
+
+struct EtcdState {
+  std::map<std::string, etcd::KeyValue> rows;
+  std::map<std::int64_t, MonoTime> leases;
+  std::int64_t revision = 0;
+  std::int64_t last_lease = 0;
+
+  void expire(MonoTime now) {
+    std::erase_if(leases, [now](const auto& lease) { return lease.second <= now; });
+    const auto is_orphan = [this](const auto& row) {
+      return row.second.lease != 0 && !leases.contains(row.second.lease);
+    };
+    if (std::erase_if(rows, is_orphan) > 0) ++revision;
+  }
+};
+
+/// One node's connection, which delays and loses requests and responses.
+class SimEtcd final : public etcd::Client {
+ public:
+  SimEtcd(World& world, EtcdState& state) : world_(world), state_(state) {}
+
+  Task<etcd::Snapshot> list(const Context& context, const std::string& /*prefix*/) override {
+    GODWIT_CO_CHECK(co_await travel(context));
+    etcd::Snapshot snapshot{state_.revision};
+    for (const auto& [key, row] : state_.rows) snapshot.keys.push_back(row);
+    GODWIT_CO_CHECK(co_await travel(context));
+    co_return snapshot;
+  }
+  Task<void> wait(const Context& context, const std::string& /*prefix*/,
+                  std::int64_t revision) override {
+    while (state_.revision == revision) GODWIT_CO_CHECK(co_await travel(context));
+    co_return Result<void>();
+  }
+  Task<void> replace(const Context& context, const etcd::KeyValue& next) override {
+    GODWIT_CO_CHECK(co_await travel(context));
+    if (next.lease != 0 && !state_.leases.contains(next.lease)) co_return no_lease();
+    if (state_.rows[next.key].changed != next.changed)
+      co_return fail(Code::precondition_failed, "changed");
+    state_.rows[next.key] = {next.key, next.value, next.lease, ++state_.revision};
+    co_return co_await travel(context);
+  }
+  Task<std::int64_t> grant(const Context& context, std::chrono::seconds ttl) override {
+    GODWIT_CO_CHECK(co_await travel(context));
+    const std::int64_t lease = ++state_.last_lease;
+    state_.leases[lease] = world_.mono_now() + ttl;
+    GODWIT_CO_CHECK(co_await travel(context));
+    co_return lease;
+  }
+  Task<void> renew(const Context& context, std::int64_t lease) override {
+    GODWIT_CO_CHECK(co_await travel(context));
+    if (!state_.leases.contains(lease)) co_return no_lease();
+    state_.leases[lease] = world_.mono_now() + Ownership::kLeasePeriod;
+    co_return co_await travel(context);
+  }
+  Task<void> revoke(const Context& context, std::int64_t lease) override {
+    state_.leases.erase(lease);
+    return travel(context);
+  }
+  Task<etcd::Lease> time_to_live(const Context& /*context*/, std::int64_t /*lease*/) override {
+    std::abort();
+  }
+  Task<void> check_revoke(const Context& /*context*/, std::int64_t /*lease*/) override {
+    std::abort();
+  }
+
+  double loss = 0;
+  Duration latency = 50ms;
+
+ private:
+  static std::unexpected<Error> no_lease() { return fail(Code::not_found, "the lease has ended"); }
+  Task<void> travel(const Context& context) {
+    GODWIT_CO_CHECK(co_await context.sleep(up_to(world_, latency)));
+    state_.expire(world_.mono_now());
+    std::erase_if(state_.rows, [](const auto& row) { return row.second.changed == 0; });
+    if (happens(world_, loss)) co_return fail(Code::unavailable, "no response");
+    co_return Result<void>();
+  }
+
+  World& world_;
+  EtcdState& state_;
+};
+
+class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
+ protected:
+  struct Node {
+    Node(World& shared, EtcdState& state) : world(shared), etcd(shared, state) {}
+    NodeWorld world;
+    SimEtcd etcd;
+    OwnerDirectory directory;
+    std::optional<Ownership> ownership;
+    std::size_t shards = 0;
+    bool can_open = true;
+  };
+
+  void SetUp() override {
+    for (const std::string name : {"a", "b", "c"}) {
+      Node& node = nodes_.emplace_back(world_, state_);
+      node.world.reboot();
+      Ownership::Options options{"/g",
+                                 "fra",
+                                 name,
+                                 "http://" + name,
+                                 kShards,
+                                 std::bind_front(&OwnershipTest::serve, this, std::ref(node)),
+                                 std::bind_front(probe, std::cref(node))};
+      node.ownership.emplace(node.world, node.etcd, node.directory, null_log(), options).start();
+    }
+    wait(15s);
+  }
+  void TearDown() override {
+    for (Node& node : nodes_) EXPECT_TRUE(world_.run(node.ownership->stop()));
+  }
+
+  static Task<void> probe(const Node& node) {
+    co_return node.can_open ? Result<void>() : fail(Code::unavailable, "no database");
+  }
+  Task<void> serve(Node& node, std::uint32_t shard, std::shared_ptr<Tenure> tenure,
+                   CancelToken stop) {
+    for (const auto& earlier : tenures_[shard]) EXPECT_FALSE(earlier->is_valid()) << "two owners";
+    tenures_[shard].push_back(std::move(tenure));
+    ++claims_;
+    GODWIT_CO_CHECK(co_await probe(node));
+    ++node.shards;
+    std::ignore = co_await node.world.sleep_until(kNoDeadline, stop);
+    (co_await Context(node.world).sleep(up_to(world_, 1s))).value();
+    --node.shards;
+    co_return Result<void>();
+  }
+  void wait(Duration duration) {
+    Result<void> slept;
+    EXPECT_TRUE(world_.run(store_result(Context(world_).sleep(duration), slept)));
+  }
+  std::multiset<std::size_t> loads() {
+    return {nodes_[0].shards, nodes_[1].shards, nodes_[2].shards};
+  }
+
+  SimWorld world_{GetParam()};
+  EtcdState state_;
+  std::deque<Node> nodes_;
+  std::map<std::uint32_t, std::vector<std::shared_ptr<Tenure>>> tenures_;
+  std::size_t claims_ = 0;
+};
+INSTANTIATE_TEST_SUITE_P(, OwnershipTest, testing::Range<std::uint64_t>(1, 9));
+
+TEST_P(OwnershipTest, a_shard_never_has_two_owners_and_the_load_evens_out) {
+  for (int fault = 0; fault < 30; ++fault) {
+    Node& node = nodes_[world_.random() % nodes_.size()];
+    node.etcd.loss = std::array{0.0, 0.0, 0.3, 1.0}[world_.random() % 4];
+    node.etcd.latency = happens(world_, 0.3) ? 1500ms : 50ms;
+    if (happens(world_, 0.4) && !node.world.is_frozen()) node.world.freeze_for(up_to(world_, 6s));
+    wait(up_to(world_, 4s));
+  }
+  for (Node& node : nodes_) std::tie(node.etcd.loss, node.etcd.latency) = std::pair(0, 50ms);
+  wait(25s);
+  EXPECT_EQ(loads(), (std::multiset<std::size_t>{2, 2, 3}));
+  const std::size_t settled = claims_;
+  wait(10s);
+  EXPECT_EQ(claims_, settled);
+}
+
+TEST_P(OwnershipTest, a_node_that_cannot_open_shards_does_not_keep_them_from_other_nodes) {
+  nodes_[0].can_open = false;
+  const std::size_t kept = nodes_[0].shards;
+  ASSERT_TRUE(world_.run(nodes_[1].ownership->leave()));
+  wait(5s);
+  const std::size_t settled = claims_;
+  wait(20s);
+  EXPECT_EQ(nodes_[2].shards, kShards - kept);
+  EXPECT_EQ(claims_, settled);
+}
+
+}  // namespace
+}  // namespace godwit::sim
