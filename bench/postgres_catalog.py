@@ -5,6 +5,7 @@ One daemon serves the in-memory S3 server fast_s3. PostgreSQL runs on the same m
 and pg_stat_statements counts its statements. The PUTs create 4 KiB objects, three per folder.
 """
 import argparse
+import contextlib
 import pathlib
 import tempfile
 
@@ -13,6 +14,27 @@ from s3_lab import Cpu, table
 from support.postgres import Servers
 
 PAGES = 10
+
+
+@contextlib.contextmanager
+def counting_server(**settings):
+    """Yields a PostgreSQL server with fsync and pg_stat_statements."""
+    with Servers("a", durable=True, segment_mb=16) as servers:
+        Servers.forget()
+        server = servers["a"]
+        server.stop()
+        server.configure(shared_preload_libraries="pg_stat_statements", shared_buffers="128MB",
+                         autovacuum="on", **settings)
+        server.start()
+        server.sql("create extension pg_stat_statements")
+        yield server
+
+
+def statement_totals(server):
+    """Returns the number of godwit's statements since the last reset, and their milliseconds."""
+    totals = server.sql("select sum(calls), sum(total_exec_time) from pg_stat_statements "
+                        "where query like '%godwit%'")
+    return tuple(map(float, totals.split("|")))
 
 
 def start(lab, server):
@@ -37,9 +59,7 @@ def measure(node, server, count, work):
     text = f"{count / seconds:,.0f}/s, {cpu.seconds_since() / count * 1e6:,.0f} µs in godwit"
     if server is None:
         return text
-    totals = server.sql("select sum(calls), sum(total_exec_time) from pg_stat_statements "
-                        "where query like '%godwit%'")
-    statements, milliseconds = map(float, totals.split("|"))
+    statements, milliseconds = statement_totals(server)
     return f"{text}, {statements / count:.2f} statements of {milliseconds / statements:.1f} ms"
 
 
@@ -63,15 +83,7 @@ def main():
     parser.add_argument("--build", type=pathlib.Path, default="build/release")
     parser.add_argument("--scale", type=float, default=1, help="a factor for the number of PUTs")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as options.directory, \
-            Servers("a", durable=True, segment_mb=16) as servers:
-        Servers.forget()
-        server = servers["a"]
-        server.stop()
-        server.configure(shared_preload_libraries="pg_stat_statements", shared_buffers="128MB",
-                         autovacuum="on")
-        server.start()
-        server.sql("create extension pg_stat_statements")
+    with tempfile.TemporaryDirectory() as options.directory, counting_server() as server:
         names = f"PUT, {CLIENTS} clients", "A page of 1,000 folders"
         table(["Request", "RocksDB", "PostgreSQL", "Target"],
               zip(names, column(options, None), column(options, server),
