@@ -361,7 +361,7 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
     if (cluster->nodes.empty()) return write_starter(starter, options, streams);
     const CLI::App& given = *find_subcommand(app, "init");
     cluster->group = starter;
-    if (given.count("--mode") == 0) cluster->group.mode = "semi_sync";
+    if (given.count("--mode") == 0) cluster->group.mode.clear();
     if (given.count("--listen") == 0) cluster->group.s3_listen = "0.0.0.0:9000";
     if (given.count("--api-listen") == 0) cluster->group.api_listen = "0.0.0.0:7070";
     return init_cluster(*cluster, options, streams);
@@ -371,12 +371,25 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
   CLI::Option* const nodes =
       command
           .add_option("--nodes", cluster->nodes,
-                      "NAME=HOST[:PORT],... with one node per region; the first is the primary")
+                      "[REGION/]NAME=HOST[:PORT],...; the first region is the primary")
           ->delimiter(',')
           ->allow_extra_args(false);
   command
+      .add_option(
+          "--catalog", cluster->catalogs,
+          "postgres:// URL of the catalog that a REGION's nodes share; once, or once per REGION")
+      ->allow_extra_args(false)
+      ->needs(nodes);
+  command
+      .add_option("--shards", cluster->shards,
+                  "number of parts, 1 to 64, that divide the buckets among cores and nodes; cannot "
+                  "change later")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str()
+      ->needs(nodes);
+  command
       .add_option("--etcd", cluster->etcd,
-                  "URL,... of an existing etcd (default for three or more nodes: a new one)")
+                  "URL,... of an existing etcd (default for three or more regions: a new one)")
       ->delimiter(',')
       ->allow_extra_args(false)
       ->needs(nodes);
@@ -398,9 +411,13 @@ Writes ./godwit.toml or the file given by --config, and never replaces a config.
 stores, the config keeps the state and the credentials of godwit serve.
 
 With --nodes, all nodes share the config. Its folder also gets a CA, certificates, secrets and etcd
-settings. Give one STORE per node, or one for all in which {node} stands for the node's name. The
-defaults become semi_sync, /var/lib/godwit and TLS on all addresses. Each further node on the same
-HOST adds 10 to the ports.
+settings. Give one STORE per region, or one for all in which {region} stands for the region's name.
+The defaults become semi_sync (async for one region), /var/lib/godwit and TLS on all addresses. Each
+further node on the same HOST adds 10 to the ports.
+
+A node without REGION is a region of its own, whose STORE may also contain {node}. The nodes of a
+REGION share an S3 or Azure store and a --catalog, which may contain {region}, and they need etcd.
+A new etcd takes three regions, or one region of three nodes.
 
 Two nodes get no etcd, and fail over automatically only with --witness. The witness's credentials
 are saved from WITNESS_ACCESS_KEY and WITNESS_SECRET_KEY, if those variables are set. With two
@@ -410,7 +427,9 @@ Examples:
   godwit init /mnt/disk1/objects /mnt/disk2/objects && godwit run
   godwit init --nodes a=10.0.1.5,b=10.0.2.5 --witness s3://my-witness /srv/objects
   godwit init --nodes a=10.0.1.5,b=10.0.2.5,c=10.0.3.5 --install-dir /etc/godwit /srv/objects
-  godwit init --nodes a=localhost,b=localhost,c=localhost '{node}/objects')");
+  godwit init --nodes a=localhost,b=localhost,c=localhost '{node}/objects'
+  godwit init --nodes fra/fra-1=10.0.1.5,fra/fra-2=10.0.1.6,nyc=10.0.2.5,sgp=10.0.3.5 \
+      --shards 8 --catalog postgres://godwit@db.fra/godwit 's3://objects-{region}')");
 }
 
 void add_recover_command(CLI::App& app, StandaloneCommand& chosen) {

@@ -32,7 +32,7 @@ constexpr std::string_view kClusterTemplate =
 {nodes}[groups.main]
 primary = "{primary}"
 targets = [{targets}]
-{write_settings}nodes_token = "file:{dir}/secrets/nodes_token"
+{shards}{write_settings}nodes_token = "file:{dir}/secrets/nodes_token"
 nodes_certificate = "{dir}/{{node}}/node.pem"
 nodes_client_ca = "{dir}/ca.pem"
 {coordinator}
@@ -78,9 +78,9 @@ ETCD_PEER_CLIENT_CERT_AUTH=true
 struct PlannedNode {
   std::string name;
   std::string host;
-  std::uint16_t port = 0;  ///< for the other nodes; 0: the default
-  int offset = 0;          ///< added to the default ports
-  std::string store = {};
+  std::uint16_t port = 0;          ///< for the other nodes; 0: the default
+  int offset = 0;                  ///< added to the default ports
+  std::string shared_region = {};  ///< empty: the node is a region of its own
   bool runs_etcd = false;
 
   [[nodiscard]] std::uint16_t port_for(std::uint16_t base) const {
@@ -102,9 +102,18 @@ struct PlannedNode {
   }
 };
 
+struct PlannedRegion {
+  std::string name;  ///< also the name of the store
+  bool is_shared = false;
+  std::vector<std::size_t> nodes = {};  ///< indexes into `ClusterPlan::nodes`
+  std::string store = {};
+  std::string catalog = {};
+};
+
 struct ClusterPlan {
   const ClusterStarter& starter;
   std::vector<PlannedNode> nodes = {};
+  std::vector<PlannedRegion> regions = {};
   ListenAt api = {};
   ListenAt s3 = {};
   std::string data_dir = {};
@@ -114,6 +123,19 @@ struct ClusterPlan {
     return std::ranges::any_of(nodes, &PlannedNode::shares_machine);
   }
 };
+
+std::unexpected<Error> invalid(const std::string& message, const char* hint) {
+  return fail(Error(Code::invalid_argument, message).with_hint(hint));
+}
+
+std::string with_region_name(std::string text, const std::string& name) {
+  constexpr std::string_view kPlaceholder = "{region}";
+  for (auto at = text.find(kPlaceholder); at != std::string::npos;
+       at = text.find(kPlaceholder, at)) {
+    text.replace(at, kPlaceholder.size(), name);
+  }
+  return text;
+}
 
 bool is_word(std::string_view text, std::string_view punctuation) {
   return !text.empty() && std::ranges::all_of(text, [punctuation](char c) {
@@ -148,12 +170,19 @@ Result<PlannedNode> parse_node(const std::string& text) {
                   .with_hint("such as nyc3=nyc3.example.com"));
 }
 
-Result<void> add_planned(ClusterPlan& plan, const std::string& text, const std::string& store,
-                         const std::string& working_directory) {
-  GODWIT_TRY(PlannedNode node, parse_node(text));
-  GODWIT_TRY(const StoreSpec spec,
-             parse_store_url(with_node_name(store, node.name), working_directory));
-  node.store = spec.to_url();
+/// Parses [REGION/]NAME=HOST[:PORT].
+Result<PlannedNode> parse_node_with_region(const std::string& text) {
+  const std::size_t slash = text.find('/');
+  if (slash >= text.find('=')) return parse_node(text);
+  GODWIT_TRY(PlannedNode node, parse_node(text.substr(slash + 1)));
+  node.shared_region = text.substr(0, slash);
+  if (is_word(node.shared_region, "-_")) return node;
+  return invalid(fmt::format("'{}' is not NAME=HOST[:PORT] or REGION/NAME=HOST[:PORT]", text),
+                 "such as fra/fra-1=10.0.1.5");
+}
+
+Result<void> plan_node(ClusterPlan& plan, const std::string& text) {
+  GODWIT_TRY(PlannedNode node, parse_node_with_region(text));
   for (const PlannedNode& other : plan.nodes) {
     if (other.name == node.name) {
       return fail(Code::invalid_argument, fmt::format("--nodes lists '{}' twice", node.name));
@@ -163,13 +192,92 @@ Result<void> add_planned(ClusterPlan& plan, const std::string& text, const std::
                   "--nodes mixes loopback addresses with other hosts, which cannot reach them");
     }
     if (other.host == node.host) node.offset += kPortStep;
-    const bool is_same_machine = other.host == node.host || node.is_loopback();
-    if (other.store != node.store || (spec.on_disk() && !is_same_machine)) continue;
-    return fail(Error(Code::invalid_argument, fmt::format("'{}' and '{}' would share the store {}",
-                                                          other.name, node.name, node.store))
-                    .with_hint("put {node} in STORE, or give one STORE per node"));
   }
+  const bool is_shared = !node.shared_region.empty();
+  const std::string& name = is_shared ? node.shared_region : node.name;
+  auto region = std::ranges::find(plan.regions, name, &PlannedRegion::name);
+  if (region == plan.regions.end()) {
+    region = plan.regions.insert(region, PlannedRegion{.name = name, .is_shared = is_shared});
+  }
+  if (region->is_shared != is_shared) {
+    return invalid(fmt::format("'{}' names a region, and a node outside that region", name),
+                   "write REGION/NAME=HOST for every node of the region");
+  }
+  region->nodes.push_back(plan.nodes.size());
   plan.nodes.push_back(std::move(node));
+  return {};
+}
+
+Result<void> plan_store(ClusterPlan& plan, PlannedRegion& region, const std::string& url,
+                        const std::string& working_directory) {
+  if (region.is_shared && url.contains("{node}")) {
+    return invalid(
+        fmt::format("the nodes of '{}' share one store, but STORE contains {{node}}", region.name),
+        "write {region} instead");
+  }
+  const std::string own_url = with_node_name(with_region_name(url, region.name), region.name);
+  GODWIT_TRY(const StoreSpec spec, parse_store_url(own_url, working_directory));
+  if (region.is_shared && spec.scheme != "s3" && spec.scheme != "azure") {
+    return invalid(
+        fmt::format("the nodes of '{}' cannot share a {}: store", region.name, spec.scheme),
+        "give that region an S3 or Azure store");
+  }
+  const std::string store = spec.to_url();
+  const PlannedNode& node = plan.nodes[region.nodes.front()];
+  for (const PlannedRegion& other : plan.regions) {
+    const bool is_same_machine =
+        plan.nodes[other.nodes.front()].host == node.host || node.is_loopback();
+    if (other.store != store || (spec.on_disk() && !is_same_machine)) continue;
+    return invalid(
+        fmt::format("'{}' and '{}' would share the store {}", other.name, region.name, store),
+        "put {region} in STORE, or give one STORE per region");
+  }
+  region.store = store;
+  return {};
+}
+
+Result<void> plan_catalogs(ClusterPlan& plan) {
+  const std::vector<std::string>& urls = plan.starter.catalogs;
+  std::size_t shared = 0;
+  for (PlannedRegion& region : plan.regions) {
+    if (!region.is_shared) continue;
+    if (urls.empty()) {
+      return invalid(fmt::format("the nodes of '{}' need a shared catalog", region.name),
+                     "add --catalog postgres://USER@HOST/DATABASE");
+    }
+    region.catalog = with_region_name(urls[shared++ % urls.size()], region.name);
+    if (region.catalog.contains("{node}")) {
+      return invalid("the nodes of a region share one catalog, but --catalog contains {node}",
+                     "write {region} instead");
+    }
+  }
+  if (urls.size() == shared || (urls.size() == 1 && shared > 1)) return {};
+  return invalid(fmt::format("the number of catalogs is {}, but that of shared regions is {}",
+                             urls.size(), shared),
+                 "give --catalog once, or once per REGION in --nodes REGION/NAME=HOST");
+}
+
+/// Selects the nodes that run etcd: the first of each region, or the nodes of the only region.
+Result<void> plan_etcd(ClusterPlan& plan) {
+  if (!plan.starter.etcd.empty()) return {};
+  const bool is_required = std::ranges::any_of(plan.regions, &PlannedRegion::is_shared);
+  if (!plan.starter.witness.empty()) {
+    if (!is_required) return {};
+    return invalid("a region of several nodes needs etcd instead of a witness", "remove --witness");
+  }
+  std::vector<std::size_t> members;
+  for (const PlannedRegion& region : plan.regions) members.push_back(region.nodes.front());
+  if (plan.regions.size() == 1) members = plan.regions.front().nodes;
+  // With two sites, etcd would stop the group whenever the site with its only member is lost.
+  if (members.size() < 3) {
+    if (!is_required) return {};
+    return invalid("a region of several nodes needs etcd, with members at three locations",
+                   "add --etcd URL, or list three regions, or one region of three nodes");
+  }
+  // An even number of etcd members tolerates no more failures than one member fewer.
+  if (members.size() % 2 == 0) members.pop_back();
+  members.resize(std::min(members.size(), kMaxEtcdMembers));
+  for (const std::size_t index : members) plan.nodes[index].runs_etcd = true;
   return {};
 }
 
@@ -211,25 +319,23 @@ Result<StoreSpec> plan_witness(World& world, const ClusterPlan& plan, const std:
 Result<ClusterPlan> plan_cluster(World& world, const ClusterStarter& starter,
                                  const std::string& working_directory) {
   const std::vector<std::string>& stores = starter.group.stores;
-  const std::size_t count = starter.nodes.size();
-  if (count < 2) return fail(Code::invalid_argument, "--nodes needs at least two nodes");
-  if (stores.size() != 1 && stores.size() != count) {
-    return fail(Code::invalid_argument, "give one STORE for all nodes, or one STORE per node");
-  }
+  if (starter.nodes.size() < 2)
+    return fail(Code::invalid_argument, "--nodes needs at least two nodes");
   if (!starter.shared_name.empty()) {
     GODWIT_CHECK(check_shared_name(starter.shared_name, "--shared-name"));
   }
   ClusterPlan plan{.starter = starter};
   GODWIT_TRY(plan.api, parse_listen(starter.group.api_listen));
   GODWIT_TRY(plan.s3, parse_listen(starter.group.s3_listen));
-  // With two sites, etcd would stop the group whenever the site with its only member is lost.
-  const bool needs_etcd = starter.etcd.empty() && starter.witness.empty() && count > 2;
-  // An even number of etcd members tolerates no more failures than one member fewer.
-  const std::size_t members = std::min(count % 2 == 0 ? count - 1 : count, kMaxEtcdMembers);
-  for (std::size_t i = 0; i < count; ++i) {
-    GODWIT_CHECK(add_planned(plan, starter.nodes[i], stores[i % stores.size()], working_directory));
-    plan.nodes.back().runs_etcd = needs_etcd && i < members;
+  for (const std::string& node : starter.nodes) GODWIT_CHECK(plan_node(plan, node));
+  if (stores.size() != 1 && stores.size() != plan.regions.size()) {
+    return fail(Code::invalid_argument, "give one STORE for all regions, or one STORE per region");
   }
+  for (std::size_t i = 0; i < plan.regions.size(); ++i) {
+    GODWIT_CHECK(plan_store(plan, plan.regions[i], stores[i % stores.size()], working_directory));
+  }
+  GODWIT_CHECK(plan_catalogs(plan));
+  GODWIT_CHECK(plan_etcd(plan));
   GODWIT_CHECK(check_distinct_ports(plan));
   if (!starter.witness.empty()) {
     GODWIT_TRY(plan.witness, plan_witness(world, plan, starter.witness));
@@ -242,12 +348,22 @@ Result<ClusterPlan> plan_cluster(World& world, const ClusterStarter& starter,
 
 std::string render_node(const ClusterPlan& plan, const PlannedNode& node) {
   std::string text = fmt::format("[nodes.{}]\nurl = \"{}\"\n", node.name, node.url());
+  if (!node.shared_region.empty()) text += fmt::format("region = \"{}\"\n", node.shared_region);
   if (node.shares_machine()) {
     text += fmt::format("api_listen = \"{}\"\ns3_listen = \"{}\"\n", node.listen(plan.api),
                         node.listen(plan.s3));
   }
-  return text + fmt::format("\n[stores.{0}]\nnode = \"{0}\"\nurl = {1}\n\n", node.name,
-                            toml_string(node.store));
+  return text + "\n";
+}
+
+/// Returns the tables of the region's nodes and of its store.
+std::string render_region(const ClusterPlan& plan, const PlannedRegion& region) {
+  std::string text;
+  for (const std::size_t index : region.nodes) text += render_node(plan, plan.nodes[index]);
+  text += fmt::format("[stores.{0}]\n{1} = \"{0}\"\nurl = {2}\n", region.name,
+                      region.is_shared ? "region" : "node", toml_string(region.store));
+  if (region.is_shared) text += fmt::format("catalog = {}\n", toml_string(region.catalog));
+  return text + "\n";
 }
 
 /// Returns the last lines of the group's table, and the witness's table. `dir` is escaped for TOML.
@@ -272,12 +388,17 @@ std::string render_coordinator(const ClusterPlan& plan, const std::string& dir) 
 
 /// Returns the config for files that are in `directory`.
 std::string render_cluster(const ClusterPlan& plan, const std::string& directory) {
-  const Starter& group = plan.starter.group;
+  Starter group = plan.starter.group;
+  if (group.mode.empty()) group.mode = plan.regions.size() == 1 ? "async" : "semi_sync";
+  const std::string shards =
+      plan.starter.shards == 1
+          ? ""
+          : fmt::format("shards = {}  # cannot change later\n", plan.starter.shards);
   std::string nodes;
   std::vector<std::string> targets;
-  for (const PlannedNode& node : plan.nodes) {
-    if (!nodes.empty()) targets.push_back(fmt::format(R"({{ store = "{}" }})", node.name));
-    nodes += render_node(plan, node);
+  for (const PlannedRegion& region : plan.regions) {
+    if (!nodes.empty()) targets.push_back(fmt::format(R"({{ store = "{}" }})", region.name));
+    nodes += render_region(plan, region);
   }
   std::string data_dir =
       plan.has_shared_machine() ? directory + "/{node}/data" : NodeConfig().data_dir;
@@ -285,9 +406,9 @@ std::string render_cluster(const ClusterPlan& plan, const std::string& directory
   const std::string quoted = toml_string(directory);
   const std::string dir = quoted.substr(1, quoted.size() - 2);
   return fmt::format(
-      kClusterTemplate, fmt::arg("nodes", nodes), fmt::arg("primary", plan.nodes.front().name),
-      fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
-      fmt::arg("write_settings", render_write_settings(group, plan.nodes.size())),
+      kClusterTemplate, fmt::arg("nodes", nodes), fmt::arg("primary", plan.regions.front().name),
+      fmt::arg("shards", shards), fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
+      fmt::arg("write_settings", render_write_settings(group, plan.regions.size())),
       fmt::arg("dir", dir), fmt::arg("coordinator", render_coordinator(plan, dir)),
       fmt::arg("data_dir", toml_string(data_dir)),
       fmt::arg("api_listen", toml_string(group.api_listen)),

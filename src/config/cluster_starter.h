@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -8,14 +9,20 @@
 // The files that `godwit init --nodes` and `godwit config certificate` write. All functions block.
 namespace godwit::config {
 
-/// A `Starter` with one node per store, and with TLS on all ports.
+/// A `Starter` with one region per store, and with TLS on all ports.
 struct ClusterStarter {
-  /// Has one store per node, or one store for all in which "{node}" stands for the node's name.
-  /// Each node's data directory is below `data_dir`.
+  /// Has one store per region, or one store for all, in which "{region}" stands for the region's
+  /// name. Each node's data directory is below `data_dir`. An empty `mode` selects semi_sync, or
+  /// async for a single region.
   Starter group;
-  std::vector<std::string> nodes;  ///< each NAME=HOST[:PORT]; the first is the initial primary
-  /// An existing etcd. Without `etcd` and `witness`, the first of three or more nodes each run a
-  /// member, and two nodes have no coordinator.
+  /// Each is [REGION/]NAME=HOST[:PORT]. The nodes of a REGION form a shared region. Any other node
+  /// is a region of its own, with the node's name. The first region is the initial primary.
+  std::vector<std::string> nodes;
+  /// One postgres:// URL per shared region, or one for all, which may contain "{region}".
+  std::vector<std::string> catalogs = {};
+  std::uint32_t shards = 1;
+  /// An existing etcd. Without `etcd` and `witness`, three or more regions, or nodes of the only
+  /// region, each run a member, and two regions have no coordinator.
   std::vector<std::string> etcd;
   std::string witness;      ///< the URL of a bucket
   std::string install_dir;  ///< where the nodes will find the files; empty: where they are written

@@ -359,6 +359,57 @@ def test_the_chart_can_use_an_existing_etcd_and_existing_secrets(helm):
     assert objects == render(helm, options), "GitOps tools need a reproducible result"
 
 
+def with_shared_store(**changes):
+    """Returns the options of a release with four shards, in which two pods share the store fra."""
+    fra = {"name": "fra", "replicas": 2, "url": "s3://fra", "catalog": "postgres://godwit@db/godwit",
+           "catalogPassword": {"name": "db", "key": "password"}} | changes
+    fra = {key: value for key, value in fra.items() if value is not None}
+    return [*as_options(stores=[fra, {"name": "b"}, {"name": "c"}]), "--set=config.group.shards=4"]
+
+
+def test_godwit_accepts_the_config_of_each_pod_of_a_shared_store(helm, godwit, tmp_path):
+    objects = render(helm, *with_shared_store())
+    config = config_of(objects)
+    assert config["groups"]["main"]["shards"] == 4
+    assert {name: node.get("region") for name, node in config["nodes"].items()} == {
+        "eu-godwit-fra-0": "fra", "eu-godwit-fra-1": "fra", "eu-godwit-0": None, "eu-godwit-1": None}
+    pod = objects["StatefulSet", "eu-godwit-fra"]["spec"]["template"]
+    assert pod["spec"]["containers"][0]["env"][1] == {
+        "name": "PGPASSWORD", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password"}}}
+    for service in ("eu-godwit", "eu-godwit-nodes"):
+        selector = objects["Service", service]["spec"]["selector"]
+        assert selector.items() <= pod["metadata"]["labels"].items()
+    for volume in pod["spec"]["volumes"]:
+        project_volume(objects, volume, tmp_path / volume["name"], f"{os.getuid()}:{os.getgid()}")
+    path = tmp_path / "config/godwit.toml"
+    path.write_text(re.sub("/(run|var/lib)/godwit", str(tmp_path), path.read_text()))
+    for name in config["nodes"]:
+        godwit("config", "check", "-c", path, env={"GODWIT_NODE": name})
+
+
+def test_scaling_a_shared_store_restarts_no_pod(helm):
+    def sets(**changes):
+        objects = render(helm, *with_shared_store(**changes))
+        return [objects["StatefulSet", name]["spec"] for name in ("eu-godwit", "eu-godwit-fra")]
+
+    others, fra = sets()
+    assert (others["replicas"], fra["replicas"]) == (2, 2) and others["selector"] != fra["selector"]
+    assert sets(replicas=5) == [others, fra | {"replicas": 5}]
+    assert sets(catalog="postgres://moved/godwit")[1]["template"] != fra["template"]
+
+
+@pytest.mark.parametrize("options, message", [
+    (with_shared_store(url=None), "needs an S3 or Azure"),
+    (with_shared_store(catalog=None), "and a `catalog`"),
+    (with_shared_store(catalog="postgres://godwit:secret@db/godwit"), "use catalogPassword"),
+    (with_shared_store(name="Fra"), "cannot name a StatefulSet"),
+    ([*with_shared_store(), "--set=witness.url=s3://witness"], "needs etcd"),
+])
+def test_the_chart_rejects_a_wrong_shared_store(helm, options, message):
+    with pytest.raises(AssertionError, match=message):
+        render(helm, *options)
+
+
 class Kubernetes:
     """A real API server. It has no controllers and no nodes, so it runs no pods."""
 
@@ -420,6 +471,17 @@ def test_kubernetes_accepts_the_chart_and_an_upgrade_keeps_the_secrets(helm, kub
         pod["metadata"]["name"] = owner["metadata"]["name"]
         pod["spec"]["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "c"}})
         kubernetes.request("/api/v1/namespaces/prod/pods?fieldValidation=Strict", pod)
+
+
+def test_an_upgrade_scales_a_shared_store_but_moves_no_volume(helm, kubernetes):
+    def install(**changes):
+        helm("upgrade", "--install", "eu", CHART, "--namespace=prod", "--create-namespace",
+             WITH_IMAGE, *kubernetes.helm_options, *with_shared_store(**changes))
+
+    install()
+    install(replicas=3)
+    with pytest.raises(AssertionError, match="would lose its volume"):
+        install(replicas=None, catalogPassword=None)
 
 
 def test_the_workflows_pass_lint(tool):

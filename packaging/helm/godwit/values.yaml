@@ -13,6 +13,11 @@ image:
 #     url: s3://backups?endpoint=https://sgp1.example.com
 #     access_key: env:SGP1_ACCESS_KEY
 #     secret_key: env:SGP1_SECRET_KEY
+# With `replicas`, that many pods share the store (docs/guides/scaling.md), and divide the shards of
+# config.group.shards. The number can change later, but a store cannot gain or lose the key.
+#     replicas: 3
+#     catalog: postgres://godwit@db/godwit
+#     catalogPassword: { name: SECRET, key: password }
 stores:
   - name: a
   - name: b

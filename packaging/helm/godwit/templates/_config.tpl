@@ -39,12 +39,23 @@ s3:
     {{- end }}
 {{- $nodes := dict }}
 {{- $stores := dict }}
-{{- range $i, $store := .Values.stores }}
+{{- $ordinal := 0 }}
+{{- range $store := .Values.stores }}
+{{- $table := merge (omit $store "name" "nodeUrl" "replicas" "catalogPassword") (dict "region" .name "url" "file:///var/lib/godwit/objects") }}
 {{- /* Within one cluster, a node has the name of its pod. */}}
-{{- $node := $.Values.site | empty | ternary (printf "%s-%d" $name $i) .name }}
-{{- $url := .nodeUrl | default (printf "https://%s.%s-nodes.%s:7071" $node $name (include "godwit.domain" $)) }}
-{{- $_ := set $nodes $node (dict "url" $url "listen" "0.0.0.0:7071") }}
-{{- $_ := set $stores .name (merge (dict "node" $node) (omit $store "name" "nodeUrl") (dict "region" .name "url" "file:///var/lib/godwit/objects")) }}
+{{- $pods := list }}
+{{- range until (int .replicas) }}
+{{- $pods = append $pods (printf "%s-%s-%d" $name $store.name .) }}
+{{- else }}
+{{- $pods = list ($.Values.site | empty | ternary (printf "%s-%d" $name $ordinal) .name) }}
+{{- $ordinal = add1 $ordinal }}
+{{- $_ := set $table "node" (first $pods) }}
+{{- end }}
+{{- range $pods }}
+{{- $url := $store.nodeUrl | default (printf "https://%s.%s-nodes.%s:7071" . $name (include "godwit.domain" $)) }}
+{{- $_ := set $nodes . (dict "url" $url "listen" "0.0.0.0:7071" "region" (empty $store.replicas | ternary "" $table.region)) }}
+{{- end }}
+{{- $_ := set $stores .name $table }}
 {{- end }}
 {{- with .Values.witness }}{{ $_ := set $stores "witness" . }}{{ end }}
 nodes: {{ toJson $nodes }}
@@ -91,6 +102,10 @@ groups:
 {{- if ne (empty .nodeUrl) (empty $.Values.site) }}
 {{- fail "set `site` together with a `nodeUrl` for every store" }}
 {{- end }}
+{{- if regexMatch "://[^/@]*:[^/@]*@|[?&]password=" (.catalog | default "") }}
+{{- fail (printf "stores: the catalog's password of '%s' would be visible in a ConfigMap; use catalogPassword" .name) }}
+{{- end }}
+{{- if .replicas }}{{ include "godwit.checkSharedStore" (list $ .) }}{{ end }}
 {{- $names = append $names .name }}
 {{- end }}
 {{- if and .Values.witness .Values.etcd.endpoints }}
@@ -107,6 +122,46 @@ groups:
 {{- fail "`site` needs `witness`, existingSecret and tls.existingSecret, because all sites must agree on them" }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Fails if several pods cannot share a store. Takes (list ROOT STORE). */}}
+{{- define "godwit.checkSharedStore" -}}
+{{- $root := first . }}
+{{- $store := last . }}
+{{- if not (and $store.catalog (regexMatch "^(s3|azure)://" ($store.url | default ""))) }}
+{{- fail (printf "stores: '%s' has `replicas`, and needs an S3 or Azure `url` and a `catalog`" $store.name) }}
+{{- end }}
+{{- if or $root.Values.witness $root.Values.site }}
+{{- fail "stores: `replicas` needs etcd, and excludes `witness` and `site`" }}
+{{- end }}
+{{- $set := printf "%s-%s" (include "godwit.name" $root) $store.name }}
+{{- if or (eq $store.name "etcd") (not (regexMatch "^[a-z0-9-]{1,51}[a-z0-9]$" $set)) }}
+{{- fail (printf "stores: '%s' cannot name a StatefulSet; use a short store name in lower case, other than 'etcd'" $set) }}
+{{- end }}
+{{- end }}
+
+{{/* Fails if an upgrade would move a store to another pod, and so to another volume. */}}
+{{- define "godwit.checkUpgrade" -}}
+{{- $installed := dig "data" "godwit.toml" "" (lookup "v1" "ConfigMap" .Release.Namespace (include "godwit.name" .)) }}
+{{- range $name, $store := (include "godwit.settings" . | fromJson).stores }}
+{{- $table := regexFind (printf `\[stores\.%s\](\n.+)*` $name) $installed }}
+{{- $node := regexFind `\nnode = "[^"]*` $table | trimPrefix "\nnode = \"" }}
+{{- if and $table (ne $node ($store.node | default "")) }}
+{{- fail (printf "stores: '%s' would lose its volume; keep the order of the stores, and do not add or remove `replicas`" $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The checksum whose change restarts the pods. It omits the nodes of shared stores, which announce
+themselves in etcd, so that a change of `replicas` restarts no pod.
+*/}}
+{{- define "godwit.configChecksum" -}}
+{{- $settings := include "godwit.settings" . | fromJson }}
+{{- range $name, $node := $settings.nodes }}
+{{- if $node.region }}{{ $_ := unset $settings.nodes $name }}{{ end }}
+{{- end }}
+{{- toJson $settings | sha256sum }}
 {{- end }}
 
 {{/* godwit.toml, which all pods share. */}}

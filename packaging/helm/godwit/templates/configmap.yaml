@@ -1,3 +1,4 @@
+{{- include "godwit.checkUpgrade" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

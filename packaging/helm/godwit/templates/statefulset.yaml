@@ -1,14 +1,28 @@
 {{- $name := include "godwit.name" . }}
-{{- $labels := include "godwit.labels" (list . "node") }}
+{{- /* Each store with `replicas` has a StatefulSet. The other stores have one pod each in a common set. */}}
+{{- $sets := dict }}
+{{- $unshared := 0 }}
+{{- range .Values.stores }}
+{{- if .replicas }}
+{{- $_ := set $sets (print $name "-" .name) . }}
+{{- else }}
+{{- $unshared = add1 $unshared }}
+{{- $_ := set $sets $name (dict "replicas" (empty $.Values.site | ternary $unshared 1)) }}
+{{- end }}
+{{- end }}
+{{- range $setName, $set := $sets }}
+{{- with $ }}
+{{- $labels := printf "%s\ngodwit/set: %s" (include "godwit.labels" (list . "node")) $setName }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ $setName }}
   labels: {{- $labels | nindent 4 }}
   annotations: {{ toJson .Values.annotations }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ if .Values.site }}1{{ else }}{{ len .Values.stores }}{{ end }}
+  replicas: {{ $set.replicas }}
   # A node is ready only when it reaches the primary, which may be any pod.
   podManagementPolicy: Parallel
   # A restarted node gets time to catch up before the next node stops.
@@ -18,7 +32,7 @@ spec:
   template:
     metadata:
       labels: {{ merge (fromYaml $labels) .Values.podLabels | toJson }}
-      annotations: {{ merge (dict "checksum/config" (include "godwit.config" . | sha256sum)) .Values.podAnnotations | toJson }}
+      annotations: {{ merge (dict "checksum/config" (include "godwit.configChecksum" .)) .Values.podAnnotations | toJson }}
     spec:
       {{- include "godwit.pod" (list . "node") | nindent 6 }}
       serviceAccountName: {{ .Values.serviceAccount.existingName | default $name }}
@@ -35,6 +49,10 @@ spec:
               {{- else }}
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
               {{- end }}
+            {{- with $set.catalogPassword }}
+            - name: PGPASSWORD
+              valueFrom: { secretKeyRef: {{ toJson . }} }
+            {{- end }}
           envFrom: {{ toJson .Values.envFrom }}
           ports:
             - { name: api, containerPort: 7070 }
@@ -84,3 +102,5 @@ spec:
         - {{ toJson . }}
         {{- end }}
   volumeClaimTemplates: {{- include "godwit.claim" .Values.persistence | nindent 4 }}
+{{- end }}
+{{- end }}
