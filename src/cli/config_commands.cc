@@ -43,7 +43,9 @@ Result<void> check_and_describe(Session& session, config::Config config) {
   session.output().line(fmt::format("{}: {}, {}", config.file.empty() ? "no file" : config.file,
                                     counted(config.stores.size(), "store"),
                                     counted(config.groups.size(), "group")));
-  const auto location_of = [](const auto& store) {
+  const auto location_of = [&config](const auto& store) {
+    if (!store.node.empty() && config.layout.shared_stores.contains(store.name))
+      return "the nodes of the region " + store.region;
     if (!store.node.empty()) return "the node " + store.node;
     return store.catalog.empty() ? store.url : store.url + " with its catalog in " + store.catalog;
   };

@@ -92,7 +92,8 @@ std::string owners_text(const ServiceJson& group) {
   for (const auto& [node, indexes] : shards)
     owners.push_back(
         fmt::format("{} on {}", fmt::join(indexes, " "), node.empty() ? "no node" : node));
-  return owners.empty() ? "" : fmt::format("  shards: {}\n", fmt::join(owners, ", "));
+  return owners.empty() ? ""
+                        : fmt::format("  shards in this region: {}\n", fmt::join(owners, ", "));
 }
 
 /// Lists each region's round trip. Returns "" for a group with one node.

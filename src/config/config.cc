@@ -328,7 +328,12 @@ Result<void> Reader::read_layout(GroupDraft& draft) {
     return unsuitable("a region of several nodes needs etcd and a token",
                       "set `etcd` and `nodes_token`");
   while (group.etcd.prefix.ends_with('/')) group.etcd.prefix.pop_back();
-  for (const auto& [name, node] : nodes_) layout.nodes[name] = node.url;
+  for (const auto& [name, node] : nodes_) {
+    layout.nodes[name] = node.url;
+    for (const std::string& store : layout.shared_stores) {
+      if (config_.regions.at(store) == node.region) layout.sharing_nodes[name] = node.region;
+    }
+  }
   layout.link = group.nodes;
   layout.etcd = group.etcd;
   if (!layout.region.empty() && group.remote_stores().empty()) {

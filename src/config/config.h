@@ -56,6 +56,7 @@ struct Layout {
   std::set<std::string> shared_stores;       ///< those that any node of their region can serve
   std::string region;                        ///< set if this node's stores are among those
   std::map<std::string, std::string> nodes;  ///< the URLs in [nodes]
+  std::map<std::string, std::string> sharing_nodes;  ///< the region of each node of a shared store
   // The group's own config lacks these two settings if all its stores are in this region.
   NodeLink link;
   EtcdConfig etcd;

@@ -101,7 +101,7 @@ def test_buckets_copies_and_access_keys_span_the_shards(node):
 
 
 def test_commands_present_one_group(node):
-    assert "shards: 0 1 2 3 on " in node.run("status")
+    assert "shards in this region: 0 1 2 3 on " in node.run("status")
     keys, page = [], {"more": True}
     while page["more"]:
         page = node.get_json(f"{GROUP}/objects?limit=3&start_after={''.join(keys[-1:])}")
@@ -202,6 +202,7 @@ class TestSeveralNodes:
                 victim.send_signal(signal.SIGCONT)
             else:
                 assert victim.wait_exit() in (0, -signal.SIGKILL)
+                eventually(lambda: "fra-1 cannot take shards" in survivor.run("status", expect=None))
                 shutil.rmtree(victim.data_dir)
                 victim.start()
             for bucket in BUCKETS:

@@ -16,7 +16,7 @@ auto routing_of(const config::Config& config) {
   const config::Layout& layout = config.layout;
   const config::S3Config s3 = config.s3.value_or(config::S3Config{.listen = ""});
   return std::tuple(config.groups.front().name, config.node.name, config.node.data_dir,
-                    layout.shards, layout.region, layout.shared_stores.empty(), layout.link.listen,
+                    layout.region, layout.shared_stores.empty(), layout.link.listen,
                     layout.link.client_ca_file, layout.link.certificate_file.empty(),
                     layout.etcd.prefix, s3.listen, s3.gateway.domain, s3.certificate_file.empty());
 }
@@ -156,16 +156,18 @@ Task<Reply> Front::handle(std::size_t route, ApiRequest request) {
 
 Task<ReloadReport> Front::reload(ReloadMode mode) {
   GODWIT_CO_TRY(config::Config wanted, co_await run_blocking(world_, reader_));
+  if (wanted.layout.shards != config_.layout.shards)
+    co_return fail(Code::precondition_failed, "the number of shards cannot change: undo that edit");
   if (routing_of(wanted) != routing_of(config_)) {
-    co_return fail(
-        Error(Code::precondition_failed, "the shards, the region, a port or the domain has changed")
-            .with_hint("restart the node, or undo that change"));
+    co_return fail(Error(Code::precondition_failed,
+                         "this node's region, data_dir, ports, use of TLS or domain have changed")
+                       .with_hint("restart the node, or undo that change"));
   }
   if (mode == ReloadMode::apply) {
     GODWIT_CO_CHECK(co_await try_access_log(wanted.log));
     GODWIT_CO_CHECK(renew_credentials(wanted));
   }
-  config::CommonConfig running = config_;
+  config::Config running = config_;
   CommonReload common(running, wanted, api_components(), mode);
   common.apply_common();
   ReloadReport own = common.finish();

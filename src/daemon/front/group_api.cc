@@ -249,6 +249,11 @@ Task<Reply> GroupCall::status() {
     shards.push_back({group_.addresses.owner_of(shard).node, replies[shard].body});
   }
   Json body = merge_status(config().name, std::move(shards));
+  for (const auto& [node, region] : group_.config.layout.sharing_nodes) {
+    if (group_.addresses.owners.candidates_in(region).contains(node)) continue;
+    add_attention(body, "node_away", fmt::format("the node {} cannot take shards", node),
+                  "start that node, or see its log; stop no other node of its region meanwhile");
+  }
   if (is_list) co_return Reply{.body = {{"groups", Json::array({std::move(body)})}}};
   co_return body.value("open", false) ? Reply{.body = std::move(body)} : std::move(replies.front());
 }

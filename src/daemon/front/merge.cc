@@ -111,10 +111,6 @@ bool is_worse(const Json& one, const Json& other) {
   return badness(one) > badness(other);
 }
 
-void add_attention(Json& status, const char* kind, const std::string& message, const char* todo) {
-  status["attention"].push_back({{"kind", kind}, {"message", message}, {"todo", todo}});
-}
-
 /// Lists each problem once. Its text has the figures of one shard, and so names that shard.
 Json merge_attention(std::vector<ShardStatus>& shards) {
   std::map<std::pair<std::string, std::string>, std::vector<std::size_t>> affected;
@@ -132,10 +128,10 @@ Json merge_attention(std::vector<ShardStatus>& shards) {
   if (shards.size() == 1) return problems;
   for (Json& problem : problems) {
     const std::vector<std::size_t>& indexes = affected[subject(problem)];
-    const std::string more =
-        indexes.size() > 1 ? fmt::format(" and {} more", indexes.size() - 1) : "";
-    problem["message"] =
-        fmt::format("shard {}{}: {}", indexes.front(), more, problem.value("message", ""));
+    std::string where = fmt::format("shard {}", indexes.front());
+    if (indexes.size() > 1)
+      where += fmt::format("; likewise {}", fmt::join(indexes.begin() + 1, indexes.end(), ", "));
+    problem["message"] = fmt::format("{} ({})", problem.value("message", ""), where);
   }
   return problems;
 }
@@ -168,6 +164,10 @@ void merge_into(Json& sum, const Json& part) {
 }
 
 // NOLINTEND(misc-no-recursion)
+
+void add_attention(Json& status, const char* kind, const std::string& message, const char* todo) {
+  status["attention"].push_back({{"kind", kind}, {"message", message}, {"todo", todo}});
+}
 
 Json merge_status(const std::string& name, std::vector<ShardStatus> shards) {
   Json status;

@@ -14,6 +14,9 @@ namespace godwit::daemon {
 /// their entries about the same subject are merged. The names of the fields select the rules.
 void merge_into(Json& sum, const Json& part);
 
+/// Adds a problem to the status of a group.
+void add_attention(Json& status, const char* kind, const std::string& message, const char* todo);
+
 /// One shard's status, or an error response instead.
 struct ShardStatus {
   std::string owner;

@@ -30,7 +30,7 @@ TEST(MergeTest, a_target_is_as_good_as_its_worst_shard) {
 TEST(MergeTest, a_silent_shard_makes_the_lag_unknown) {
   const Json status = merge_status(
       "g", {shard_with("a", kCurrentTarget), {"", {{"error", {{"message", "gone"}}}}}});
-  EXPECT_EQ(status["attention"][0]["message"], "shard 1: not served: gone");
+  EXPECT_EQ(status["attention"][0]["message"], "not served: gone (shard 1)");
   EXPECT_EQ(status["targets"][0]["caught_up"], false);
   EXPECT_TRUE(status["targets"][0]["lag_ms"].is_null());
 }
