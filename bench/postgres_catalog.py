@@ -23,7 +23,7 @@ def counting_server(**settings):
         Servers.forget()
         server = servers["a"]
         server.stop()
-        server.configure(shared_preload_libraries="pg_stat_statements", shared_buffers="128MB",
+        server.configure(shared_preload_libraries="pg_stat_statements", shared_buffers="2GB",
                          autovacuum="on", **settings)
         server.start()
         server.sql("create extension pg_stat_statements")

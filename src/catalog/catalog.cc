@@ -14,6 +14,15 @@ constexpr unsigned kIdBits = 48;
 /// caller gets a definite result.
 constexpr Duration kContextCheckInterval = std::chrono::seconds(1);
 
+/// Returns true if a batch for a remote database should wait for more steps, because many writes
+/// are about to end. Source: `commit_delay` and `commit_siblings` in PostgreSQL.
+bool should_wait(std::size_t steps, std::size_t pending_writes, std::size_t waited_milliseconds) {
+  constexpr std::size_t kMinSiblings = 6;
+  constexpr std::size_t kMaxSiblings = 16;
+  const std::size_t siblings = std::min(pending_writes, kMaxSiblings);
+  return siblings >= kMinSiblings && steps < siblings * 3 / 2 && waited_milliseconds < siblings / 2;
+}
+
 }  // namespace
 
 ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)); }
@@ -296,6 +305,9 @@ asio::awaitable<void> Catalog::work() {
   while (true) {
     while (next_->steps.empty() && next_->reads.empty() && !is_closing_) co_await wake_.wait();
     if (next_->steps.empty() && next_->reads.empty()) co_return;
+    for (std::size_t waited = 0;
+         prefetcher_ && should_wait(next_->steps.size(), pending_.size(), waited); ++waited)
+      std::ignore = co_await endless_.sleep(std::chrono::milliseconds(1));
     const auto batch = std::exchange(next_, std::make_shared<Batch>());
     auto work = [this, batch] { return execute(*batch); };
     batch->result = co_await threads_->run_to_end(Traffic::writes, std::move(work));
