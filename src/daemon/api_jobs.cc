@@ -15,7 +15,7 @@ namespace {
 
 Result<JobRequest> job_request_of(const Call& call) {
   JobRequest request{.target = field(call, "target"), .prefix = field(call, "prefix")};
-  request.number = call.body.value("id", 0U);
+  request.number = call.body.value("number", 0U);
   GODWIT_TRY(request.kind, enum_field(call, "kind", JobKind::verify));
   GODWIT_TRY(request.level, enum_field(call, "level", VerifyLevel::checksum));
   GODWIT_TRY(request.extra, enum_field(call, "extra", Extra::keep));
@@ -148,7 +148,7 @@ std::vector<Route> job_routes() {
                   {.name = "target",
                    .help = "target name; optional for a sync on a single node (default: all)"},
                   {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
-                  {.name = "id",
+                  {.name = "number",
                    .type = Type::count,
                    .help = "the job's number (default: the next)"},
                   {.name = "level", .help = "listing, checksum or content"},

@@ -373,14 +373,14 @@ Task<Reply> GroupCall::start_job() {
   std::uint64_t last = 0;
   for (const Json& job : known.body["jobs"]) last = std::max(last, job.value("id", last));
   Json& body = request_.body;
-  if (!body.contains("id")) body["id"] = last + 1;
+  if (!body.contains("number")) body["number"] = last + 1;
   if (body.contains("max_delete") && !subject())
     body["max_delete"] = body["max_delete"].get<std::uint64_t>() / shards_.count;
   question_.body = dump(body);
   Reply reply = merged(co_await ask_all(question_));
   if (has_failed(reply)) co_return reply;
   const std::string at = reply.body.contains("at") ? "?at=" + reply.body.value("at", "") : "";
-  reply.headers.set("Location", fmt::format("/api/v1/jobs/{}{}", dump(body["id"]), at));
+  reply.headers.set("Location", fmt::format("/api/v1/jobs/{}{}", dump(body["number"]), at));
   co_return reply;
 }
 
