@@ -294,6 +294,12 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
   GODWIT_CO_TRY(std::optional<Label> newest, co_await newest_older(nullptr));
   while (current_ && newest && newest->is_marker && newest->id > version_id(*current_)) {
     core_.world.mark("a marker above the current version is deleted");
+    if (current_->epoch < core_.roles.epoch && Label::of(*current_).deleted_marker != newest->id) {
+      // A target may still deliver the last step of the marker's delete, which must lose.
+      GODWIT_CO_CHECK(co_await rewrite(""));
+      GODWIT_CO_CHECK(co_await find_current());
+      matched_.reset();
+    }
     GODWIT_CO_CHECK(co_await remove(version_key(key_, newest->id)));
     GODWIT_CO_TRY(newest, co_await newest_older(nullptr));
   }
