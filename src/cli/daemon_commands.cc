@@ -354,6 +354,47 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
   return command;
 }
 
+void add_cluster_options(CLI::App& command, config::ClusterStarter& cluster) {
+  CLI::Option* const nodes =
+      command
+          .add_option("--nodes", cluster.nodes,
+                      "[REGION/]NAME=HOST[:PORT],...; the first region is the primary")
+          ->delimiter(',')
+          ->allow_extra_args(false);
+  command
+      .add_option(
+          "--catalog", cluster.catalogs,
+          "postgres:// URL of the catalog that a REGION's nodes share; once, or once per REGION")
+      ->allow_extra_args(false)
+      ->needs(nodes);
+  command
+      .add_option("--shards", cluster.shards,
+                  "number of parts, 1 to 64, that divide the buckets among cores and nodes; cannot "
+                  "change later")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str()
+      ->needs(nodes);
+  command
+      .add_option("--etcd", cluster.etcd,
+                  "URL,... of an existing etcd (default for three or more regions: a new one)")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->needs(nodes);
+  command
+      .add_option("--witness", cluster.witness,
+                  "URL of a bucket at a third location, for automatic failover without etcd")
+      ->needs(nodes)
+      ->excludes("--etcd");
+  command
+      .add_option("--install-dir", cluster.install_dir,
+                  "where the nodes will find the files (default: the folder of the config)")
+      ->needs(nodes);
+  command
+      .add_option("--shared-name", cluster.shared_name,
+                  "a DNS name that every node's certificate also covers, such as a load balancer's")
+      ->needs(nodes);
+}
+
 void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
   const auto cluster = std::make_shared<config::ClusterStarter>();
   const auto run = [&app, cluster](const config::Starter& starter, const GlobalOptions& options,
@@ -368,44 +409,7 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
   };
   CLI::App& command = add_starter_command(
       app, chosen, "init", "write a godwit.toml for one node or for several regions", run);
-  CLI::Option* const nodes =
-      command
-          .add_option("--nodes", cluster->nodes,
-                      "[REGION/]NAME=HOST[:PORT],...; the first region is the primary")
-          ->delimiter(',')
-          ->allow_extra_args(false);
-  command
-      .add_option(
-          "--catalog", cluster->catalogs,
-          "postgres:// URL of the catalog that a REGION's nodes share; once, or once per REGION")
-      ->allow_extra_args(false)
-      ->needs(nodes);
-  command
-      .add_option("--shards", cluster->shards,
-                  "number of parts, 1 to 64, that divide the buckets among cores and nodes; cannot "
-                  "change later")
-      ->check(CLI::Range(1, 64))
-      ->capture_default_str()
-      ->needs(nodes);
-  command
-      .add_option("--etcd", cluster->etcd,
-                  "URL,... of an existing etcd (default for three or more regions: a new one)")
-      ->delimiter(',')
-      ->allow_extra_args(false)
-      ->needs(nodes);
-  command
-      .add_option("--witness", cluster->witness,
-                  "URL of a bucket at a third location, for automatic failover without etcd")
-      ->needs(nodes)
-      ->excludes("--etcd");
-  command
-      .add_option("--install-dir", cluster->install_dir,
-                  "where the nodes will find the files (default: the folder of the config)")
-      ->needs(nodes);
-  command
-      .add_option("--shared-name", cluster->shared_name,
-                  "a DNS name that every node's certificate also covers, such as a load balancer's")
-      ->needs(nodes);
+  add_cluster_options(command, *cluster);
   command.footer(R"(
 Writes ./godwit.toml or the file given by --config, and never replaces a config. With the same
 stores, the config keeps the state and the credentials of godwit serve.
