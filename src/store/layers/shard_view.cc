@@ -16,7 +16,9 @@ struct ShardNames {
   [[nodiscard]] bool is_foreign(std::string_view key) const {
     return !key.starts_with(kOwnKeys) && !shard.holds(key);
   }
+  /// Idempotent, because a backend may read the renamed source of a copy through this view.
   [[nodiscard]] std::string name_of(const std::string& key) const {
+    if (key.starts_with(folder)) return key;
     return key.starts_with(kOwnKeys) ? folder + key.substr(kOwnKeys.size()) : key;
   }
   [[nodiscard]] Result<std::string> writable_name_of(const std::string& key) const {

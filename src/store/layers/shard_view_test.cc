@@ -60,6 +60,18 @@ TEST_F(SharedStoreTest, a_shard_sees_and_changes_only_its_own_buckets) {
   EXPECT_EQ(read(*store, "a/1"), "x");
 }
 
+TEST_F(SharedStoreTest, a_shard_copies_a_part_from_an_internal_object) {
+  const auto shard = half(1);
+  ASSERT_TRUE(put(*shard, ".godwit/parts/1", "part"));
+  Multipart& uploads = *shard->multipart();
+  const UploadId upload = test::run_task(world_, uploads.create(context_, "a/1", {})).value();
+  const CopySource source{.store = shard.get(), .key = ".godwit/parts/1"};
+  const auto part = test::run_task(world_, uploads.copy_part(context_, upload, {1, 0}, source));
+  ASSERT_TRUE(part);
+  ASSERT_TRUE(test::run_task(world_, uploads.complete(context_, upload, {&*part, 1}, {})));
+  EXPECT_EQ(read(*shard, "a/1"), "part");
+}
+
 TEST_F(SharedStoreTest, each_shard_has_its_own_internal_objects) {
   const auto store = whole();
   ASSERT_TRUE(put(*half(0), ".godwit/system/k", "0"));
