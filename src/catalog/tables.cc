@@ -34,7 +34,8 @@ void subtract_from_totals(ReplicaState& self, const Entry& entry) {
 std::optional<OwnWrite> own_after_write(const Entry& old, const Intent& intent) {
   if (intent.firmness == Firmness::internal) return std::nullopt;
   if (intent.firmness == Firmness::firm) return OwnWrite{*intent.own, *intent.own};
-  if (old.own) return OwnWrite{*intent.own, old.own->id};
+  const bool repeats_delete = old.record.versions.empty() && intent.change.versions.empty();
+  if (old.own) return OwnWrite{*intent.own, repeats_delete ? old.own->base : old.own->id};
   return OwnWrite{*intent.own,
                   old.record.versions.empty() ? Dot() : old.record.versions.back().dot};
 }

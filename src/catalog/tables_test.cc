@@ -25,6 +25,23 @@ TEST(CatalogTables, a_delete_stays_marked_as_own_until_a_later_epoch_deletes_the
   EXPECT_FALSE(CatalogTables::find(changes, "k").value().own);
 }
 
+TEST(CatalogTables, a_repeated_delete_can_be_rolled_back_as_far_as_the_first) {
+  for (const Firmness first : {Firmness::tentative, Firmness::firm}) {
+    kv::SimEngine engine{std::mt19937_64(1)};
+    const auto database = engine.open("catalog", {}).value();
+    CatalogTables tables = CatalogTables::load(*database, 1).value();
+    RowBatch changes(*database);
+    const auto write = [&](std::optional<HybridTime> time, Firmness firmness) {
+      EXPECT_TRUE(tables.begin(changes, "k", time, {}, kFirstEpoch, {}, {}, firmness));
+      EXPECT_TRUE(tables.finish(changes, "k", StoredObject()));
+      return CatalogTables::find(changes, "k").value().own.value();
+    };
+    const OwnWrite put = write(HybridTime{1}, Firmness::tentative);
+    const OwnWrite removal = write({}, first);
+    EXPECT_EQ(write({}, Firmness::tentative).base, first == Firmness::firm ? removal.id : put.id);
+  }
+}
+
 TEST(CatalogTables, a_tombstone_that_is_kept_is_collected_after_later_ones) {
   kv::SimEngine engine{std::mt19937_64(1)};
   const auto database = engine.open("catalog", {}).value();
