@@ -317,6 +317,8 @@ Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
   if (replica::is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation)) {
     const std::string record = replica::bucket_key(key.substr(0, key.find('/')));
     GODWIT_CO_CHECK(co_await ensure_key(context, primary, record));
+    // The folder's own object also makes the bucket exist, and its delete may have been delayed.
+    GODWIT_CO_CHECK(co_await ensure_key(context, primary, key));
     co_return co_await until_copied(context, primary, key);
   }
   if (write.upload() != nullptr) {
