@@ -295,6 +295,11 @@ asio::awaitable<void> Cluster::start(Node& node) {
   node.ended = CancelSource();
   // A single daemon refuses to start without its primary, so the operator lists that store again.
   if (!options_.nodes && !node.last_primary.empty()) node.config.insert(node.last_primary);
+  if (options_.is_shared && options_.etcd && !options_.witness) {
+    // So does the owner of a shared replica.
+    const GroupSnapshot recorded = (co_await etcd_.back()->read(context_, kGroup)).value();
+    if (recorded.state.epoch > 0) node.config.insert(recorded.state.primary);
+  }
   std::vector<group::ReplicaStore> own;
   for (const std::string& name : node.config) {
     if (&node_of(name) != &node) continue;

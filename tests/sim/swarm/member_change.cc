@@ -49,6 +49,9 @@ asio::awaitable<void> MemberChange::advance() {
   if (!plan_.has_primary() && !move_clients()) co_return;
   if (holds_writes_at_risk()) co_return;
   for (Node& node : cluster_.nodes()) {
+    // A node that has needed the leaving store to start must be reloaded again.
+    if (plan_.has_node_per_store && node.name != leaving_ && node.config.contains(leaving_))
+      reloads_.try_emplace(node.name, start_);
     const auto due = reloads_.find(node.name);
     if (due != reloads_.end() && due->second <= now && !node.world->is_frozen())
       co_await reload(node);
