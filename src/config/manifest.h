@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -32,6 +33,7 @@ struct Manifest {
 struct Placement {
   std::string data_dir;
   Manifest manifest;  ///< its members are the given stores
+  std::uint32_t shards = 1;
 };
 
 /// Chooses `data_dir`, unless it is given, and names the stores. Blocks, and writes nothing.

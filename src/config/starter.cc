@@ -82,6 +82,8 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
   }
   const std::string ca_file =
       starter.ca_file.empty() ? "" : fmt::format("ca_file = {}\n", toml_string(starter.ca_file));
+  std::string settings = render_write_settings(starter, manifest.members.size());
+  if (placement.shards > 1) settings += fmt::format("shards = {}\n", placement.shards);
   StarterConfig result{.secret_file = data_dir + "/s3_secret"};
   const std::string cluster_secret_file = cluster_secret_path(data_dir);
   result.text = fmt::format(
@@ -92,8 +94,8 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
       fmt::arg("group_key", toml_key(manifest.group)),
       fmt::arg("group", toml_string(manifest.group)),
       fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
-      fmt::arg("write_settings", render_write_settings(starter, manifest.members.size())),
-      fmt::arg("s3_listen", toml_string(starter.s3_listen)), fmt::arg("key", Starter::kAccessKey),
+      fmt::arg("write_settings", settings), fmt::arg("s3_listen", toml_string(starter.s3_listen)),
+      fmt::arg("key", Starter::kAccessKey),
       fmt::arg("secret_key", toml_string("file:" + result.secret_file)));
   GODWIT_CHECK(create_secret(world, data_dir, result.secret_file));
   GODWIT_CHECK(create_secret(world, data_dir, cluster_secret_file));

@@ -164,9 +164,10 @@ Result<Recovery> plan_recovery(const config::Starter& starter, const std::string
              config::place_recovered_stores(world, with_markers(specs, markers),
                                             given_data_dir(starter, working_directory)));
   GODWIT_CHECK(check_unused(world.disk(), recovery));
+  const replica::MarkerNames& names = **markers.front();
+  recovery.placement.shards = names.shards;
   GODWIT_TRY(recovery.inventory,
-             node::read_inventory(specs.front(), starter.ca_file, recovery.placement.manifest.group,
-                                  cluster_secret));
+             node::read_inventory(specs.front(), starter.ca_file, names, cluster_secret));
   GODWIT_CHECK(check_inventory(url, recovery.inventory, cluster_secret));
   return recovery;
 }
@@ -195,8 +196,11 @@ Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& re
   Setup setup;
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
-  const node::Lineup lineup = lineup_of(setup, placement.manifest, placement.manifest.primary);
-  GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_after(recovery.inventory, world.wall_now())));
+  for (Shard shard{.count = placement.shards}; shard.index < shard.count; ++shard.index) {
+    node::Lineup lineup = lineup_of(setup, placement.manifest, placement.manifest.primary);
+    lineup.data_dir += shard.path();
+    GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_after(recovery.inventory, world.wall_now())));
+  }
   GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
 }

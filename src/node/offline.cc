@@ -10,6 +10,7 @@
 #include "http/client.h"
 #include "node/store_opener.h"
 #include "node/vault.h"
+#include "store/layers/shard_view.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 
@@ -22,17 +23,19 @@ using StoreVisit = std::function<Task<void>(const Context&, Store&)>;
 struct Visit {
   const StoreSpec& spec;
   StoreVisit read;
+  Shard shard = {};
   Result<void> result = {};
 };
 
 asio::awaitable<void> visit_store(const Context& context, StoreOpener& opener, Visit& visit) {
-  const auto store = opener.open({.name = visit.spec.to_url(), .spec = visit.spec});
+  auto store = opener.open({.name = visit.spec.to_url(), .spec = visit.spec});
   if (!store) {
     visit.result = std::unexpected(store.error());
     co_return;
   }
-  visit.result = co_await visit.read(context, **store);
-  std::ignore = co_await (*store)->close();  // nothing was written
+  const auto part = with_shard_view(*std::move(store), visit.shard, nullptr);
+  visit.result = co_await visit.read(context, *part);
+  std::ignore = co_await part->close();  // nothing was written
 }
 
 auto client_with(World& world, const std::string& ca_file) {
@@ -159,17 +162,19 @@ std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
 }
 
 Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::string& ca_file,
-                                          const std::string& group,
+                                          const replica::MarkerNames& names,
                                           const std::string& cluster_secret) {
   RealWorld world;
   objects::Inventory inventory;
   const auto read = [&](const Context& context, Store& opened) {
-    return keep_value(objects::take_inventory(context, opened, group, cluster_secret), inventory);
+    return objects::add_to_inventory(context, opened, names.group, cluster_secret, inventory);
   };
-  std::vector<Visit> visits{{.spec = store, .read = read}};
+  std::vector<Visit> visits;
+  for (Shard shard{.count = names.shards}; shard.index < shard.count; ++shard.index)
+    visits.push_back({.spec = store, .read = read, .shard = shard});
   const Context context(world);
   world.run(visit_all(context, ca_file, visits));
-  GODWIT_CHECK(visits.front().result);
+  for (const Visit& visit : visits) GODWIT_CHECK(visit.result);
   return inventory;
 }
 

@@ -18,10 +18,10 @@ using FoundMarker = Result<std::optional<replica::MarkerNames>>;
 [[nodiscard]] std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
                                                     const std::string& ca_file, Duration timeout);
 
-/// Calls `objects::take_inventory` on the store.
+/// Returns the inventory of all shards of the store whose marker has `names`.
 [[nodiscard]] Result<objects::Inventory> read_inventory(const StoreSpec& store,
                                                         const std::string& ca_file,
-                                                        const std::string& group,
+                                                        const replica::MarkerNames& names,
                                                         const std::string& cluster_secret);
 
 /// Calls `copy_vault` with the first of `stores` as the vault. REQUIRES: at least two stores.

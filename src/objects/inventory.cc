@@ -72,8 +72,8 @@ void add_bucket_to(Inventory& inventory, const std::string& name, const std::str
 
 }  // namespace
 
-Task<Inventory> take_inventory(const Context& context, Store& store, const std::string& group,
-                               const std::string& cluster_secret) {
+Task<void> add_to_inventory(const Context& context, Store& store, const std::string& group,
+                            const std::string& cluster_secret, Inventory& inventory) {
   RecordReader reader{.store = store, .group = group};
   const std::string bucket_folder = replica::bucket_key("");
   const std::string policy_prefix = replica::policy_key("/");
@@ -82,8 +82,8 @@ Task<Inventory> take_inventory(const Context& context, Store& store, const std::
   GODWIT_CO_TRY(const Fields policies, co_await reader.read(context, policy_prefix));
   GODWIT_CO_TRY(const Fields keys, co_await reader.read(context, key_folder));
 
-  Inventory inventory{.lacks_metadata = reader.stamped == 0 && reader.unstamped > 0,
-                      .epoch = reader.epoch};
+  if (reader.stamped == 0 && reader.unstamped > 0) inventory.lacks_metadata = true;
+  inventory.epoch = std::max(inventory.epoch, reader.epoch);
   for (const auto& [name, record] : policies) {
     const auto policy = replica::VersioningPolicy::parse(record);
     if (policy.state != replica::Versioning::off) inventory.buckets[name] = {"versioning"};
@@ -92,13 +92,14 @@ Task<Inventory> take_inventory(const Context& context, Store& store, const std::
   for (const auto& [name, record] : buckets) add_bucket_to(inventory, name, record, cluster_secret);
   for (const auto& [id, record] : keys) {
     const KeyRecordState state = check_key_record(cluster_secret, id, record);
-    if (state == KeyRecordState::usable) inventory.keys.push_back(id);
-    if (state == KeyRecordState::undecryptable) {
+    if (state == KeyRecordState::usable) {
+      inventory.keys.push_back(id);
+      ++inventory.accepted;
+    } else if (state == KeyRecordState::undecryptable) {
       inventory.rejected.push_back(fmt::format("the access key '{}'", id));
     }
   }
-  inventory.accepted += inventory.keys.size();
-  co_return inventory;
+  co_return Result<void>();
 }
 
 }  // namespace godwit::objects

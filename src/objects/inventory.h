@@ -22,10 +22,11 @@ struct Inventory {
   std::uint32_t epoch = 0;  ///< the latest epoch in which one of the records was written
 };
 
-/// Reads the system records that `group` wrote to `store`. Writes nothing. Errors: store errors.
-[[nodiscard]] Task<Inventory> take_inventory(const Context& context, Store& store,
-                                             const std::string& group,
-                                             const std::string& cluster_secret);
+/// Adds the system records that `group` wrote to `store`, which may be one shard's view, to
+/// `inventory`. Writes nothing. Errors: store errors.
+[[nodiscard]] Task<void> add_to_inventory(const Context& context, Store& store,
+                                          const std::string& group,
+                                          const std::string& cluster_secret, Inventory& inventory);
 
 enum class KeyRecordState : std::uint8_t { usable, revoked, undecryptable };
 /// Checks the system record of the access key `id`. Defined in access_keys.cc.

@@ -4,16 +4,17 @@
 
 #include <nlohmann/json.hpp>
 
+#include "store/shard.h"
+
 namespace godwit::replica {
 
 Result<MarkerNames> parse_marker_names(const Store& store, const std::string& text) {
   const nlohmann::json json = nlohmann::json::parse(text, nullptr, false);
   const bool is_marker = json.is_object() && json.contains("group") && json.contains("target");
   if (is_marker && json["group"].is_string() && json["target"].is_string()) {
-    const bool has_shards = json.contains("shards") && json["shards"].is_number_unsigned();
-    return MarkerNames{.group = json["group"],
-                       .store = json["target"],
-                       .shards = has_shards ? json["shards"].get<std::uint32_t>() : 1};
+    const nlohmann::json shards = json.value("shards", nlohmann::json(1U));
+    if (shards.is_number_unsigned() && shards >= 1U && shards <= Shard::kMaxCount)
+      return MarkerNames{.group = json["group"], .store = json["target"], .shards = shards};
   }
   return fail(Error(Code::corrupted, "the store's marker cannot be read")
                   .at(location_of(store, "get", kMarkerKey))

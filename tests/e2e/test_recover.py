@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from support.commands import assert_error, run_tool, summary, write_file
-from support.recovery import POLICY, fill, running_recovered, versions_in
+from support.recovery import POLICY, fill, running, running_recovered, versions_in
 from support.serving import client_for, listen_options, serving, wait_until_well
 
 SECRET = ("--secret-file", "state/cluster_secret")
@@ -62,6 +62,26 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
         assert s3.get_object(Bucket="site", Key="a/b")["Body"].read() == b"escaped"
         assert (godwit.home / "disk4/objects/books/ledger").read_bytes() == b"new"
         assert summary(godwit, "status")["epoch"] > 3
+
+
+def test_one_store_restores_all_shards(godwit, ports):
+    access = summary(godwit, "init", "--data-dir", "state", "a", "b", *ports)
+    config = godwit.home / "godwit.toml"
+    config.write_text(config.read_text().replace("mode =", "shards = 3\nmode ="))
+    with running(godwit, access):
+        keys = fill(godwit, access)
+        wait_until_well(godwit, access)
+        versions = version_ids(client_for(access))
+    shutil.rmtree(godwit.home / "a")
+    config.unlink()
+
+    access = summary(godwit, "recover", "b", "c", *SECRET, "--data-dir", "new", *ports)
+    assert {"books", "site"} <= access["buckets"].keys() and access["secret"] == "verified"
+    with running_recovered(godwit, access, keys) as s3:
+        assert version_ids(s3) == versions
+        assert json.loads(s3.get_bucket_policy(Bucket="site")["Policy"]) == json.loads(POLICY)
+        assert (godwit.home / "c/books/ledger").read_bytes() == b"new"
+        assert summary(godwit, "status")["epoch"] > 1
 
 
 def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports):

@@ -44,10 +44,19 @@ def fill(godwit, access):
 
 
 @contextlib.contextmanager
-def running_recovered(godwit, access, keys):
-    """Runs the recovered service, checks the locks and keys of `fill`, and yields a client."""
+def running(godwit, access):
+    """Runs the daemon for ./godwit.toml."""
     with godwit.background("run", stderr=subprocess.DEVNULL) as daemon:
         wait_until_well(godwit, access)
+        yield
+        daemon.send_signal(signal.SIGTERM)
+        assert daemon.wait() == 0
+
+
+@contextlib.contextmanager
+def running_recovered(godwit, access, keys):
+    """Runs the recovered service, checks the locks and keys of `fill`, and yields a client."""
+    with running(godwit, access):
         s3 = client_for(access)
         for version in versions_in(s3, "books"):
             if version["Key"] == "ledger":
@@ -58,5 +67,3 @@ def running_recovered(godwit, access, keys):
         with raises_s3_error(403, "InvalidAccessKeyId"):
             former.list_buckets()
         yield s3
-        daemon.send_signal(signal.SIGTERM)
-        assert daemon.wait() == 0
