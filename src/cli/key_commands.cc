@@ -269,7 +269,8 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
                       run_key_reencrypt)
       .footer(
           "\nExits with 0 if no record needs another secret.\n\nExamples:\n  godwit key reencrypt")
-      ->add_flag("--discard", a->discard, "give up the public object ACLs of a lost secret");
+      ->add_flag("--discard", a->discard,
+                 "give up the object ACLs and SSE-S3 objects of a lost secret");
 }
 
 }  // namespace godwit::cli

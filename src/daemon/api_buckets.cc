@@ -339,9 +339,10 @@ std::vector<Route> key_routes() {
   const std::vector<Argument> grant = {
       {.name = "pattern", .required = true, .help = "BUCKET or BUCKET/PREFIX; BUCKET may end in *"},
       {.name = "rights", .required = true, .help = "some of read,write,delete,list"}};
-  const Argument discard{.name = "discard",
-                         .type = Type::boolean,
-                         .help = "true: give up the public object ACLs of a lost secret"};
+  const Argument discard{
+      .name = "discard",
+      .type = Type::boolean,
+      .help = "true: give up the object ACLs and SSE-S3 objects of a lost secret"};
   return {
       {.method = "GET",
        .path = "/api/v1/keys",

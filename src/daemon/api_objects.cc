@@ -10,6 +10,7 @@
 #include "gateway/download.h"
 #include "gateway/payload.h"
 #include "node/objects.h"
+#include "objects/encryption.h"
 #include "objects/registry.h"
 #include "objects/restore.h"
 #include "objects/uploads_table.h"
@@ -123,6 +124,11 @@ objects::Bucket whole_group(node::Session& session, ReadOptions reads) {
           .reads = reads};
 }
 
+objects::DataKeys* data_keys_of(const Call& call) {
+  const S3Endpoint* const s3 = call.service.s3();
+  return s3 == nullptr ? nullptr : s3->data_keys(call.path.at("group"));
+}
+
 Result<objects::Object> object_to_read(node::Session& session, const std::string& key,
                                        const ReadOptions& options) {
   GODWIT_CHECK(check_user_key(key));
@@ -196,6 +202,7 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
                               const std::optional<objects::RequestedRange>& requested,
                               std::stop_token stop) {
   GODWIT_CO_TRY(objects::Object source, object_to_read(session, call.path.at("key"), options));
+  source.bucket.data_keys = data_keys_of(call);
   if (const std::string id = call.argument("version"); !id.empty()) {
     GODWIT_CO_TRY(source.key, objects::older_version_key(source.key, id));
   }
@@ -219,8 +226,9 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
   co_return FoundObject{std::move(object), range, std::move(chunk)};
 }
 
-Task<Head> find_head(node::Session& session, const std::string& key, const ReadOptions& options) {
-  GODWIT_CO_TRY(const objects::Object object, object_to_read(session, key, options));
+Task<Head> find_head(node::Session& session, const Call& call, const ReadOptions& options) {
+  GODWIT_CO_TRY(objects::Object object, object_to_read(session, call.path.at("key"), options));
+  object.bucket.data_keys = data_keys_of(call);
   GODWIT_CO_TRY(const auto read, co_await object.head(object.bucket.operation_context()));
   co_return Head{read.object.info, read.version, read.from};
 }
@@ -293,7 +301,7 @@ Task<Reply> get_object(Call& call) {
 Task<Reply> head_object_route(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
-  GODWIT_CO_TRY(const Head head, co_await group->host->call(find_head, call.path["key"], options));
+  GODWIT_CO_TRY(const Head head, co_await group->host->call(find_head, call, options));
   const gateway::Download download{call.service.admission(), {call.caller, call.exchange}};
   auto sent = co_await download.send_head(object_response(call, head, {}), head.info.size);
   co_return co_await finish_download(call, std::move(sent));
@@ -361,6 +369,7 @@ Task<Reply> put_object(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   options.metadata = metadata_of(call.exchange.head().headers);
+  if (!objects::envelope_in(options.metadata).empty()) co_return objects::ciphertext_uploaded();
   std::erase_if(options.metadata.user,
                 [](const auto& field) { return is_reserved_metadata(field.first); });
   Receipt receipt;
@@ -392,9 +401,12 @@ Task<Reply> remove_object(Call& call) {
   co_return write_reply(call, written, receipt);
 }
 
-Task<objects::ListPage> list_group_page(node::Session& session, const objects::PageQuery& query,
+Task<objects::ListPage> list_group_page(node::Session& session, const Call& call,
+                                        const objects::PageQuery& query,
                                         const ReadOptions& options) {
-  co_return co_await whole_group(session, options).list(query);
+  objects::Bucket keys = whole_group(session, options);
+  keys.data_keys = data_keys_of(call);
+  co_return co_await keys.list(query);
 }
 
 Task<Reply> list_objects(Call& call) {
@@ -407,7 +419,7 @@ Task<Reply> list_objects(Call& call) {
                                  .after = call.argument("start_after"),
                                  .max_entries = limit};
   GODWIT_CO_TRY(const objects::ListPage page,
-                co_await group->host->call(list_group_page, query, options));
+                co_await group->host->call(list_group_page, call, query, options));
   co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", page.is_truncated}}};
 }
 

@@ -39,9 +39,29 @@ Result<RestoreOptions> restore_options(const Call& call) {
   return options;
 }
 
+Task<std::optional<objects::Bucket>> find_encrypting(objects::Registry& registry, const Call& call,
+                                                     const std::string& key) {
+  const std::string name = registry.config().bucket_of(call.path.at("group"), key);
+  GODWIT_CO_TRY(const auto settings, to_result(co_await registry.buckets().settings(name)));
+  if (!settings || !settings->encrypts) co_return std::nullopt;
+  co_return to_result(co_await registry.buckets().find(name, call.id));
+}
+
+/// Runs objects::restore or objects::undelete on the group's thread.
+template <auto operation>
+Task<RestoreReport> run_restore(node::Session& session, const Call& call,
+                                const RestoreOptions& options) {
+  objects::FindEncrypting find;
+  if (S3Endpoint* const s3 = call.service.s3())
+    find = [s3, &call](const std::string& key) { return s3->call(find_encrypting, call, key); };
+  const Context context = session.streaming_context({}, call.id);
+  co_return co_await operation(context, session.group(), session.stores(), options, find);
+}
+
 Task<Reply> restore_versions(Call& call) {
   GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
-  GODWIT_CO_TRY(const RestoreReport report, co_await call_group(call, node::restore, options));
+  GODWIT_CO_TRY(const RestoreReport report,
+                co_await call_group(call, run_restore<objects::restore>, call, options));
   if (!options.dry_run) {
     call.service.log().line(LogLevel::info, "an operator restored older versions",
                             call.path["group"],
@@ -74,12 +94,6 @@ Task<Reply> deleted_keys_reply(node::Session& session, const Call& call) {
 
 Task<Reply> list_deleted_keys(Call& call) { return call_group(call, deleted_keys_reply, call); }
 
-Task<RestoreReport> run_undelete(node::Session& session, const RestoreOptions& options,
-                                 const std::string& request_id) {
-  const Context context = session.streaming_context({}, request_id);
-  co_return co_await objects::undelete(context, session.group(), session.stores(), options);
-}
-
 Task<Reply> undelete_keys(Call& call) {
   GODWIT_CO_TRY(RestoreOptions options, restore_options(call));
   if (call.body.contains("since")) {
@@ -88,7 +102,7 @@ Task<Reply> undelete_keys(Call& call) {
     options.at = std::chrono::floor<std::chrono::milliseconds>(since);
   }
   GODWIT_CO_TRY(const RestoreReport report,
-                co_await call_group(call, run_undelete, options, call.id));
+                co_await call_group(call, run_restore<objects::undelete>, call, options));
   if (!options.dry_run) {
     call.service.log().line(
         LogLevel::info, "an operator restored deleted objects", call.path["group"],

@@ -75,7 +75,7 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
     problems.push_back(
         {.kind = "secret_of_records",
          .message = fmt::format("this node's cluster_secret does not match the stored access keys, "
-                                "policies or ACLs ({} unreadable)",
+                                "policies, ACLs or encrypted objects ({} unreadable)",
                                 node.unreadable_records),
          .todo = "add the original secret to cluster_secret, and reload; if that secret is lost, "
                  "see the runbook"});

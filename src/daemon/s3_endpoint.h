@@ -45,6 +45,10 @@ class S3Endpoint {
     return engine_.call(
         node::deferred([this, work, &args...] { return work(gateway_->registry(), args...); }));
   }
+  /// Returns the data keys of a group, or null. They remain valid after `close`. Thread-safe.
+  [[nodiscard]] objects::DataKeys* data_keys(const std::string& group) const {
+    return groups_.contains(group) ? groups_.at(group).data_keys.get() : nullptr;
+  }
   /// Replaces the configured access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<objects::AccessKey>& keys);
   /// See `objects::Registry::set_cluster_secret`.
@@ -64,6 +68,7 @@ class S3Endpoint {
   http::Endpoint address_;
   std::unique_ptr<http::Transport> other_shards_;  ///< like `gateway_`; null without shards
   std::optional<gateway::Gateway> gateway_;        ///< used and destroyed on the gateway's thread
+  const objects::Groups groups_ = gateway_->registry().groups();
   std::optional<AdoptedService> adopted_;
   std::optional<gateway::BucketImporter> importer_;  ///< like `gateway_`; present with `adopted_`
   Imports imports_;                                  ///< used on the gateway's thread

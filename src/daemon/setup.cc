@@ -132,8 +132,8 @@ Result<Setup> set_up(const config::Starter& starter, const std::string& working_
   if (std::ranges::any_of(stores, &config::GivenStore::is_marked) &&
       !world.disk().stat(config::cluster_secret_path(placement.data_dir))) {
     setup.warnings.emplace_back(
-        "the earlier data_dir was not found, so the cluster secret is new; to keep access keys and "
-        "policies, pass that --data-dir or use godwit recover");
+        "the earlier data_dir was not found, so the cluster secret is new; to keep access keys, "
+        "policies and encrypted objects, pass that --data-dir or use godwit recover");
   }
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));

@@ -8,6 +8,7 @@
 
 #include "base/integer.h"
 #include "base/text.h"
+#include "gateway/encryption_headers.h"
 #include "gateway/object_headers.h"
 #include "gateway/version_calls.h"
 
@@ -65,6 +66,8 @@ Reply get_attributes(const Call& call) {
   if (head && call.authorized_version && head->version != *call.authorized_version) {
     GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObjectAttributes"), object, *head));
   }
+  if (head && involves_key(object.bucket, head->object.info))
+    GODWIT_CO_CHECK(co_await check_read_key(call, object.bucket, head->object.info));
   GODWIT_CO_CHECK(co_await describe_version(call, object, head));
   const ObjectInfo& info = head->object.info;
   const ConditionResult conditions = evaluate_conditions(call.request.headers, "", info);

@@ -88,6 +88,17 @@ Tags requested_tags(const Request& request) {
   return {tags.begin(), tags.end()};
 }
 
+/// Returns PolicyTags::encryption.
+std::optional<Tags> requested_encryption(const Request& request, const Route& route) {
+  if (route.selector == "uploadId") return std::nullopt;
+  Tags headers;
+  for (const std::string_view name : kEncryptionConditions) {
+    const std::string_view value = request.headers.find(name).value_or("");
+    if (!value.empty()) headers.emplace(name, value);
+  }
+  return headers;
+}
+
 S3Task<void> authorize_by_object(Call& call, const Attempt& attempt) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   const Context context = object.bucket.operation_context();
@@ -146,6 +157,8 @@ S3Task<void> authorize_route(Call& call, const Route& route) {
   const bool is_listing = action.right == Right::list;
   const std::string_view key = is_listing ? request.parameter("prefix").value_or("") : request.key;
   Attempt attempt = attempt_of(call, action, key);
+  if (call.settings != nullptr && call.settings->policy)
+    attempt.tags.encryption = requested_encryption(request, route);
   if (action.name == "PutObject" && request.headers.find("x-amz-tagging")) {
     const Attempt tagging = attempt_of(call, iam("PutObjectTagging"), key);
     if (tagging.decide() == PolicyEffect::deny) co_return tagging.check();

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "gateway/encryption_headers.h"
 #include "gateway/object_headers.h"
 #include "gateway/other_shards.h"
 #include "objects/tags.h"
@@ -142,6 +143,8 @@ Reply serve_setting(const Call& call, BucketSetting setting, std::string_view op
 S3Task<Object> resolve_object(const Call& call) {
   GODWIT_CO_TRY(Bucket bucket, co_await call.bucket());
   GODWIT_CO_TRY(std::string key, bucket.key_of(call.request.key));
+  GODWIT_CO_TRY(bucket.encryption,
+                parse_encryption_headers(call.request, call.origin, kEncryptionHeader));
   const auto version = call.request.parameter("versionId");
   if (version) GODWIT_CO_CHECK(check_version_id(*version));
   co_return Object{std::move(bucket), std::move(key), std::string(version.value_or(""))};
@@ -158,13 +161,22 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_CHECK(co_await call.authorize(action, name.bucket, name.key));
   GODWIT_CO_TRY(Bucket bucket, co_await call.bucket(name.bucket));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
-  bucket.reads.range = range;
+  GODWIT_CO_TRY(bucket.encryption,
+                parse_encryption_headers(call.request, call.origin, kSourceEncryptionHeader));
   GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));
   if (name.version_id) GODWIT_CO_CHECK(check_version_id(*name.version_id));
   const Object object{bucket, key, name.version_id.value_or("")};
   const S3Code missing = name.version_id ? kNoSuchVersion : kNoSuchKey;
-  auto read = co_await object.open(bucket.context, std::nullopt);
+  std::optional<RequestedRange> requested;
+  if (range) requested = RequestedRange{range->offset, range->size};
+  auto read = co_await object.open(bucket.context, requested);
   GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, missing));
+  Metadata& metadata = source.object.info.metadata;
+  if (involves_key(bucket, source.object.info))
+    GODWIT_CO_CHECK(co_await ObjectKey::open(bucket, envelope_in(metadata)));
+  metadata.user.erase(kEnvelopeMetadata);
+  if (!source.object.body)
+    co_return refuse(kInvalidRequest, "the range starts after the end of the source");
   if (!source.object.info.label.empty()) {
     call.headers.add("x-amz-copy-source-version-id", version_of(source).id);
   }
@@ -173,7 +185,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
     co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");
   }
   if (has_tag_changes(bucket)) {
-    GODWIT_CO_TRY(source.object.info.metadata.tags, co_await tags_of(object, source));
+    GODWIT_CO_TRY(metadata.tags, co_await tags_of(object, source));
   }
   co_return OpenSource{std::move(source.object), std::move(stream)};
 }

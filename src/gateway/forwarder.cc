@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/described.h"
+#include "gateway/encryption_headers.h"
 #include "gateway/forwarded_exchange.h"
 #include "gateway/version_calls.h"
 
@@ -148,6 +149,7 @@ S3Task<bool> Forwarder::forward(const Call& call, const Route& route) {
   const objects::Group* const target = kind ? group_of(call.request) : nullptr;
   const group::RequestChannel* const channel = target ? target->replicas->requests() : nullptr;
   if (channel == nullptr || !channel->should_forward(*kind)) co_return false;
+  if (has_customer_key(call.request)) co_return false;  // the key never leaves this region
   if (call.may_be_local && channel->has_local_store(*kind)) co_return false;
   const S3Result<std::string> view = co_await view_of(call);
   if (!view) co_return false;

@@ -7,6 +7,7 @@
 #include "gateway/call.h"
 #include "gateway/conditions.h"
 #include "gateway/download.h"
+#include "gateway/encryption_headers.h"
 #include "gateway/object_headers.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
@@ -75,7 +76,9 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOp
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
   GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, std::nullopt));
-  if (!has_metadata && !has_tags) GODWIT_CO_CHECK(check_copy_has_effect(call.request));
+  const bool changes_key = object.bucket.encrypts() || has_customer_key(call.request);
+  if (!has_metadata && !has_tags && !changes_key)
+    GODWIT_CO_CHECK(check_copy_has_effect(call.request));
   const GetResult& source = open.object;
   if (source.info.size > kMaxCopySize) {
     co_return refuse(kInvalidRequest, "the source is over 5 GiB: copy it in parts");
@@ -174,6 +177,8 @@ Reply get_object(const Call& call) {
   if (found && call.authorized_version && found->version != *call.authorized_version) {
     GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObject"), object, *found));
   }
+  if (found && involves_key(object.bucket, found->object.info))
+    GODWIT_CO_CHECK(co_await check_read_key(call, object.bucket, found->object.info));
   GODWIT_CO_CHECK(co_await describe_version(call, object, found));
   GetResult& got = found->object;
   if (has_tag_changes(object.bucket)) {
@@ -215,6 +220,7 @@ S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) 
   GODWIT_CO_CHECK(authorize_new_tags(call, options.metadata.tags));
   GODWIT_CO_TRY(options.lock, co_await requested_lock(call, object));
   GODWIT_CO_CHECK(co_await apply_requested_acl(call, object, options.metadata));
+  if (object.bucket.encrypts()) confirm_encryption(call);
   co_return options;
 }
 

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "gateway/xml.h"
 #include "http/server.h"
+#include "objects/encryption.h"
 #include "objects/tags.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
@@ -39,6 +40,7 @@ S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
   for (const auto& [header, value] : request.headers.fields()) {
     if (!header.starts_with(s3::kUserPrefix)) continue;
     const std::string name = header.substr(s3::kUserPrefix.size());
+    if (name == kEnvelopeMetadata) return ciphertext_uploaded();
     if (is_reserved_metadata(name)) continue;
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
       return refuse(kInvalidArgument, fmt::format("'{}' cannot be sent as a header", header));

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "gateway/attribute_calls.h"
 #include "gateway/call.h"
+#include "gateway/encryption_headers.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
 #include "gateway/web_calls.h"
@@ -60,6 +61,12 @@ constexpr std::array kRoutes = std::to_array<Route>({
      iam("GetBucketOwnershipControls"), setting_call<kOwnershipSetting>},
     {"DeleteBucketOwnershipControls", "DELETE", Level::bucket, "ownershipControls",
      iam("PutBucketOwnershipControls"), setting_call<kOwnershipSetting>},
+    {"PutBucketEncryption", "PUT", Level::bucket, "encryption", iam("PutEncryptionConfiguration"),
+     put_bucket_encryption},
+    {"GetBucketEncryption", "GET", Level::bucket, "encryption", iam("GetEncryptionConfiguration"),
+     setting_call<kEncryptionSetting>},
+    {"DeleteBucketEncryption", "DELETE", Level::bucket, "encryption",
+     iam("PutEncryptionConfiguration"), setting_call<kEncryptionSetting>},
     {"PutBucketAcl", "PUT", Level::bucket, "acl", iam("PutBucketAcl"), put_bucket_acl},
     {"GetBucketAcl", "GET", Level::bucket, "acl", iam("GetBucketAcl"), get_bucket_acl},
     {"PutObjectAcl", "PUT", Level::object, "acl", iam("PutObjectAcl"), put_object_acl, "versionId"},
@@ -128,11 +135,9 @@ struct UnsupportedHeader {
 };
 constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
     {"x-amz-bucket-object-lock-enabled", "false False true True"},
-    {"x-amz-copy-source-server-side-"},
     {"x-amz-grant-"},
     {"x-amz-if-match-initiated-time"},
     {"x-amz-rename-"},
-    {"x-amz-server-side-encryption"},
     {"x-amz-website-redirect-location"},
     {"x-amz-write-offset-bytes"},
 });

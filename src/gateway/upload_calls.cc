@@ -9,6 +9,7 @@
 #include "gateway/attribute_calls.h"
 #include "gateway/call.h"
 #include "gateway/conditions.h"
+#include "gateway/encryption_headers.h"
 #include "gateway/object_headers.h"
 #include "gateway/version_calls.h"
 #include "store/s3/s3_headers.h"
@@ -26,6 +27,7 @@ struct OpenUpload {
 
 S3Task<OpenUpload> resolve_upload(const Call& call) {
   GODWIT_CO_TRY(Object object, co_await resolve_object(call));
+  if (object.bucket.encryption.customer_key) confirm_encryption(call);
   UploadId id{object.key, std::string(call.request.parameter("uploadId").value_or(""))};
   co_return OpenUpload{std::move(object), std::move(id)};
 }
@@ -43,7 +45,8 @@ S3Task<transfer::UploadedPart> send_part(
 /// Stores the body of an UploadPart, and adds the headers of the response. Returns the document
 /// that ends an early response.
 S3Task<std::string> receive_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
-  const auto add_headers = [](http::Headers& headers, const transfer::UploadedPart& part) {
+  const auto add_headers = [&call](http::Headers& headers, const transfer::UploadedPart& part) {
+    confirm_envelope(call, transfer::decode_envelope(part.attributes));
     headers.add("ETag", quoted(part.etag));
     add_checksum(headers, Attributes::decode(part.attributes));
   };
@@ -74,6 +77,7 @@ S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::u
   const transfer::Incoming body{.body = source.body.get(), .size = copied.size};
   GODWIT_CO_TRY(const auto part,
                 co_await send_part(call, upload, number, body, ChecksumKind::none));
+  confirm_envelope(call, transfer::decode_envelope(part.attributes));
   XmlWriter xml("CopyPartResult");
   xml.add("LastModified", timestamp(call.world.wall_now())).add("ETag", quoted(part.etag));
   add_checksum(xml, Attributes::decode(part.attributes));
@@ -98,6 +102,7 @@ S3Task<std::string> complete(const Call& call, const OpenUpload& upload, Complet
   const CompletedUpload& completed = *result;
   const Receipt& receipt = completed.receipt;
   add_version_header(call, receipt);
+  confirm_envelope(call, completed.checksum.envelope);
   XmlWriter xml("CompleteMultipartUploadResult");
   xml.add("Location", call.request.raw_path).add("Bucket", call.request.bucket);
   xml.add("Key", call.request.key).add("ETag", quoted(receipt.etag));

@@ -15,7 +15,11 @@ namespace {
 
 constexpr std::string_view kRequestMethodHeader = "access-control-request-method";
 
-S3Result<Acl> acl_in_header(const Request& request) {
+S3Result<Acl> acl_in_header(const Call& call) {
+  const Request& request = call.request;
+  // This ACL is not supported, but S3 counts it as public.
+  if (call.settings != nullptr && request.headers.find("x-amz-acl") == "authenticated-read")
+    GODWIT_CHECK(check_public_acl(call.settings->limits));
   const std::string_view name = request.headers.find("x-amz-acl").value_or("");
   return name.empty() ? Acl::owner_only : parse_canned_acl(name);
 }
@@ -24,7 +28,7 @@ S3Result<Acl> acl_in_header(const Request& request) {
 S3Task<Acl> read_acl(const Call& call) {
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
   if (!call.request.headers.find("x-amz-acl")) co_return parse_acl_document(body.text);
-  if (body.text.empty()) co_return acl_in_header(call.request);
+  if (body.text.empty()) co_return acl_in_header(call);
   co_return refuse(kInvalidRequest, "send either x-amz-acl or an <AccessControlPolicy>");
 }
 
@@ -125,7 +129,7 @@ Reply get_object_acl(const Call& call) {
 
 Reply create_bucket_with_access(const Call& call) {
   const std::string& name = call.request.bucket;
-  GODWIT_CO_TRY(const Acl acl, acl_in_header(call.request));
+  GODWIT_CO_TRY(const Acl acl, acl_in_header(call));
   const bool is_public = acl != Acl::owner_only;
   const auto ownership = call.request.headers.find("x-amz-object-ownership");
   if (!is_public && !ownership) co_return co_await create_bucket(call);
@@ -162,7 +166,7 @@ Reply create_bucket_with_access(const Call& call) {
 
 S3Task<void> apply_requested_acl(const Call& call, const Object& object, Metadata& metadata) {
   metadata.user.erase(kAclMetadata);
-  GODWIT_CO_TRY(const Acl acl, acl_in_header(call.request));
+  GODWIT_CO_TRY(const Acl acl, acl_in_header(call));
   if (acl == Acl::owner_only) co_return S3Result<void>();
   GODWIT_CO_CHECK(authorize_public_write(call));
   const ObjectAcl stored = call.acl_of(object);

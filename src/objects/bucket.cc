@@ -10,6 +10,7 @@
 #include "objects/acl.h"
 #include "objects/cluster_secret.h"
 #include "objects/cors.h"
+#include "objects/encryption.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
@@ -51,6 +52,7 @@ Result<BucketSettings> BucketSettings::parse(std::string_view record) {
     S3Result<Lifecycle> rules = Lifecycle::parse(text->second);  // Expiry reports an error
     if (rules) settings.lifecycle = std::make_shared<const Lifecycle>(*std::move(rules));
   }
+  settings.encrypts = fields.contains(kEncryptionSetting.field);
   settings.fields = std::move(fields);
   return settings;
 }
@@ -130,7 +132,10 @@ Task<ListPage> Bucket::list(PageQuery query) const {
   const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };
   const Context list_context = operation_context();
   GODWIT_CO_TRY(ListPage page, co_await list_page(list_context, open, query));
-  for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
+  for (ListEntry& entry : page.entries) {
+    entry.key.erase(0, prefix.size());
+    if (is_encrypted(entry)) GODWIT_CO_CHECK(co_await reveal(*this, entry));
+  }
   co_return page;
 }
 

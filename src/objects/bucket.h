@@ -8,6 +8,7 @@
 #include "objects/listing.h"
 #include "objects/record_folder.h"
 #include "objects/s3_error.h"
+#include "store/coding/encryption.h"
 
 namespace godwit::objects {
 
@@ -54,6 +55,7 @@ struct BucketSettings {
   Quota quota;
   std::shared_ptr<const Lifecycle> lifecycle;  ///< null without valid rules
   Fields fields;                               ///< the whole record
+  bool encrypts = false;                       ///< new objects get SSE-S3 by default
   std::shared_ptr<const CorsRules> cors = {};
   std::shared_ptr<const BucketPolicy> policy = {};
   bool is_policy_unreadable = false;  ///< the policy is malformed or not authentic, and denies all
@@ -88,6 +90,12 @@ struct BucketState {
 /// Holds a write's share of a quota until destroyed. Null if the bucket has no quota.
 using Reservation = std::shared_ptr<void>;
 
+/// The server-side encryption that a request names (encryption.h).
+struct Encryption {
+  std::shared_ptr<const coding::MasterKey> customer_key = {};  ///< for SSE-C
+  bool is_requested = false;                                   ///< the request asks for SSE-S3
+};
+
 /// A bucket resolved to its replication group and key prefix, for the duration of one request.
 /// Thread safety: event loop thread only.
 struct Bucket {
@@ -102,6 +110,14 @@ struct Bucket {
   /// The name and the incarnation of a bucket that clients can delete; see WriteOptions.
   std::string name = {};
   std::string incarnation = {};
+  DataKeys* data_keys = nullptr;  ///< null without a cluster secret
+  Encryption encryption = {};
+
+  /// Returns true if the request's new object must be encrypted (encryption.h).
+  [[nodiscard]] bool encrypts() const {
+    return encryption.customer_key || encryption.is_requested ||
+           (state && state->settings && state->settings->encrypts);
+  }
 
   /// Executes `operation` on `key`, which includes the prefix, if this bucket still exists.
   /// Errors: those of the group; those of replica::bucket_is_gone.

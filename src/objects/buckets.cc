@@ -88,7 +88,8 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
                 .context = group.context.with_request_id(request_id),
                 .timeout = group.timeout,
                 .reads = {.region = group.region},
-                .has_primary = group.has_primary};
+                .has_primary = group.has_primary,
+                .data_keys = group.data_keys.get()};
 }
 
 bool Buckets::is_known(const std::string& name) const {

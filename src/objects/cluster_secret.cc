@@ -16,17 +16,6 @@ namespace {
 
 constexpr std::array kGrantFields{kPolicySetting.field, kAclSetting.field};
 
-/// Returns the secrets, or one empty secret if there are none.
-std::vector<std::string> split_secrets(std::string_view secrets) {
-  std::vector<std::string> lines;
-  for (std::string_view line : split(secrets, '\n')) {
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    if (!line.empty()) lines.emplace_back(line);
-  }
-  if (lines.empty()) lines.emplace_back();
-  return lines;
-}
-
 /// Returns the first secret for which `matches` returns true.
 template <class Predicate>
 ProtectedBy find_secret(std::string_view secrets, Predicate matches) {
@@ -61,6 +50,16 @@ ProtectedBy verify_field(const std::string& secrets, const std::string& bucket,
 }
 
 }  // namespace
+
+std::vector<std::string> split_secrets(std::string_view secrets) {
+  std::vector<std::string> lines;
+  for (std::string_view line : split(secrets, '\n')) {
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (!line.empty()) lines.emplace_back(line);
+  }
+  if (lines.empty()) lines.emplace_back();
+  return lines;
+}
 
 void SecretUse::add(ProtectedBy secret) {
   if (secret == ProtectedBy::another) ++outdated;

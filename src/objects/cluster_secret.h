@@ -16,7 +16,7 @@ namespace godwit::objects {
 /// Which of the secrets protects a record.
 enum class ProtectedBy : std::uint8_t { first, another, none };
 
-/// Counts the access keys, policies and ACLs that the first secret does not protect.
+/// Counts the access keys, data keys, policies and ACLs that the first secret does not protect.
 struct SecretUse {
   std::uint64_t outdated = 0;    ///< protected by another of the secrets
   std::uint64_t unreadable = 0;  ///< protected by none of the secrets
@@ -24,6 +24,8 @@ struct SecretUse {
   void add(ProtectedBy secret);
 };
 
+/// Returns the secrets, or one empty secret if there are none.
+[[nodiscard]] std::vector<std::string> split_secrets(std::string_view secrets);
 /// Returns an ID for each secret, which a node may reveal to other nodes. Returns the ID of the
 /// empty secret if `secrets` is empty.
 [[nodiscard]] std::vector<std::string> secret_ids(std::string_view secrets);
@@ -61,7 +63,7 @@ void keep_object_secrets(World& world, const std::string& secrets, const std::st
 [[nodiscard]] std::string object_secrets(const std::string& secrets, const std::string& bucket,
                                          const Fields& fields);
 
-/// What to do with a `kObjectSecretsField` that no secret decrypts.
+/// What to do with a `kObjectSecretsField` or a data key that no secret decrypts.
 enum class LostAcls : std::uint8_t { keep, discard };
 
 /// Adds the protected fields of a bucket's record to `use`.

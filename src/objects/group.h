@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <string>
 
 #include "group/group_interface.h"
@@ -8,6 +9,8 @@
 
 /// The object layer: the operations that the S3 gateway, the HTTP API and the CLI share.
 namespace godwit::objects {
+
+class DataKeys;
 
 /// A replication group (a set of stores with the same objects) that holds buckets.
 struct Group {
@@ -17,6 +20,7 @@ struct Group {
   Duration timeout{};  ///< per operation, excluding body transfer time; 0 disables it
   bool has_primary = false;
   FailureLog* failures = nullptr;  ///< receives the results of background work; may be null
+  std::shared_ptr<DataKeys> data_keys = {};  ///< set by `Registry` if there is a cluster secret
 
   [[nodiscard]] Context operation_context() const {
     return timeout == Duration::zero() ? context : context.with_timeout(timeout);

@@ -7,6 +7,8 @@
 #include "objects/acl.h"
 #include "objects/cluster_secret.h"
 #include "objects/cors.h"
+#include "objects/data_keys.h"
+#include "objects/encryption.h"
 #include "objects/lifecycle.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
@@ -54,8 +56,9 @@ void add_bucket_to(Inventory& inventory, const std::string& name, const std::str
   const auto parsed = BucketSettings::parse(record);
   if (!parsed) return;
   if (parsed->quota != Quota()) settings.emplace_back("quota");
-  for (const BucketSetting& setting : {kAclSetting, kCorsSetting, kLifecycle, kPolicySetting,
-                                       kBucketTags, kAccessBlockSetting, kOwnershipSetting}) {
+  for (const BucketSetting& setting :
+       {kAclSetting, kCorsSetting, kLifecycle, kPolicySetting, kBucketTags, kAccessBlockSetting,
+        kOwnershipSetting, kEncryptionSetting}) {
     const char* const field = setting.field;
     const auto value = parsed->fields.find(field);
     if (value == parsed->fields.end()) continue;
@@ -81,6 +84,8 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
   GODWIT_CO_TRY(const Fields buckets, co_await reader.read(context, bucket_folder));
   GODWIT_CO_TRY(const Fields policies, co_await reader.read(context, policy_prefix));
   GODWIT_CO_TRY(const Fields keys, co_await reader.read(context, key_folder));
+  const std::string data_folder = fmt::format("{}{}/", replica::kSystemKeys, kDataKeyFolder);
+  GODWIT_CO_TRY(const Fields data_keys, co_await reader.read(context, data_folder));
 
   if (reader.stamped == 0 && reader.unstamped > 0) inventory.lacks_metadata = true;
   inventory.epoch = std::max(inventory.epoch, reader.epoch);
@@ -97,6 +102,13 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
       ++inventory.accepted;
     } else if (state == KeyRecordState::undecryptable) {
       inventory.rejected.push_back(fmt::format("the access key '{}'", id));
+    }
+  }
+  for (const auto& [id, record] : data_keys) {
+    if (decrypt_data_key(cluster_secret, id, record).secret == ProtectedBy::none) {
+      inventory.rejected.push_back(fmt::format("the objects encrypted with the data key {}", id));
+    } else {
+      ++inventory.accepted;
     }
   }
   co_return Result<void>();

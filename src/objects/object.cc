@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/integer.h"
+#include "objects/encryption.h"
+#include "objects/uploads.h"
 #include "objects/versions.h"
 
 namespace godwit::objects {
@@ -17,6 +19,86 @@ constexpr int kMaxOpenAttempts = 5;
 S3Result<Receipt> map_write_error(Result<Receipt> written, const WriteOptions& options) {
   return map_error(std::move(written), Code::precondition_failed,
                    options.expected ? kPreconditionFailed : kUnavailable);
+}
+
+bool has_envelope(const Result<group::ReadResult>& read) {
+  return read && !envelope_in(read->object.info.metadata).empty();
+}
+
+/// Decrypts `read`, whose body holds the stored bytes of `range`, or else of the whole object.
+Task<group::ReadResult> decrypt(const Bucket& bucket, group::ReadResult read,
+                                std::optional<EncryptedRange> range) {
+  ObjectInfo& info = read.object.info;
+  GODWIT_CO_TRY(const auto opened, co_await ObjectKey::open(bucket, envelope_in(info.metadata)));
+  GODWIT_CO_CHECK(co_await reveal(bucket, info));
+  const EncryptedRange whole{.size = info.size, .ends_with_source = true};
+  read.object.body = decrypt_body(opened.key, std::move(read.object.body), range.value_or(whole));
+  co_return read;
+}
+
+/// Locates `range` in an `object` that `head` has returned. Returns nullopt unless it is encrypted.
+std::optional<EncryptedRange> locate_in(const ObjectInfo& object, ByteRange range) {
+  const std::string_view envelope = envelope_in(object.metadata);
+  if (envelope.empty()) return std::nullopt;
+  auto parts = transfer::Attributes::decode(object.attributes).parts;
+  if (Envelope::parse(envelope).value_or(Envelope()).parts == 1) parts.assign(1, {object.size});
+  return locate_encrypted(range, object.size, parts);
+}
+
+/// Opens a range whose stored position depends on the object's size or encryption.
+Task<group::ReadResult> open_after_head(const Context& context, const Object& object,
+                                        RequestedRange range) {
+  ReadOptions options = object.bucket.reads;
+  for (int attempt = 0; attempt < kMaxOpenAttempts; ++attempt) {
+    GODWIT_CO_TRY(group::ReadResult found, co_await object.head(context));
+    const ObjectInfo& info = found.object.info;
+    options.range = range.within(info.size);
+    if (!options.range) co_return found;
+    const std::optional<EncryptedRange> encrypted = locate_in(info, *options.range);
+    if (encrypted) options.range = encrypted->stored;
+    auto read = co_await object.bucket.group->get(context, object.key, options);
+    if (!read && read.error().code() != Code::invalid_argument) co_return read;
+    if (!read || envelope_in(read->object.info.metadata) != envelope_in(info.metadata)) continue;
+    if (encrypted) co_return co_await decrypt(object.bucket, *std::move(read), encrypted);
+    if (read->object.info.size == info.size) co_return read;
+  }
+  co_return fail(Code::unavailable, "the object keeps changing during the read");
+}
+
+/// Encrypts and writes an object. The envelope holds the MD5 and precedes the body, so a body that
+/// cannot be buffered is staged.
+S3Task<Receipt> put_encrypted(const Context& context, const Object& object,
+                              const transfer::Incoming& plain, WriteOptions options) {
+  if (options.merge) co_return refuse(kInvalidRequest, "an encrypted object cannot be merged");
+  if (!plain.size) {
+    co_return refuse(
+        kMissingLength,
+        "a bucket with default encryption needs the size of a large object in advance");
+  }
+  const Bucket& bucket = object.bucket;
+  GODWIT_CO_TRY(Reservation space,
+                co_await bucket.reserve(object.key, encrypted_size(*plain.size)));
+  GODWIT_CO_TRY(const ObjectKey key, co_await ObjectKey::create(bucket));
+  EncryptingBody encrypting(context.world(), key.key, 1, plain);
+  const transfer::Incoming body = encrypting.incoming();
+  Envelope envelope{.size = *plain.size};
+  const FinalOptions seal = [&] {
+    envelope.etag = key.etag_of(encrypting.md5(), 1);
+    const auto known = transfer::Attributes::decode(with_digest(options.attributes, plain));
+    set_envelope(options, key.seal(context.world(), envelope, known));
+    return options;
+  };
+  GODWIT_CO_TRY(transfer::PrefetchedBody start, co_await transfer::prefetch_body(body));
+  S3Result<Receipt> written;
+  if (start.is_whole) {
+    auto applied = co_await bucket.apply(context, object.key, replica::Put{&start}, seal());
+    written = map_write_error(std::move(applied), options);
+  } else {
+    space.reset();  // the completion makes its own reservation
+    written = co_await put_staged(object, body, seal);
+  }
+  if (written) written->etag = envelope.etag;
+  co_return written;
 }
 
 }  // namespace
@@ -43,6 +125,8 @@ Task<group::ReadResult> Object::head(const Context& context) const {
   if (!version_id.empty()) co_return co_await read_version(context, *this, nullptr);
   Result<Head> found = co_await bucket.group->head(context, key, bucket.reads);
   if (!found) co_return std::unexpected(std::move(found).error());
+  if (!envelope_in(found->info.metadata).empty())
+    GODWIT_CO_CHECK(co_await reveal(bucket, found->info));
   co_return group::ReadResult{
       {std::move(found->info), nullptr}, std::move(found->version), std::move(found->from)};
 }
@@ -53,27 +137,23 @@ Task<group::ReadResult> Object::open(const Context& context,
     const ReadBody open_holder = [&](const Object& holder) { return holder.open(context, range); };
     co_return co_await read_version(context, *this, open_holder);
   }
-  ReadOptions options = bucket.reads;
-  if (!range || range->first) {
+  if (!range || (range->first && !bucket.encrypts())) {
+    ReadOptions options = bucket.reads;
     if (range) options.range = ByteRange{*range->first, range->size};
     auto read = co_await bucket.group->get(context, key, options);
-    // A store reports a range that starts past the end as invalid_argument.
-    if (read || !range || read.error().code() != Code::invalid_argument) co_return read;
+    if (has_envelope(read)) {
+      if (!range) co_return co_await decrypt(bucket, *std::move(read), std::nullopt);
+    } else if (read || !range || read.error().code() != Code::invalid_argument) {
+      co_return read;  // a store reports a range that starts past the end as invalid_argument
+    }
   }
-  for (int attempt = 0; attempt < kMaxOpenAttempts; ++attempt) {
-    GODWIT_CO_TRY(group::ReadResult found, co_await head(context));
-    options.range = range->within(found.object.info.size);
-    if (!options.range) co_return found;
-    auto read = co_await bucket.group->get(context, key, options);
-    const bool was_replaced = read ? read->object.info.size != found.object.info.size
-                                   : read.error().code() == Code::invalid_argument;
-    if (!was_replaced) co_return read;
-  }
-  co_return fail(Code::unavailable, "the object keeps changing during the read");
+  co_return co_await open_after_head(context, *this, *range);
 }
 
 S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& body,
                             const WriteOptions& options) const {
+  if (bucket.encrypts() && body.uploaded == nullptr)
+    co_return co_await put_encrypted(context, *this, body, options);
   GODWIT_CO_TRY(const Reservation space, co_await bucket.reserve(key, body.size));
   co_return map_write_error(co_await bucket.put(context, key, body, options), options);
 }

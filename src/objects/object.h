@@ -30,13 +30,15 @@ struct Object {
   std::string version_id = {};
   bool bypasses_governance = false;  ///< a delete of the version overrides a governance retention
 
-  /// Returns the object's attributes, with a null body.
+  /// Returns the object's attributes, with a null body. Needs no customer key: see `reveal`.
   [[nodiscard]] Task<group::ReadResult> head(const Context& context) const;
   /// Opens the object or a range of it. The body is null if the range is unsatisfiable. A suffix
-  /// range costs an extra HEAD, since stores need an offset.
+  /// range costs an extra HEAD, since stores need an offset. Decrypts an encrypted object.
+  /// Errors: also those of `ObjectKey::open`.
   [[nodiscard]] Task<group::ReadResult> open(const Context& context,
                                              std::optional<RequestedRange> range) const;
-  /// Writes the object. Fails with QuotaExceeded before reading a body that exceeds the quota.
+  /// Writes the object, encrypted if `bucket.encrypts()`. Fails with QuotaExceeded before reading a
+  /// body that exceeds the quota.
   [[nodiscard]] S3Task<Receipt> put(const Context& context, const transfer::Incoming& body,
                                     const WriteOptions& options) const;
   /// Deletes the object, which in a versioned bucket adds a delete marker. With a `version_id`,

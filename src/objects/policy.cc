@@ -161,10 +161,18 @@ S3Result<void> add_resources(const std::vector<std::string>& arns, const std::st
   return bad_policy("Action", "does not apply to any Resource of its statement");
 }
 
-S3Result<PolicyCondition> parse_transport_condition(const json& block, const std::string& key) {
-  if (!equals_ignoring_case(key, "aws:SecureTransport"))
-    return bad_policy(key, "is not a supported condition key of Bool");
+bool is_header_condition(std::string_view key) {
+  return key.starts_with("s3:") && std::ranges::count(kEncryptionConditions, key.substr(3)) > 0;
+}
+
+/// Parses a condition of the operator Bool or Null.
+S3Result<PolicyCondition> parse_flag_condition(std::string_view operation, const json& block,
+                                               const std::string& key) {
+  const bool is_null = operation == "Null";
+  if (is_null ? !is_header_condition(key) : !equals_ignoring_case(key, "aws:SecureTransport"))
+    return bad_policy(key, fmt::format("is not a supported condition key of {}", operation));
   PolicyCondition condition{.key = PolicyCondition::Key::secure_transport};
+  if (is_null) condition = {.key = PolicyCondition::Key::lacks_header, .tag = key.substr(3)};
   for (const json& value : block.at(key)) {
     condition.values.push_back(value.is_string()    ? lower(value.get<std::string>())
                                : value.is_boolean() ? value.dump()
@@ -196,7 +204,8 @@ S3Result<PolicyCondition> parse_address_condition(std::string_view operation, co
 S3Result<PolicyCondition> parse_condition(std::string_view operation, const json& block,
                                           const std::string& key,
                                           const PolicyStatement& statement) {
-  if (operation == "Bool") return parse_transport_condition(block, key);
+  if (operation == "Bool" || operation == "Null")
+    return parse_flag_condition(operation, block, key);
   if (operation.ends_with("IpAddress")) return parse_address_condition(operation, block, key);
   PolicyCondition condition;
   condition.has_wildcards = operation.ends_with("Like");
@@ -209,6 +218,9 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const json
     }
     condition.key = PolicyCondition::Key::tag;
     condition.tag = key.substr(key.find('/') + 1);
+  } else if (is_header_condition(key)) {
+    condition.key = PolicyCondition::Key::header;
+    condition.tag = key.substr(3);
   } else if (key != "s3:prefix") {
     return bad_policy(key, fmt::format("is not a supported condition key of {}", operation));
   }
@@ -217,7 +229,7 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const json
     if (condition.has_wildcards) GODWIT_CHECK(check_policy_pattern(value));
   }
   const auto applies = [&](std::string_view action) {
-    if (condition.tags == nullptr) return action.starts_with("ListBucket");
+    if (condition.key == PolicyCondition::Key::prefix) return action.starts_with("ListBucket");
     return condition.tags == &PolicyTags::existing ? sees_object_tags(action)
                                                    : action == "PutObject";
   };
@@ -228,7 +240,7 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const json
 S3Result<void> add_conditions(const json& conditions, PolicyStatement& statement) {
   GODWIT_CHECK(expect_members(
       conditions, "Condition", "",
-      "StringEquals StringNotEquals StringLike StringNotLike Bool IpAddress NotIpAddress"));
+      "StringEquals StringNotEquals StringLike StringNotLike Bool Null IpAddress NotIpAddress"));
   for (const auto& block : conditions.items()) {
     if (!block.value().is_object() || block.value().empty())
       return bad_policy(block.key(), "must be a JSON object with a condition key");
@@ -269,6 +281,15 @@ bool meets_source_condition(const PolicyCondition& condition, std::string_view a
   if (!source) return effect == PolicyEffect::deny;
   const auto has_source = [&](const Network& network) { return network.contains(*source); };
   return std::ranges::any_of(condition.networks, has_source) != condition.is_negated;
+}
+
+bool meets_header_condition(const PolicyCondition& condition, const std::optional<Tags>& headers,
+                            PolicyEffect effect) {
+  if (!headers) return effect == PolicyEffect::allow;
+  const bool is_present = headers->contains(condition.tag);
+  if (condition.key == PolicyCondition::Key::lacks_header)
+    return has_value(condition, is_present ? "false" : "true");
+  return (is_present && has_value(condition, headers->at(condition.tag))) != condition.is_negated;
 }
 
 /// Replaces "*" while a public access block applies, which an owner can lift. Matches no key's ID.
@@ -315,6 +336,8 @@ PolicyEffect BucketPolicy::evaluate(std::string_view principal, Action action, s
       return meets_source_condition(condition, origin.address, if_met);
     if (condition.key == secure_transport)
       return has_value(condition, origin.is_secure ? "true" : "false");
+    if (condition.key == header || condition.key == lacks_header)
+      return meets_header_condition(condition, tags.encryption, if_met);
     if (condition.key == prefix)
       return (action.right == Right::list && has_value(condition, key)) != condition.is_negated;
     const Tags& known = tags.*condition.tags;

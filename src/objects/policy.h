@@ -16,11 +16,18 @@ inline constexpr S3Code kMalformedPolicy{400, "MalformedPolicy"};
 
 enum class PolicyEffect : std::uint8_t { none, allow, deny };
 
-/// The tags that conditions can test. A condition on a tag can only add access, so it is safe to
-/// evaluate a policy without them.
+/// The headers that conditions can test, as "s3:NAME".
+inline constexpr std::array<std::string_view, 2> kEncryptionConditions{
+    "x-amz-server-side-encryption", "x-amz-server-side-encryption-customer-algorithm"};
+
+/// The tags and headers that conditions can test. A condition on a tag can only add access, so it
+/// is safe to evaluate a policy without the tags.
 struct PolicyTags {
   Tags existing = {};
   Tags requested = {};
+  /// The request's `kEncryptionConditions` that are present. Unset for a later step of an upload,
+  /// which passes these conditions, because the upload's creation was checked.
+  std::optional<Tags> encryption = Tags();
 };
 
 /// How a client has reached the node that first received its request.
@@ -31,11 +38,11 @@ struct ClientOrigin {
 };
 
 struct PolicyCondition {
-  enum class Key : std::uint8_t { prefix, tag, secure_transport, source_ip };
+  enum class Key : std::uint8_t { prefix, tag, secure_transport, source_ip, header, lacks_header };
 
   Key key = Key::prefix;
-  Tags PolicyTags::* tags = nullptr;  ///< null unless the key is a tag
-  std::string tag;
+  Tags PolicyTags::*tags = nullptr;  ///< null unless the key is a tag
+  std::string tag;                   ///< or the name of the header
   std::vector<std::string> values;
   std::vector<Network> networks;  ///< the values of `source_ip`
   bool has_wildcards = false;

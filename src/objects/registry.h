@@ -4,6 +4,7 @@
 
 #include "objects/access_keys.h"
 #include "objects/buckets.h"
+#include "objects/data_keys.h"
 #include "world/signal.h"
 
 namespace godwit::objects {
@@ -20,13 +21,18 @@ class Registry {
         buckets_(world, config_, groups_),
         keys_(world, config_, groups_),
         tasks_(world.executor()) {
-    for (auto& [name, group] : groups_) group.context = group.context.with_cancel(stopped_.token());
+    for (auto& [name, group] : groups_) {
+      group.context = group.context.with_cancel(stopped_.token());
+      if (!config_.cluster_secret.empty())
+        group.data_keys = std::make_shared<DataKeys>(group, config_.cluster_secret);
+    }
   }
 
   /// Starts the background tasks. Call once, and await `stop` before destruction.
   void start() {
     tasks_.spawn(buckets_.run());
     tasks_.spawn(keys_.run());
+    for (DataKeys* const keys : data_keys()) tasks_.spawn(keys->run());
   }
   /// Cancels all operations on the buckets and keys, including later operations.
   void cancel() { stopped_.cancel(); }
@@ -51,6 +57,7 @@ class Registry {
   [[nodiscard]] Task<std::uint64_t> reencrypt(LostAcls lost, std::string request_id);
 
  private:
+  [[nodiscard]] std::vector<DataKeys*> data_keys() const;
   [[nodiscard]] SecretUse count_records(const std::string& secrets) const;
 
   World& world_;

@@ -8,6 +8,7 @@
 
 #include "base/duration.h"
 #include "base/timestamp.h"
+#include "objects/encryption.h"
 #include "objects/versions.h"
 #include "replica/version_attributes.h"
 #include "replica/version_key.h"
@@ -147,12 +148,13 @@ class Restore {
  public:
   /// All arguments must outlive this object.
   Restore(const Context& context, GroupInterface& group, group::Group& stores,
-          const RestoreOptions& options)
+          const RestoreOptions& options, FindEncrypting find)
       : context_(context),
         group_(group),
         stores_(stores),
         home_(*stores.replicas().home().replica),
-        options_(options) {}
+        options_(options),
+        find_(std::move(find)) {}
 
   Task<RestoreReport> run() {
     if (options_.is_prefix) {
@@ -376,6 +378,14 @@ class Restore {
     // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
+    if (find_ && envelope_in(write_options.metadata).empty()) {
+      GODWIT_CO_TRY(const std::optional<Bucket> bucket, co_await find_(step.key));
+      if (bucket) {
+        const Object object{*bucket, step.key};
+        GODWIT_CO_CHECK(to_result(co_await object.put(context_, body, write_options)));
+        co_return Result<void>();
+      }
+    }
     GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, write_options));
     co_return Result<void>();
   }
@@ -389,6 +399,7 @@ class Restore {
                             .reads = {.preference = ReadPreference::primary},
                             .has_primary = stores_.replicas().roles().has_primary};
   const RestoreOptions& options_;
+  FindEncrypting find_;
   RestoreReport report_;
   std::optional<Expected> precondition_;  ///< of every write
   std::size_t rows_ = 0;                  ///< catalog rows read by this call
@@ -411,14 +422,14 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
 }
 
 Task<RestoreReport> restore(const Context& context, GroupInterface& group, group::Group& stores,
-                            const RestoreOptions& options) {
+                            const RestoreOptions& options, FindEncrypting find) {
   const Member& home = stores.replicas().home();
   GODWIT_CO_TRY(const auto horizon,
                 co_await home.replica->history().horizon(options.key, options.is_prefix));
   GODWIT_CO_CHECK(check_restore(options, horizon, context.world().wall_now()));
   GODWIT_CO_CHECK(check_accepts_copies(home));
   GODWIT_CO_CHECK(co_await home.replica->until(context, replica::Ready::known));
-  Restore restore(context, group, stores, options);
+  Restore restore(context, group, stores, options, std::move(find));
   co_return co_await restore.run();
 }
 
@@ -437,9 +448,9 @@ Task<DeletedPage> list_deleted(const Context& context, const group::Group& store
 }
 
 Task<RestoreReport> undelete(const Context& context, GroupInterface& group, group::Group& stores,
-                             const RestoreOptions& options) {
+                             const RestoreOptions& options, FindEncrypting find) {
   GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
-  Restore restore(context, group, stores, options);
+  Restore restore(context, group, stores, options, std::move(find));
   co_return co_await restore.undelete();
 }
 

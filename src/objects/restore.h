@@ -5,17 +5,23 @@
 
 #include "godwit/versions.h"
 #include "group/group.h"
+#include "objects/bucket.h"
 
 /// Restore and undelete: copies of older versions (replica/history.h) to their keys. See
 /// ReplicatedStore::restore. Thread safety: event loop thread only.
 namespace godwit::objects {
 
+/// Returns the S3 bucket that contains a key, if that bucket has default encryption.
+using FindEncrypting = std::function<Task<std::optional<Bucket>>(const std::string& key)>;
+
 /// Returns the element of `versions` that was current at `time`, or null if none was. No I/O.
 [[nodiscard]] const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions,
                                               WallTime time);
-/// Restores keys by writing through `group`, which must be built on `stores`.
+/// Restores keys by writing through `group`, which must be built on `stores`. An encrypted version
+/// keeps its key. Other versions are encrypted if `find` returns a bucket.
 [[nodiscard]] Task<RestoreReport> restore(const Context& context, group::GroupInterface& group,
-                                          group::Group& stores, const RestoreOptions& options);
+                                          group::Group& stores, const RestoreOptions& options,
+                                          FindEncrypting find = {});
 
 /// Returns the key of the object that holds the older version `id` of `key`.
 /// Errors: invalid_argument.
@@ -40,6 +46,7 @@ struct DeletedPage {
 /// Writes the last version of the deleted keys below the prefix `options.key` again: of all keys,
 /// or of those deleted since `options.at`. Never overwrites an object. Otherwise like `restore`.
 [[nodiscard]] Task<RestoreReport> undelete(const Context& context, group::GroupInterface& group,
-                                           group::Group& stores, const RestoreOptions& options);
+                                           group::Group& stores, const RestoreOptions& options,
+                                           FindEncrypting find = {});
 
 }  // namespace godwit::objects

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "objects/encryption.h"
 #include "objects/uploads_table.h"
 #include "store/etag.h"
 #include "store/receive.h"
@@ -72,33 +73,97 @@ Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
   co_return part;
 }
 
+/// Returns a stored part as its client sees it.
+Task<UploadedPart> reveal_part(const Bucket& bucket, UploadedPart part) {
+  const std::string envelope = transfer::decode_envelope(part.attributes);
+  if (!envelope.empty())
+    GODWIT_CO_CHECK(co_await reveal(bucket, envelope, part.size, part.etag, part.attributes));
+  co_return part;
+}
+
+/// Returns the key of an upload, or nullopt if neither the upload nor the request uses encryption.
+Task<std::optional<ObjectKey>> open_upload_key(const Bucket& bucket, const UploadRecord& record) {
+  const std::string_view envelope = envelope_in(record.metadata);
+  if (envelope.empty() && !bucket.encryption.customer_key && !bucket.encryption.is_requested)
+    co_return std::nullopt;
+  co_return co_await ObjectKey::open(bucket, envelope);
+}
+
+/// Converts a client's part to its stored form, which is encrypted if the upload has a key.
+class PartEncoder {
+ public:
+  PartEncoder(World& world, const std::optional<ObjectKey>& key, std::uint32_t number,
+              const transfer::Incoming& source)
+      : body(source), world_(world), key_(key), size_(*source.size) {
+    if (key) body = encrypting_.emplace(world, key->key, number, source).incoming();
+  }
+
+  /// Completes the record of the `stored` part, and sets `plain`. Call once, at the end of `body`.
+  UploadedPart describe(UploadedPart stored, Attributes checksum) {
+    plain = stored;
+    Attributes sealed = checksum;
+    if (key_) {
+      plain.size = size_;
+      plain.etag = key_->etag_of(encrypting_->md5(), stored.number);
+      sealed = key_->seal(world_, {.size = size_, .etag = plain.etag}, checksum);
+      checksum.envelope = sealed.envelope;
+    }
+    plain.attributes = checksum.encode();
+    stored.attributes = sealed.encode();
+    return stored;
+  }
+
+  transfer::Incoming body;  ///< the bytes to store
+  UploadedPart plain;       ///< the part as its client sees it
+
+ private:
+  World& world_;
+  const std::optional<ObjectKey>& key_;
+  Bytes size_;
+  std::optional<EncryptingBody> encrypting_;
+};
+
+/// The parts of a completion as the stores hold them, and as the client sees them.
+struct SelectedParts {
+  Uploaded stored;
+  Uploaded plain;
+};
+
 /// Validates the client's part list, and returns the parts that the list names.
-S3Task<Uploaded> select_parts(const UploadTable& table, const std::string& id,
-                              const Completion& request) {
+S3Task<SelectedParts> select_parts(const Bucket& bucket, const std::string& id,
+                                   const Completion& request) {
+  const UploadTable table(bucket);
   GODWIT_CO_TRY(auto records,
                 co_await table.read_below(fmt::format("{}{}.", replica::kPartRecords, id)));
   Uploaded selected{.id = id, .etag = compose_etag(request.parts).value_or("")};
+  Uploaded stored{.id = id};
+  std::vector<std::string> stored_etags;
   for (const PartInfo& wanted : request.parts) {
     const std::string key = replica::part_record_key(id, wanted.number);
-    Result<UploadedPart> part = replica::decode_part(records[key]);
-    if (!part || part->etag != wanted.etag) {
+    Result<UploadedPart> found = replica::decode_part(records[key]);
+    GODWIT_CO_TRY(auto part, co_await reveal_part(bucket, found.value_or(UploadedPart())));
+    if (!found || part.etag != wanted.etag) {
       // Unlike a read, a listing can lag after a failover and in a leaderless group.
       GODWIT_CO_TRY(const auto latest, co_await table.read(key));
-      part = replica::decode_part(latest.value_or(""));
+      found = replica::decode_part(latest.value_or(""));
+      GODWIT_CO_TRY(part, co_await reveal_part(bucket, found.value_or(UploadedPart())));
     }
     const std::string name = fmt::format("part {}", wanted.number);
-    if (!part || part->etag != wanted.etag) {
+    if (!found || part.etag != wanted.etag) {
       co_return refuse(kInvalidPart, name + " was not uploaded, or its ETag does not match");
     }
-    if (part->size < kMinPartSize && &wanted != &request.parts.back()) {
+    if (part.size < kMinPartSize && &wanted != &request.parts.back()) {
       co_return refuse(kEntityTooSmall, name + " is under 5 MiB and is not the last part");
     }
-    selected.parts.push_back(*std::move(part));
+    selected.parts.push_back(std::move(part));
+    stored_etags.push_back(found->etag);
+    stored.parts.push_back(*std::move(found));
   }
   if (request.size && request.size != selected.size()) {
     co_return refuse(kInvalidRequest, "the total size of the parts differs from the declared size");
   }
-  co_return selected;
+  stored.etag = compose_etag(stored_etags).value_or("");
+  co_return SelectedParts{std::move(stored), std::move(selected)};
 }
 
 /// Returns the attributes of the object that `parts` form, and verifies the client's checksums.
@@ -188,13 +253,47 @@ S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uplo
   co_return receipt;
 }
 
+/// Returns the attributes to store with the object that the `plain` parts form.
+S3Task<Attributes> seal_upload(const Bucket& bucket, const UploadRecord& record,
+                               const Uploaded& plain, const Completion& request) {
+  Result<Envelope> envelope = Envelope::parse(envelope_in(record.metadata));
+  const auto has_checksum = [](const UploadedPart& part) {
+    return Attributes::decode(part.attributes).kind != ChecksumKind::none;
+  };
+  // Clients that predate checksums send no customer key with a completion.
+  const bool needs_no_key = envelope && envelope->key_id.empty() &&
+                            !bucket.encryption.customer_key &&
+                            std::ranges::none_of(plain.parts, has_checksum);
+  std::optional<ObjectKey> key;
+  if (!needs_no_key) {
+    GODWIT_CO_TRY(key, co_await open_upload_key(bucket, record));
+  }
+  GODWIT_CO_TRY(Attributes attributes, combine_parts(record, plain.parts, request));
+  if (!envelope) co_return attributes;
+  envelope->etag = plain.etag;
+  envelope->size = plain.size();
+  envelope->parts = attributes.part_count;
+  if (key) co_return key->seal(bucket.context.world(), *envelope, attributes);
+  attributes.envelope = envelope->to_text();
+  co_return attributes;
+}
+
+/// Describes a completed upload, given its stored ETag and attributes.
+S3Task<CompletedUpload> reveal_completed(const Bucket& bucket, Receipt receipt,
+                                         const std::string& attributes) {
+  const UploadedPart stored{.etag = receipt.etag, .attributes = attributes};
+  GODWIT_CO_TRY(const UploadedPart plain, co_await reveal_part(bucket, stored));
+  receipt.etag = plain.etag;
+  co_return CompletedUpload{std::move(receipt), Attributes::decode(plain.attributes)};
+}
+
 S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& id,
                                       const UploadRecord& record, const Completion& request) {
-  const UploadTable table(bucket);
-  GODWIT_CO_TRY(Uploaded upload, co_await select_parts(table, id, request));
+  GODWIT_CO_TRY(SelectedParts upload, co_await select_parts(bucket, id, request));
   WriteOptions options{.metadata = record.metadata, .lock = record.lock};
-  GODWIT_CO_TRY(Attributes attributes, combine_parts(record, upload.parts, request));
+  GODWIT_CO_TRY(const auto attributes, co_await seal_upload(bucket, record, upload.plain, request));
   options.attributes = attributes.encode();
+  if (!attributes.envelope.empty()) set_envelope(options, attributes);
   if (request.final_retention && record.lock.retention != Retention()) {
     GODWIT_CO_TRY(options.lock.retention, co_await request.final_retention(record.lock.retention));
   }
@@ -205,9 +304,10 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
     if (!expected && expected.error().code == kPreconditionFailed) expected = Expected{Version()};
     GODWIT_CO_TRY(options.expected, std::move(expected));
   }
-  GODWIT_CO_TRY(Receipt receipt, co_await commit_upload(bucket, record.key, std::move(upload),
-                                                        options, request.on_stored));
-  co_return CompletedUpload{std::move(receipt), std::move(attributes)};
+  GODWIT_CO_TRY(Receipt receipt,
+                co_await commit_upload(bucket, record.key, std::move(upload.stored), options,
+                                       request.on_stored));
+  co_return co_await reveal_completed(bucket, std::move(receipt), options.attributes);
 }
 
 }  // namespace
@@ -216,11 +316,15 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
                                     const WriteOptions& options) {
   const UploadTable table(bucket);
   std::string id = table.new_id();
-  const UploadRecord record{.key = key,
-                            .metadata = options.metadata,
-                            .changed = world_.wall_now(),
-                            .lock = options.lock,
-                            .attributes = options.attributes};
+  UploadRecord record{.key = key,
+                      .metadata = options.metadata,
+                      .changed = world_.wall_now(),
+                      .lock = options.lock,
+                      .attributes = options.attributes};
+  if (bucket.encrypts()) {
+    GODWIT_CO_TRY(const ObjectKey created, co_await ObjectKey::create(bucket));
+    record.metadata.user[kEnvelopeMetadata] = created.seal(world_, {}, {}).envelope;
+  }
   GODWIT_CO_CHECK(
       co_await table.write(replica::upload_record_key(id), replica::encode_upload(record)));
   co_return id;
@@ -240,12 +344,13 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   transfer::ChecksummedBody hashed(world_, *body.body,
                                    is_verified ? ChecksumKind::none : checksum.kind);
   body.body = &hashed;
+  GODWIT_CO_TRY(const auto upload_key, co_await open_upload_key(bucket, record));
+  PartEncoder encoder(world_, upload_key, number, body);
   const std::string key = replica::part_record_key(upload.id, number);
   std::optional<UploadedPart> described;
   const auto describe = [&](UploadedPart part) {
     checksum.digest = is_verified ? body.digest() : hashed.digest();
-    part.attributes = checksum.encode();
-    described = std::move(part);
+    described = encoder.describe(std::move(part), checksum);
   };
   std::optional<Result<void>> recorded;
   // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
@@ -254,8 +359,9 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
     const auto earlier = co_await table.read(key);
     if (!earlier) co_return;
     const auto replaced = replica::decode_part(earlier->value_or(""));
-    const bool is_repeated = replaced && replaced->etag == described->etag;
-    if (on_stored && (!*earlier || is_repeated)) on_stored(*described);
+    const auto shown = co_await reveal_part(bucket, replaced.value_or(UploadedPart()));
+    const bool is_repeated = replaced && shown && shown->etag == encoder.plain.etag;
+    if (on_stored && (!*earlier || is_repeated)) on_stored(encoder.plain);
     // Only committed data may replace a part, because a failover could otherwise lose both.
     if (*earlier) co_return;
     const WriteOptions if_absent{.expected = Expected()};
@@ -263,7 +369,7 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
     if (!*recorded && recorded->error().code() == Code::precondition_failed) recorded.reset();
   };
   GODWIT_CO_TRY(UploadedPart part,
-                co_await write_part_data(bucket, upload.id, number, body, record_early));
+                co_await write_part_data(bucket, upload.id, number, encoder.body, record_early));
   if (!described) describe(std::move(part));
   if (!recorded) recorded = co_await table.write(key, replica::encode_part(*described));
   GODWIT_CO_CHECK(*recorded);
@@ -271,7 +377,7 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   const S3Result<UploadRecord> open = co_await find_open(table, upload);
   if (!open && open.error().code == kNoSuchUpload) release_parts(bucket, upload.id);
   GODWIT_CO_CHECK(open);
-  co_return *std::move(described);
+  co_return encoder.plain;
 }
 
 S3Task<CompletedUpload> Uploads::complete(const Bucket& bucket, const UploadId& upload,
@@ -290,9 +396,11 @@ S3Task<CompletedUpload> Uploads::complete(const Bucket& bucket, const UploadId& 
     GODWIT_CO_TRY(record, co_await find_upload(table, upload));
     if (record.is_open()) co_return std::unexpected(completed.error());
   }
-  if (record.parts_etag != compose_etag(request.parts)) co_return no_upload();
-  co_return CompletedUpload{{.etag = record.etag, .label = record.label},
-                            Attributes::decode(record.attributes)};
+  const Receipt receipt{.etag = record.parts_etag, .label = record.label};
+  GODWIT_CO_TRY(auto repeated, co_await reveal_completed(bucket, receipt, record.attributes));
+  if (repeated.receipt.etag != compose_etag(request.parts)) co_return no_upload();
+  if (repeated.checksum.envelope.empty()) repeated.receipt.etag = record.etag;
+  co_return repeated;
 }
 
 S3Task<void> Uploads::abort(const Bucket& bucket, const UploadId& upload) {
@@ -321,6 +429,9 @@ S3Task<UploadParts> Uploads::parts(const Bucket& bucket, const UploadId& upload)
       return !stored.contains(replica::part_key(upload.id, part));
     });
   }
+  for (UploadedPart& part : parts) {
+    GODWIT_CO_TRY(part, co_await reveal_part(bucket, part));
+  }
   co_return UploadParts{std::move(parts), Attributes::decode(record.attributes)};
 }
 
@@ -341,10 +452,15 @@ S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& bod
                              const WriteOptions& options) {
   const Bucket& bucket = object.bucket;
   const std::string& key = object.key;
-  const bool is_streamed =
-      body.size && body.interrupt && (*body.size >= transfer::kMaxBufferedBody || !body.may_buffer);
+  const bool is_streamed = !bucket.encrypts() && body.size && body.interrupt &&
+                           (*body.size >= transfer::kMaxBufferedBody || !body.may_buffer);
   if (is_streamed && interrupted_.contains(key, world_.mono_now())) {
-    co_return co_await put_staged(bucket, key, body, options);
+    const FinalOptions with_checksum = [&] {
+      WriteOptions finished = options;
+      finished.attributes = transfer::with_digest(options.attributes, body);
+      return finished;
+    };
+    co_return co_await put_staged(object, body, with_checksum);
   }
   const Context context = bucket.operation_context(body.size.value_or(0));
   if (!is_streamed) co_return co_await object.put(context, body, options);
@@ -362,25 +478,30 @@ S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& bod
   co_return written;
 }
 
-S3Task<Receipt> Uploads::put_staged(const Bucket& bucket, const std::string& key,
-                                    const transfer::Incoming& body, const WriteOptions& options) {
-  GODWIT_CO_TRY(const std::string id, co_await create(bucket, key, options));
+S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
+                           const FinalOptions& options) {
+  const Bucket& bucket = object.bucket;
+  const UploadTable table(bucket);
+  const std::string id = table.new_id();
+  const std::string name = replica::upload_record_key(id);
+  const UploadRecord record{.key = object.key, .changed = bucket.context.world().wall_now()};
+  GODWIT_CO_CHECK(co_await table.write(name, replica::encode_upload(record)));
   const Result<UploadedPart> part = co_await write_part_data(bucket, id, 1, body);
   S3Result<Receipt> receipt;
   if (part) {
     Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};
-    WriteOptions finished = options;
-    finished.attributes = transfer::with_digest(options.attributes, body);
-    receipt = co_await commit_upload(bucket, key, std::move(upload), finished, body.on_stored);
+    const WriteOptions finished = options();
+    // Ciphertext needs no plain MD5, and a multipart ETag lets an S3 store copy it server-side.
+    if (bucket.encrypts()) upload.etag = compose_etag(std::span(&part->etag, 1)).value_or("");
+    receipt =
+        co_await commit_upload(bucket, object.key, std::move(upload), finished, body.on_stored);
   } else {
     receipt = std::unexpected(part.error());
   }
-  if (!receipt) {
-    const UploadTable table(bucket);
-    const Result<void> aborted = co_await table.remove(replica::upload_record_key(id));
-    failures_.report({"abort a staged put", ""}, aborted);
-  }
-  release_parts(bucket, id);
+  // A target that has yet to assemble the object copies it instead. UploadTable::sweep repeats a
+  // cleanup that fails here, and reports its errors.
+  if (!receipt && !co_await table.remove(name)) co_return receipt;
+  std::ignore = co_await table.remove_parts(id);
   co_return receipt;
 }
 

@@ -45,11 +45,20 @@ struct UploadParts {
   transfer::Attributes checksum;  ///< the kind and type with which the upload was created
 };
 
+/// Returns the options of a write, once its body has been read.
+using FinalOptions = std::function<WriteOptions()>;
+/// Writes `body` unchanged as the only part of an upload, and completes the upload. The key is thus
+/// locked, and the options are needed, only after the last byte. REQUIRES: `body.size` is set.
+[[nodiscard]] S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
+                                         const FinalOptions& options);
+
 /// Multipart uploads (decision 48). Each step is an ordinary write of the group, so a part is as
 /// durable as an object, and any node can continue an upload.
 ///
 /// All keys include the bucket's prefix. An upload ID is valid only together with its key.
 /// Errors of all calls: those of the group; NoSuchUpload if the upload is not open.
+/// Sizes, ETags and checksums describe the plaintext. The parts of an upload with a customer's key
+/// need that key, as does the completion if a part has a checksum.
 /// Use only on the event loop thread. Await `stop` before closing the groups.
 class Uploads {
  public:
@@ -80,8 +89,7 @@ class Uploads {
   [[nodiscard]] static S3Task<std::vector<UploadId>> list(const Bucket& bucket, std::string prefix);
 
   /// Writes an object like Object::put. A streamed put is interrupted if its client delays
-  /// other writes of the key (group/streamed_puts.h). The client's retry is therefore staged as an
-  /// upload of one part, which locks the key only after the last byte.
+  /// other writes of the key (group/streamed_puts.h). The client's retry is therefore staged.
   [[nodiscard]] S3Task<Receipt> put(const Object& object, const transfer::Incoming& body,
                                     const WriteOptions& options);
 
@@ -89,9 +97,6 @@ class Uploads {
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
-  [[nodiscard]] S3Task<Receipt> put_staged(const Bucket& bucket, const std::string& key,
-                                           const transfer::Incoming& body,
-                                           const WriteOptions& options);
   void release_parts(const Bucket& bucket, const std::string& id);
   [[nodiscard]] asio::awaitable<void> release_when_spent(Bucket bucket, std::string id);
 

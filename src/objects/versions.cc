@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "objects/encryption.h"
 #include "replica/bucket_record.h"
 #include "replica/protection_record.h"
 #include "replica/replica_core.h"
@@ -129,6 +130,7 @@ Task<VersionPage> list_versions(const Bucket& bucket, PageQuery query, std::stri
     const std::unique_ptr<Listing> listing = bucket.group->list(range, bucket.reads);
     GODWIT_CO_TRY(std::vector<ListEntry> listed, co_await listing->next(context));
     for (ListEntry& name : listed) {
+      if (is_encrypted(name)) GODWIT_CO_CHECK(co_await reveal(bucket, name));
       VersionEntry entry = version_entry(bucket, std::move(name));
       const std::string folder(query.common_prefix(entry.object.key));
       if (!folder.empty() && folder == query.after) continue;
@@ -164,7 +166,9 @@ Task<std::optional<VersionEntry>> find_version(const Object& object) {
     for (ListEntry& name : listed) {
       const Label label = Label::parse(name.label);
       const bool is_wanted = id.empty() ? label.is_latest : label.is_named(id);
-      if (is_wanted) co_return version_entry(bucket, std::move(name));
+      if (!is_wanted) continue;
+      if (is_encrypted(name)) GODWIT_CO_CHECK(co_await reveal(bucket, name));
+      co_return version_entry(bucket, std::move(name));
     }
     if (listed.size() < range.page_size) co_return std::nullopt;
   }
@@ -183,6 +187,9 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
   const Object current{object.bucket, object.key};
   Result<group::ReadResult> read = co_await current.head(context);
   if (is_wanted(read) && open) read = co_await open(current);
+  // A version with another customer key may have replaced the wanted version since the `head`.
+  if (!read && read.error().code() == Code::invalid_argument && object.bucket.has_primary)
+    read = no_such_object();
   if (is_wanted(read) || (!read && !is_not_found(read))) co_return read;
   if (!object.bucket.has_primary) co_return no_such_object();
 

@@ -9,6 +9,7 @@
 #include "replica/archive.h"
 #include "replica/version_attributes.h"
 #include "store/objects.h"
+#include "transfer/attributes.h"
 
 namespace godwit::repair {
 namespace {
@@ -181,6 +182,7 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
   const replica::VersionAttributes attributes{read, key, archived.version.time};
   WriteOptions options;
   GODWIT_CO_TRY(options.metadata, co_await attributes.for_copy(entry.info.metadata));
+  options.attributes = transfer::with_envelope({}, options.metadata);
   group::ClientWrite write{
       .key = key, .operation = replica::Put{&body}, .options = options, .keeps_replaced = true};
   GODWIT_CO_CHECK(check_user_key(write.key));

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "replica/envelope.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -34,7 +35,7 @@ struct PageBuilder {
     if (folder.empty()) {
       page.push_back(
           {.key = std::string(key), .size = stored.size, .etag = std::move(stored.etag)});
-      set_public_attributes(page.back(), *version);
+      set_listed_attributes(page.back(), *version);
     } else {
       page.push_back({.key = std::string(folder), .is_prefix = true});
     }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/catalog_listing.h"
+#include "replica/envelope.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -62,7 +63,7 @@ class CheckedListing final : public Listing {
       if (entry.is_prefix) continue;
       GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
       const auto version = core_.winner(state.record.versions);
-      if (version && entry.etag == state.stored.etag) set_public_attributes(entry, *version);
+      if (version && entry.etag == state.stored.etag) set_listed_attributes(entry, *version);
     }
     co_return page;
   }
@@ -98,6 +99,7 @@ class CheckedListing final : public Listing {
     const bool is_prefix = !common_prefix(range_, key).empty();
     ListEntry current = is_prefix ? ListEntry{.is_prefix = true} : row_of(head->info);
     current.key = name;
+    if (!is_prefix) append_envelope(current, transfer::decode_envelope(head->info.attributes));
     page.insert(entry, std::move(current));
     co_return Result<void>();
   }

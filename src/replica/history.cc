@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/envelope.h"
 #include "replica/version_attributes.h"
 
 namespace godwit::replica {
@@ -26,7 +27,7 @@ std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
   if (label.is_marker) return std::nullopt;
   return ObjectVersion{.key = std::move(name->key),
                        .id = std::move(name->id),
-                       .size = row.entry.stored.size,
+                       .size = plaintext_size(*kept, row.entry.stored.size),
                        .written = label.is_imported() ? label.modified() : name->written.wall(),
                        .replaced = kept->time.wall()};
 }
@@ -178,7 +179,8 @@ Task<std::vector<ObjectVersion>> History::versions_of(const Context& context,
     const std::string id = version_id(*current);
     // A failed overwrite may have saved the current version as an older version. List it only once.
     std::erase_if(all, [&id](const ObjectVersion& version) { return version.id == id; });
-    all.push_back({key, id, now.stored.size, Label::of(*current).modified(), std::nullopt});
+    all.push_back({key, id, plaintext_size(*current, now.stored.size),
+                   Label::of(*current).modified(), std::nullopt});
   }
   // Sort by when each version was current. A write's own time can mislead after a failover.
   std::ranges::reverse(all);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "replica/catalog_listing.h"
+#include "replica/envelope.h"
 #include "replica/history.h"
 
 namespace godwit::replica {
@@ -35,7 +36,7 @@ struct HistoryPage {
       if (folder.empty()) {
         entry.size = row.stored.size;
         entry.etag = row.stored.etag;
-        set_public_attributes(entry, version);
+        set_listed_attributes(entry, version);
         entry.label = label.to_text();
         if (version.label().empty()) unlabelled.emplace(name, version);
       }

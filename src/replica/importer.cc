@@ -3,6 +3,7 @@
 #include "replica/archive.h"
 #include "replica/protection_record.h"
 #include "replica/stored_attributes.h"
+#include "transfer/attributes.h"
 
 namespace godwit::replica {
 
@@ -91,6 +92,7 @@ Task<bool> Importer::take_version(const Context& context, const Held& held,
   const std::string& key = held.key();
   catalog::Content content{.etag = object.etag, .is_rebuilt = true, .label = stamp.label};
   restore_attributes(object, content);
+  content.attributes = transfer::with_envelope(content.attributes, object.metadata);
   if (kind_of(key).has_value_in_catalog) {
     const GetOptions whole;
     GODWIT_CO_TRY(GetResult got, co_await core_.store.get(context, object.key, whole));

@@ -36,6 +36,7 @@ void store_attributes(Metadata& metadata, std::string_view key, Bytes size,
   if (!kind.is_user_data && !kind.is_in_history) return;
   auto attributes = transfer::Attributes::decode(content.attributes);
   attributes.request.clear();
+  attributes.envelope.clear();  // has its own field
   if (attributes.awaits_digest()) attributes = {};
   const auto etag = ContentEtag::parse(content.etag);
   const bool needs_etag = etag && (etag->parts > 0 || size > kSmallestSplitObject);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -95,12 +96,13 @@ std::vector<Attributes::Part> decode_size_runs(std::string_view runs, std::size_
 
 std::string Attributes::encode() const {
   if (*this == Attributes()) return {};
-  constexpr std::size_t kRoom = kMaxAttributesSize - 128;  // the rest is for the other fields
+  // The rest is for the other fields.
+  const std::size_t room = kMaxAttributesSize - 128 - envelope.size();
   std::string sizes = encode_size_runs(parts);
   std::string digests;
   for (const Part& part : parts) digests += part.digest;
-  if (sizes.size() + digests.size() > kRoom) digests.clear();
-  if (sizes.size() > kRoom) sizes.clear();
+  if (sizes.size() + digests.size() > room) digests.clear();
+  if (sizes.size() > room) sizes.clear();
   Packer packer;
   packer.add(static_cast<std::uint64_t>(kind));
   packer.add(static_cast<std::uint64_t>(is_composite));
@@ -109,6 +111,7 @@ std::string Attributes::encode() const {
        std::initializer_list<std::string_view>{digest, request, sizes, digests}) {
     packer.add(text);
   }
+  if (!envelope.empty()) packer.add(envelope);
   return packer.take();
 }
 
@@ -128,12 +131,30 @@ Attributes Attributes::decode(std::string_view text) {
   result.parts = decode_size_runs(packed.text(), count);
   const std::string digests = packed.text();
   if (packed.is_broken()) return {};
+  result.envelope = packed.text();
   const std::size_t size = result.digest.size();
   if (digests.size() != size * result.parts.size()) return result;
   for (std::size_t i = 0; i < result.parts.size(); ++i) {
     result.parts[i].digest = digests.substr(i * size, size);
   }
   return result;
+}
+
+std::string decode_envelope(std::string_view encoded) {
+  constexpr std::size_t kMinEnvelopeSize = 100;
+  if (encoded.size() < kMinEnvelopeSize) return {};
+  Unpacker packed(encoded);
+  for (int i = 0; i < 3; ++i) std::ignore = packed.number();
+  for (int i = 0; i < 4; ++i) std::ignore = packed.text();
+  return packed.text();
+}
+
+std::string with_envelope(const std::string& encoded, const Metadata& metadata) {
+  const auto found = metadata.user.find(kEnvelopeMetadata);
+  if (found == metadata.user.end()) return encoded;
+  Attributes attributes = Attributes::decode(encoded);
+  attributes.envelope = found->second.substr(0, kKiB);
+  return attributes.encode();
 }
 
 std::string with_digest(const std::string& encoded, const Incoming& body) {

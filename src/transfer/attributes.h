@@ -20,6 +20,12 @@ enum class ChecksumKind : std::uint8_t { none, crc32, crc32c, crc64nvme, sha1, s
 /// Maximum size of encoded attributes. They are part of a catalog row and of an HTTP header.
 inline constexpr std::size_t kMaxAttributesSize = 16 * kKiB;
 
+/// The metadata that marks an object with server-side encryption (objects/encryption.h). The value,
+/// the envelope, starts with the size of the plaintext and a comma, and is otherwise opaque.
+inline constexpr const char* kEnvelopeMetadata = "godwit-sse";
+/// In a group's listing, this character and the envelope follow the ETag of such an object.
+inline constexpr char kBeforeEnvelope = '\t';
+
 /// The decoded form of ObjectInfo::attributes. All digests are raw bytes, and CRCs are big-endian.
 struct Attributes {
   struct Part {
@@ -34,6 +40,7 @@ struct Attributes {
   std::uint32_t part_count = 0;  ///< 0 unless the object comes from a multipart upload
   std::vector<Part> parts = {};  ///< either `part_count` parts or none
   std::string request = {};      ///< identifies the conditional request that wrote the object
+  std::string envelope = {};     ///< a copy of `kEnvelopeMetadata`, for listings
 
   /// Returns true if the digest is known only at the end of the body: see Incoming::digest.
   [[nodiscard]] bool awaits_digest() const { return kind != ChecksumKind::none && digest.empty(); }
@@ -44,6 +51,11 @@ struct Attributes {
   [[nodiscard]] static Attributes decode(std::string_view text);
   bool operator==(const Attributes&) const = default;
 };
+
+/// Returns Attributes::envelope, without decoding the parts.
+[[nodiscard]] std::string decode_envelope(std::string_view encoded);
+/// Adds the envelope in `metadata`, if any, to encoded attributes.
+[[nodiscard]] std::string with_envelope(const std::string& encoded, const Metadata& metadata);
 
 /// Completes encoded attributes that await a digest. REQUIRES: `body` has been read to its end.
 [[nodiscard]] std::string with_digest(const std::string& encoded, const Incoming& body);

@@ -219,6 +219,7 @@ def test_unsupported_operations_return_not_implemented(gateway):
                  lambda: s3.delete_bucket_website(Bucket="bucket"),
                  lambda: gateway.put("k", ACL="public-read"),
                  lambda: gateway.put("k", ServerSideEncryption="AES256"),
+                 lambda: gateway.put("k", ServerSideEncryption="aws:kms"),
                  lambda: s3.get_object_torrent(**location)):
         with raises_s3_error(501, "NotImplemented"):
             call()

@@ -19,6 +19,7 @@ function(godwit_add_fuzz name layer)
 endfunction()
 
 godwit_add_fuzz(config config)
+godwit_add_fuzz(encryption gateway)
 godwit_add_fuzz(frame_index store_coding)
 godwit_add_fuzz(gateway_chunks gateway)
 godwit_add_fuzz(gateway_request gateway)

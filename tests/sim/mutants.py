@@ -252,7 +252,7 @@ MUTANTS = [
      "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
-SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart"
+SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption"
 HISTORY, LOCKS = "src/replica/versioned_write.cc", "src/replica/versioning.cc"
 SWARM_MUTANTS = [
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
@@ -263,6 +263,8 @@ SWARM_MUTANTS = [
      "if (!BUG && !rule.filter.matches(subject)) continue;"),
     ("lifecycle_expires_early", "src/objects/lifecycle.cc", "const Duration period = day * static_cast<std::int64_t>(days.value_or(0));",
      "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
+    ("listing_shows_ciphertext", "src/objects/encryption.cc", "std::string_view envelope = listed;",
+     "std::string_view envelope = listed; if (BUG) co_return Result<void>();"),
     ("changed_tags_unread", "src/replica/version_attributes.cc", "if (!value) co_return stored;",
      "if (BUG || !value) co_return stored;"),
     ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same || !requests_.empty()) set(",

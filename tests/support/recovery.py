@@ -28,7 +28,7 @@ def fill(godwit, access):
     s3.put_object(Bucket="books", Key="ledger", Body=b"old", ObjectLockMode="COMPLIANCE",
                   ObjectLockRetainUntilDate=until, ChecksumAlgorithm="SHA256")
     s3.put_object(Bucket="books", Key="ledger", Body=b"new", Tagging="year=2",
-                  ChecksumAlgorithm="CRC32")
+                  ChecksumAlgorithm="CRC32", ServerSideEncryption="AES256")
     s3.put_object_legal_hold(Bucket="books", Key="ledger", LegalHold={"Status": "ON"})
     s3.put_object(Bucket="books", Key="hidden", Body=b"x")
     s3.delete_object(Bucket="books", Key="hidden")

@@ -13,6 +13,7 @@ namespace {
 using test::S3Request;
 using test::S3Response;
 
+constexpr const char* kEncryption = "x-amz-server-side-encryption";
 constexpr const char* kRetainUntil = "2100-01-01T00:00:00Z";
 
 std::string body_of(std::string content) {
@@ -195,6 +196,8 @@ asio::awaitable<Response> Client::send(Node& node, Request request) {
 asio::awaitable<Response> Client::send_to_gateway(Node& node, Operation& operation) {
   const Request& request = operation.request;
   S3Request encoded = encode(request);
+  if (encrypts_ && (request.verb == Verb::put || request.verb == Verb::copy) && ++writes_ % 3 != 0)
+    encoded.headers.push_back({kEncryption, "AES256"});
   if (request.verb == Verb::put) {
     for (const std::string& content : {request.value, body_of(request.value)}) {
       contents_[between(etag_of(content), "\"", "\"")] = content;
@@ -207,6 +210,8 @@ asio::awaitable<Response> Client::send_to_gateway(Node& node, Operation& operati
     operation.start = now();
   }
   const S3Response received = co_await node.s3->send(std::move(encoded));
+  if (!operation.is_write() && !received.header(kEncryption).empty())
+    world_.mark("an encrypted object is read");
   co_return decode(request, received);
 }
 

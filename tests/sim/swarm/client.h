@@ -22,6 +22,8 @@ class Client {
   /// Sends one request. A content that ends with `kInParts` is sent as a multipart upload. The
   /// response is `silent`, and nothing is recorded, if the node is down.
   [[nodiscard]] asio::awaitable<Response> send(sim::Cluster::Node& node, Request request);
+  /// Makes two of three later puts and copies use SSE-S3.
+  void use_encryption() { encrypts_ = true; }
   /// Marks all later operations as final.
   void begin_final_reads() { is_final_ = true; }
   [[nodiscard]] const History& history() const { return history_; }
@@ -44,6 +46,8 @@ class Client {
   std::map<std::string, std::string> contents_;  ///< of all puts, by unquoted ETag
   History history_;
   bool is_final_ = false;
+  bool encrypts_ = false;
+  std::size_t writes_ = 0;
 };
 
 }  // namespace godwit::swarm

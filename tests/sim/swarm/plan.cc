@@ -51,6 +51,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"degrade", 40, kPrimary},
     {"stale_reads", 15, kEtcd},
     {"shards", 20, kPrimary},
+    {"encryption", 25},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},

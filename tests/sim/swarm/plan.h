@@ -38,6 +38,7 @@ enum class Ingredient : std::uint8_t {
   degrade,      ///< writes go on without lost targets
   stale_reads,  ///< the group has `max_staleness`
   shards,       ///< the group is one of two shards, and its stores hold objects of the other
+  encryption,   ///< two of three puts and copies use SSE-S3
   // Faults that last for an episode.
   switchover,
   stop,

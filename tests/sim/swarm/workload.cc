@@ -81,6 +81,7 @@ bool names_key(Verb verb) {
 
 Workload::Workload(World& world, const Plan& plan, sim::Cluster& cluster, Client& client)
     : world_(world), plan_(plan), cluster_(cluster), client_(client) {
+  if (plan.has(Ingredient::encryption)) client.use_encryption();
   slots_ = {{kKey},
             {kKey},
             {kKey, Ingredient::lifecycle, kExpiringPrefix},
@@ -262,6 +263,10 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
     if (verb == Verb::copy || verb == Verb::restore) {
       // The content of the null version can change before the copy reads the version.
       if (version->id == kNullId || version->content.empty()) return std::nullopt;
+      // A restore keeps the multipart ETag of an encrypted version, and not that of a plain one.
+      if (verb == Verb::restore && plan_.has(Ingredient::encryption) &&
+          version->content.ends_with(kInParts))
+        return std::nullopt;
       request.value = version->content.substr(0, version->content.find(kInParts));
     }
   }
