@@ -57,7 +57,7 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         for name in {"ceph", "etcd"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker(name)
-        if {"tool", "azurite_program"}.intersection(getattr(item, "fixturenames", ())):
+        if {"tool", "azurite_program", "oidc"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker("tools")
     if config.getoption("quick"):
         extended = [item for item in items if any(map(item.get_closest_marker, MARKERS))]

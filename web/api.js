@@ -4,6 +4,7 @@ import {sentence} from './format.js';
 
 // A proxy can serve several daemons below different paths of one origin.
 const kTokenName = `godwit.token:${location.pathname}`;
+const kLoginName = `godwit.login:${location.pathname}`;
 const kReadTimeout = 30_000;
 
 /** The daemon responded with an error. */
@@ -34,8 +35,17 @@ export class StaleError extends Error {
 // The token is kept in sessionStorage, which is private to this tab and discarded with the tab.
 export const token = {
   get: () => sessionStorage.getItem(kTokenName) ?? '',
-  set: (text) => sessionStorage.setItem(kTokenName, text),
-  forget: () => sessionStorage.removeItem(kTokenName),
+  set: (text) => {
+    token.forget();
+    sessionStorage.setItem(kTokenName, text);
+  },
+  forget: () => [kTokenName, kLoginName].forEach((name) => sessionStorage.removeItem(name)),
+  /** Returns the result of a single sign-on, or null. */
+  login: () => JSON.parse(sessionStorage.getItem(kLoginName)),
+  setLogin: (login) => {
+    token.set(login.console ? login.token : '');
+    sessionStorage.setItem(kLoginName, JSON.stringify(login));
+  },
 };
 
 /** A template tag that builds a relative API path and escapes each value: api`/groups/${name}`. */

@@ -10,6 +10,7 @@ import {Objects} from './objects.js';
 import {Overview} from './overview.js';
 import {Review, reviewCount} from './review.js';
 import {Frame, start} from './shell.js';
+import {finishLogin, SignOn} from './sign_on.js';
 import {href, useRoute} from './state.js';
 import {Empty, html, Select} from './ui.js';
 
@@ -50,7 +51,8 @@ function Shell(status) {
     <//>`;
 }
 
+await finishLogin();
 start({
-  name: 'godwit', statusPath: api`/groups`, Shell,
+  name: 'godwit', statusPath: api`/groups`, Shell, SignOn,
   tokenHelp: html`, or the token in the file <code>api_token</code> in the data directory`,
 });

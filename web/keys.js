@@ -3,6 +3,7 @@
 import {api, explain, get, post, remove} from './api.js';
 import {NoEndpoint} from './buckets.js';
 import {ask, Button, Copyable, inform, toast} from './dialog.js';
+import {CredentialButtons} from './sign_on.js';
 import {useLoad, useSession} from './state.js';
 import {Badge, Card, Check, Empty, Field, html, Key, loaded, Notice, PageHeader, Table} from './ui.js';
 
@@ -12,6 +13,7 @@ export function Keys() {
   const {s3, canOperate} = useSession();
   return html`
     <${PageHeader} title="Access keys" subtitle="Credentials for S3 clients">
+      <${CredentialButtons}/>
       ${s3 && canOperate && html`<${Button} kind="primary" icon="plus" action=${createKey}>Create key<//>`}
     <//>
     <${Card} id="keys"><${s3 ? KeyTable : NoEndpoint}/><//>`;

@@ -12,7 +12,8 @@ const kThemeName = 'godwit.theme';
 
 /**
  * Starts a console. `program` has the `name` of the daemon, the API `statusPath` that is polled, the
- * component `Shell` that renders a Frame for that status, and optionally more `tokenHelp`.
+ * component `Shell` that renders a Frame for that status, and optionally more `tokenHelp` and a
+ * component `SignOn` for the login page.
  */
 export function start(program) {
   prefersDark.addEventListener('change', applyTheme);
@@ -24,13 +25,13 @@ function App(program) {
   const [login, setLogin] = useState(null);
   const logOut = (problem) => {
     setLogin({problem: token.get() && problem});
-    token.forget();
+    if (token.get()) token.forget();
   };
   return login ? html`<${Login} ...${program} problem=${login.problem} onDone=${() => setLogin(null)}/>`
     : html`<${Connection} ...${program} logOut=${logOut}/>`;
 }
 
-function Login({name, tokenHelp, problem, onDone}) {
+function Login({name, tokenHelp, SignOn, problem, onDone}) {
   const form = useRef();
   useLayoutEffect(() => form.current.token.focus(), []);
   const submit = (event) => {
@@ -43,6 +44,7 @@ function Login({name, tokenHelp, problem, onDone}) {
       <form class="card" ref=${form} onSubmit=${submit}>
         <img src="console/icon.svg" alt="" width="44" height="44"/>
         <h1>Log in to ${name}</h1>
+        ${SignOn && html`<${SignOn}/>`}
         <${Field} label="Token" name="token" type="password" required pattern="[ -~]+"/>
         ${problem && html`<${Notice}>${problem}<//>`}
         <button class="primary">Log in</button>
@@ -61,7 +63,7 @@ function Connection({name, statusPath, Shell, logOut}) {
   const status = useLoad(() => loadStatus(statusPath), [], kLive);
   const isRejected = [401, 403].includes(status.error?.status);
   useLayoutEffect(() => {
-    if (isRejected) logOut('The daemon rejected this token.');
+    if (isRejected) logOut(token.login() ? 'Your login has ended.' : 'The daemon rejected this token.');
   }, [isRejected]);
   if (!status.data) return html`<main class="login">${loaded(isRejected ? {} : status)}</main>`;
   return html`<${Shell} ...${status} name=${name} logOut=${logOut}/>`;
@@ -98,6 +100,7 @@ export function Frame({status, title, problems, location, picker, links, banners
 }
 
 function Sidebar({name, session, picker, links, logOut}) {
+  const person = token.login()?.person;
   return html`
     <header class="sidebar">
       <a class="brand" href="#/"><img src="console/icon.svg" alt="" width="28" height="28"/>${name}</a>
@@ -107,6 +110,7 @@ function Sidebar({name, session, picker, links, logOut}) {
           <${Icon} name=${link.name}/>${link.title}${link.count > 0 && html`<${Badge} tone="warn">${link.count}<//>`}
         </a>`)}
       </nav>
+      ${person && html`<small id="person" title=${person}>${person.split(' ')[0]}</small>`}
       <div id="session">
         <${Badge}>${session.role === 'operate' ? 'Operator' : 'Read-only'}<//>
         <button class="ghost" aria-label="Switch theme" title="Switch theme" onClick=${switchTheme}>

@@ -18,8 +18,8 @@
 namespace godwit::config {
 namespace {
 
-const std::vector<std::string> kSections = {"node", "nodes",  "api",   "s3",
-                                            "log",  "stores", "groups"};
+const std::vector<std::string> kSections = {"node", "nodes",  "api",    "s3",
+                                            "log",  "stores", "groups", "identity"};
 
 template <class T, class Less>
 std::vector<std::string> names_of(const std::map<std::string, T, Less>& by_name) {
@@ -81,8 +81,13 @@ class Reader : private TableReader {
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
   /// Call after `read_groups`.
   [[nodiscard]] Result<void> read_s3(const toml::table& root);
+  /// Call after `read_s3`.
+  [[nodiscard]] Result<void> read_providers(const toml::table& root) {
+    return read_named(root.get("identity"), "identity", &Reader::read_provider);
+  }
 
  private:
+  Result<void> read_provider(const std::string& issuer, const toml::node& node);
   Result<void> read_node(const std::string& name, const toml::node& node);
   Result<void> read_store(const std::string& name, const toml::node& node);
   Result<void> read_group(const std::string& name, const toml::node& node);
@@ -276,7 +281,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   group.region = config_.node.region;
   group.data_dir = fmt::format("{}/{}", config_.node.data_dir, name);
   group.ca_file = config_.node.ca_file;
-  group.slow_call = config_.log.slow_threshold;
+  group.slow_call = kSlowThreshold;
   group.sheds_overload = true;
   GODWIT_CHECK(read_members(table, draft));
   GODWIT_CHECK(read_node_link(table, draft));
@@ -483,6 +488,27 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   return {};
 }
 
+Result<void> Reader::read_provider(const std::string& issuer, const toml::node& node) {
+  if (const auto valid = identity::check_provider_url(issuer); !valid)
+    return error_at(node, valid.error().message(), R"(name the issuer: [identity."https://HOST"])");
+  identity::Provider provider{.issuer = issuer, .ca_file = config_.node.ca_file};
+  GODWIT_CHECK(read_table(node, provider_keys(), "identity." + issuer, provider));
+  if (provider.client_id.empty() || provider.grants.empty())
+    return error_at(node, "[identity] needs client_id and grants", "add both keys");
+  if (config_.node.cluster_secret.empty())
+    return error_at(node, "[identity] needs a cluster secret", "set cluster_secret in [node]");
+  if (!config_.s3 && !config_.api.has_tokens())
+    return error_at(node, "[identity] has no effect on an open API", "set operate_token in [api]");
+  if (!provider.client_secret.empty() && !provider.serves_console())
+    return error_at(node, "client_secret has no effect without a console role", "remove the key");
+  for (const identity::RoleGrant& grant : provider.grants) {
+    if (!config_.s3 && grant.role.starts_with(identity::kKeyRole))
+      return error_at(node, fmt::format("the role '{}' needs [s3]", grant.role), "add that table");
+  }
+  config_.providers[issuer] = std::move(provider);
+  return {};
+}
+
 /// Passes the cluster secret to [s3], and chooses the group for the run-time access keys. With
 /// several groups there is no default, because adding a bucket could then lose all keys.
 Result<void> place_access_keys(Config& config) {
@@ -552,6 +578,7 @@ std::vector<SectionInfo> config_sections() {
           info_of("s3", s3_keys()),
           info_of("s3.keys.ID", access_key_keys()),
           info_of("s3.buckets.NAME", bucket_keys()),
+          info_of("identity.ISSUER", provider_keys()),
           info_of("log", log_keys()),
           info_of("stores.NAME", store_keys()),
           info_of("groups.NAME", group_keys()),
@@ -583,6 +610,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
   }
   GODWIT_CHECK(reader.read_groups(root));
   GODWIT_CHECK(reader.read_s3(root));
+  GODWIT_CHECK(reader.read_providers(root));
   if (config.s3 && !nodes.empty()) {
     GODWIT_TRY(const http::Url url, http::parse_url(nodes.at(own).url));
     config.s3->node_host = url.endpoint.host;

@@ -9,6 +9,7 @@
 
 #include "config/common/load.h"
 #include "godwit/config.h"
+#include "identity/provider.h"
 #include "objects/config.h"
 #include "store/spec.h"
 #include "world/world.h"
@@ -72,6 +73,7 @@ struct Config : CommonConfig {
   std::vector<std::string> unchosen_nodes;
   Layout layout;
   std::optional<S3Config> s3;
+  identity::Providers providers;
   std::map<std::string, StoreSpec> stores;            ///< without the stores of other nodes
   std::map<std::string, std::string> regions;         ///< by store
   std::map<std::string, std::string> catalogs;        ///< the `catalog` setting of each of `stores`

@@ -371,10 +371,10 @@ TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
   world.write("token", "the-old-token-of-the-api");
   world.variables["GODWIT_API_READ_TOKEN"] = "file:" + world.path("token");
   const Overrides flags = {{"api.operate_token", "file:" + world.path("token")},
-                           {"log.slow_threshold", "1s"}};
-  const auto before = parse_config(world, "[log]\nslow_threshold = \"2s\"\n", "f", flags);
+                           {"node.drain_timeout", "1s"}};
+  const auto before = parse_config(world, "[node]\ndrain_timeout = \"2s\"\n", "f", flags);
   ASSERT_TRUE(before) << before.error().to_string();
-  EXPECT_EQ(before->settings.at("log.slow_threshold"), "1s");
+  EXPECT_EQ(before->settings.at("node.drain_timeout"), "1s");
   world.write("token", "the-new-token-of-the-api");
   const auto after = parse_config(world, "", "f", flags);
   ASSERT_TRUE(after);

@@ -174,13 +174,8 @@ Keys<GroupDraft> make_health_keys() {
   using T = GroupDraft;
   return {
       key("max_replication_lag", GODWIT_FIELD(config.max_replication_lag),
-          "a target whose replication lag exceeds this limit serves no reads"),
-      {{"lag_alert", "duration", "",
-        "an alert event is emitted when a target's replication lag exceeds this limit (default: "
-        "`max_replication_lag`); can be reloaded"},
-       [](T& into, const Value& given) {
-         return read_value(given, into.config.alerts.lag.emplace());
-       }},
+          "a target whose replication lag exceeds this limit serves no reads, and causes an alert "
+          "event"),
       key("health_check_interval", GODWIT_FIELD(config.health_check_interval),
           "interval between health checks of each store"),
       key("health_check_timeout", GODWIT_FIELD(config.health_check_timeout),
@@ -197,6 +192,15 @@ Keys<GroupDraft> make_health_keys() {
        [](T& into, const Value& given) {
          return read_value(given, into.config.scrub_interval.emplace());
        }}};
+}
+
+Result<void> read_grants(identity::Provider& provider, const Value& given) {
+  std::vector<std::string> texts;
+  GODWIT_CHECK(read_value(given, texts));
+  for (const std::string& text : texts) {
+    GODWIT_TRY(provider.grants.emplace_back(), identity::RoleGrant::parse(text));
+  }
+  return {};
 }
 
 /// Parses a list such as "webhook, scan, inotify".
@@ -289,7 +293,8 @@ Keys<NodeConfig> node_keys() {
           "region of the node's store)"),
       with_check(data_dir, check_data_dir),
       key("ca_file", GODWIT_FIELD(ca_file),
-          "PEM file of additional CA certificates, for https to stores and other nodes"),
+          "PEM file of additional CA certificates, for https to stores, other nodes and identity "
+          "providers"),
       key("drain_timeout", GODWIT_FIELD(drain_timeout),
           "maximum time that a shutdown waits for transfers to end and targets to catch up")};
   add_login_secret(keys, "cluster_secret", GODWIT_FIELD(cluster_secret),
@@ -319,9 +324,6 @@ Keys<NodeEntry> node_entry_keys() {
 Keys<ApiConfig> api_keys() {
   using T = ApiConfig;
   Keys<T> keys = common_api_keys();
-  keys.push_back(
-      size_key("max_body", GODWIT_FIELD(max_body), "maximum size of an uploaded object"));
-
   const auto alias =
       key("metrics_alias", GODWIT_FIELD(metrics_alias),
           "name prefix, such as `genesis_replication_`, under which `/metrics` also exports each "
@@ -389,6 +391,20 @@ Keys<objects::BucketLocation> bucket_keys() {
   return {key("group", GODWIT_FIELD(group), "the group that holds the bucket's objects"),
           key("prefix", GODWIT_FIELD(prefix),
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};
+}
+
+Keys<identity::Provider> provider_keys() {
+  using T = identity::Provider;
+  Keys<T> keys = {key("client_id", GODWIT_FIELD(client_id),
+                      "required; godwit's client ID at the OpenID Connect provider, and the "
+                      "audience that tokens must have")};
+  add_secret(keys, "client_secret", GODWIT_FIELD(client_secret),
+             "the client's secret for console logins (default: a public client)");
+  keys.push_back({{"grants", "list of texts", "",
+                   "required; [rules](../guides/identity.md#grants) such as `groups=admins -> "
+                   "console:operate`; can be reloaded, like the whole table"},
+                  read_grants});
+  return keys;
 }
 
 Keys<StoreDraft> store_keys() {

@@ -52,6 +52,7 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<S3Config> s3_keys();
 [[nodiscard]] Keys<AccessKeyDraft> access_key_keys();
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
+[[nodiscard]] Keys<identity::Provider> provider_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();
 [[nodiscard]] Keys<ReplicaTarget> target_keys();

@@ -16,15 +16,15 @@ godwit_add_library(daemon
           change_detector.cc change_queue.cc daemon.cc doctor.cc drill.cc
           event_webhook.cc exposure.cc forwarding.cc groups.cc history.cc jobs.cc metrics_text.cc
           node_monitor.cc node_state.cc reload.cc s3_endpoint.cc s3_events.cc schemas.cc service.cc
-          setup.cc shapes.cc shared_port.cc
+          setup.cc shapes.cc shared_port.cc sign_on.cc
           front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc front/router.cc front/tunnel.cc
-  DEPS base world http store store_coding repair gateway node config daemon_common
+  DEPS base world http store store_coding repair identity gateway node config daemon_common
   LINK nlohmann_json::nlohmann_json
   TESTS api_test.cc attention_test.cc change_detector_test.cc console_test.cc doctor_test.cc drill_test.cc
         event_record_test.cc event_webhook_test.cc history_test.cc node_state_test.cc objects_test.cc
         rate_limit_test.cc request_test.cc review_test.cc routes_test.cc
         s3_events_test.cc service_test.cc versions_test.cc front/merge_test.cc)
-set_source_files_properties(history.cc jobs.cc metrics_text.cc s3_endpoint.cc s3_events.cc setup.cc
+set_source_files_properties(history.cc jobs.cc metrics_text.cc s3_endpoint.cc s3_events.cc setup.cc sign_on.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GODWIT_TESTS)
   target_compile_definitions(daemon_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

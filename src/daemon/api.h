@@ -61,6 +61,7 @@ struct Route {
 [[nodiscard]] std::vector<Route> key_routes();
 [[nodiscard]] std::vector<Route> job_routes();
 [[nodiscard]] std::vector<Route> doctor_routes();
+[[nodiscard]] std::vector<Route> login_routes();
 [[nodiscard]] std::vector<Route> console_routes();
 [[nodiscard]] std::vector<Route> hook_routes();
 

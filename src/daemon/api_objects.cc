@@ -19,6 +19,7 @@
 namespace godwit::daemon {
 namespace {
 
+constexpr Bytes kMaxUploadedObject = Bytes{5} << 40;  // as in S3
 constexpr std::uint64_t kMaxListed = 1000;
 constexpr Duration kDefaultRequestTimeout = std::chrono::minutes(1);
 constexpr std::string_view kMetaPrefix = "x-godwit-meta-";
@@ -374,7 +375,7 @@ Task<Reply> put_object(Call& call) {
                 [](const auto& field) { return is_reserved_metadata(field.first); });
   Receipt receipt;
   options.receipt = &receipt;
-  gateway::Payload payload(call.service.world(), call.exchange, call.service.config().api.max_body);
+  gateway::Payload payload(call.service.world(), call.exchange, kMaxUploadedObject);
   const auto written = co_await put_payload(call, *group->host, payload, std::move(options));
   // If the request body was rejected, report why: the store's error only says that a read failed.
   if (const auto& refusal = payload.refusal()) co_return fail(refusal->to_error());

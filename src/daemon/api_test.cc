@@ -151,14 +151,6 @@ TEST_F(ApiTest, invalid_keys_and_arguments_are_refused) {
   EXPECT_FALSE(std::filesystem::exists(path("x")));
 }
 
-TEST_F(ApiTest, bodies_over_the_limit_are_refused) {
-  api = "max_body = \"1KiB\"\n";
-  open();
-  EXPECT_TRUE(
-      is_error(ask("PUT", kGroup + "/objects/k", std::string(1025, 'x')), 413, "limit_exceeded"));
-  EXPECT_EQ(ask("PUT", kGroup + "/objects/k", std::string(1024, 'x')).status, 200U);
-}
-
 TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   open();
   const std::string target = kGroup + "/targets/b";

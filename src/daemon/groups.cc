@@ -276,14 +276,6 @@ Task<void> Groups::renew_nodes(ServedGroup& group, const NodeLink& link) {
   co_return co_await group.host->call(node::renew_nodes, link);
 }
 
-Task<void> Groups::set_alerts(ServedGroup& group, const AlertLimits& alerts) {
-  GODWIT_CO_CHECK(co_await group.host->call(node::set_alerts, alerts));
-  auto config = std::make_shared<ReplicationConfig>(*group.config);
-  config->alerts = alerts;
-  group.config = std::move(config);
-  co_return Result<void>();
-}
-
 Result<ServedGroup*> Groups::find(const std::string& name) {
   const auto found = groups_.find(name);
   if (found == groups_.end()) {

@@ -80,7 +80,6 @@ class Groups {
                                                     const ReplicationConfig& wanted);
   /// Renews the token and the certificate for other nodes, but leaves `config` unchanged.
   [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& link);
-  [[nodiscard]] static Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 
   /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
   [[nodiscard]] Result<ServedGroup*> find(const std::string& name);

@@ -93,6 +93,7 @@ asio::awaitable<ReloadReport> Reload::run() {
   apply_common();
   co_await apply_s3();
   co_await apply_cluster_secret();
+  co_await apply_providers();
   running_.config.node.drain_timeout = new_config_.node.drain_timeout;
   mark_applied("node.drain_timeout");
   apply_credential_files();
@@ -149,6 +150,16 @@ asio::awaitable<void> Reload::apply_cluster_secret() {
   const auto set = co_await perform(running_.s3->set_cluster_secret(wanted));
   if (set) current = wanted;
   mark_result("node.cluster_secret", set);
+}
+
+asio::awaitable<void> Reload::apply_providers() {
+  // The first cluster secret needs a restart, and so do the providers that depend on it.
+  if (running_.config.node.cluster_secret.empty()) co_return;
+  running_.config.providers = new_config_.providers;
+  Result<void> set;
+  if (running_.s3 != nullptr)
+    set = co_await perform(running_.s3->set_providers(new_config_.providers));
+  mark_result("identity.", set);
 }
 
 /// Reports rotated credential files as applied, since stores reread those files themselves.
@@ -208,7 +219,6 @@ asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
   if (!group) co_return;
   apply_hook_secret(**group, wanted.name);
   co_await apply_nodes(**group, wanted);
-  co_await apply_alerts(**group, wanted);
   if (!co_await apply_primary(**group, wanted)) co_return;
   co_await apply_regions(**group, wanted);
   co_await apply_targets(**group, wanted);
@@ -325,12 +335,6 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const Replicatio
       mark_for_restart(key);
     }
   }
-}
-
-asio::awaitable<void> Reload::apply_alerts(ServedGroup& group, const ReplicationConfig& wanted) {
-  const std::string key = path_of(wanted.name) + "lag_alert";
-  if (!has_changed(key)) co_return;
-  mark_result(key, co_await perform(Groups::set_alerts(group, wanted.alerts)));
 }
 
 /// Adds targets before removing any, so that a replacement keeps enough targets at all times. If an

@@ -32,6 +32,7 @@ class Reload : private CommonReload {
  private:
   [[nodiscard]] asio::awaitable<void> apply_s3();
   [[nodiscard]] asio::awaitable<void> apply_cluster_secret();
+  [[nodiscard]] asio::awaitable<void> apply_providers();
   void apply_credential_files();
   [[nodiscard]] asio::awaitable<void> apply_unused_nodes();
   void apply_definitions(const std::string& section);
@@ -44,8 +45,6 @@ class Reload : private CommonReload {
   [[nodiscard]] Task<void> change_primary(ServedGroup& group, const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_regions(ServedGroup& group,
                                                     const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> apply_alerts(ServedGroup& group,
-                                                   const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group,
                                                     const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);

@@ -46,6 +46,9 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"from", {"nobody", 400}},
                                                       {"group", {"nobody", 404}},
                                                       {"is_read_replica", {"x", 400}},
+                                                      {"issuer", {"x", 404}},
+                                                      {"ticket", {"x", 403}},
+                                                      {"token", {"x", 403}},
                                                       {"job", {"99", 404}},
                                                       {"merge", {"x", 400}},
                                                       {"key", {"nothing", 404}},
@@ -68,13 +71,20 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"workers", {"x", 400}},
                                                       {"writes", {"x", 400}}};
 /// Parameters that accept any string.
-const std::set<std::string> kFree = {"delimiter", "name",        "prefix", "region",
-                                     "secret",    "start_after", "version"};
+const std::set<std::string> kFree = {"delimiter", "name",         "prefix",  "region",
+                                     "secret",    "start_after",  "version", "code",
+                                     "iss",       "redirect_uri", "state"};
 /// Valid values for the other parameters, so that a request has exactly one error.
 const Json kValid = {{"cluster", "p"},
                      {"file", "index.html"},
                      {"group", "g"},
                      {"job", "1"},
+                     {"code", "c"},
+                     {"issuer", "i"},
+                     {"redirect_uri", "r"},
+                     {"state", "s"},
+                     {"ticket", "t"},
+                     {"token", "t"},
                      {"action", "retry"},
                      {"id", "dead_letter/b/k"},
                      {"key", "k"},
@@ -178,7 +188,8 @@ void add_names(const Operation& operation, Table& table) {
     table.push_back({"bad escape in " + name, operation.target(name, "%zz"), operation.body()});
     // A PUT creates a missing key, and a DELETE of a missing key succeeds.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
-    if (name == "upload") continue;  // aborting is idempotent
+    if (name == "upload") continue;                          // aborting is idempotent
+    if (operation.path.ends_with("/credentials")) continue;  // the login is checked first
     const InvalidValue& wrong = kInvalid.at(name);
     const std::string query = operation.needs_key() ? "?key=k" : "";
     table.push_back({"unknown " + name, operation.target(name, wrong.value) + query,
@@ -205,7 +216,8 @@ void add_queries(const Operation& operation, Table& table) {
 void add_bodies(const Operation& operation, Table& table) {
   if (!operation.about.contains("requestBody")) return;
   const std::string target = operation.target();
-  table.push_back({"huge body", target, std::string((1 << 20) + 1, 'x'), 413});
+  if (!operation.path.ends_with("{key}"))
+    table.push_back({"huge body", target, std::string((1 << 20) + 1, 'x'), 413});
   const Json schema = operation.schema();
   if (schema.is_null()) return;
   table.push_back({"half a body", target, "{\"a\":"});
@@ -247,9 +259,7 @@ class RoutesTest : public ServiceTest {
 };
 
 TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_arguments_and_bodies) {
-  api =
-      "read_token = \"the-reading-token\"\noperate_token = \"the-operate-token\"\nmax_body = "
-      "\"1MiB\"\n";
+  api = "read_token = \"the-reading-token\"\noperate_token = \"the-operate-token\"\n";
   group = "detect_changes = \"webhook\"\nkeep_versions = \"1h\"\n";
   node_settings = kClusterSecret;
   more = kS3Section + "buckets.all.group = \"g\"\n";
@@ -351,7 +361,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   api = "operate_token = \"the-operate-token\"\n";
   open();
   get_all("", {"/", "/console/app.js", "/healthz", "/readyz", "/metrics"});
-  get_all("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
+  get_all("/api/v1", {"/openapi.json", "/role", "/login", "/doctor", "/groups"});
   succeed("POST", "/api/v1/doctor");
   succeed("POST", "/api/v1/reload");
   write("b/k", "theirs");
@@ -386,6 +396,8 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   succeed("POST", kGroup + "/failback", R"({"dry_run": false})");
   cancel_job();
   for (const Route& route : routes()) {
+    // These routes need an identity provider; see tests/e2e/test_identity.py.
+    if (route.access == Access::open && route.method == "POST") continue;
     // The endless event stream has its own test.
     const bool streams = route.response == "text/event-stream";
     EXPECT_TRUE(streams || succeeded_.contains(&route)) << route.method << " " << route.path;

@@ -109,6 +109,13 @@ Task<void> S3Endpoint::set_keys(const std::vector<objects::AccessKey>& keys) {
   }));
 }
 
+Task<void> S3Endpoint::set_providers(const identity::Providers& providers) {
+  return engine_.call(node::deferred([this, providers] {
+    gateway_->token_service().set_providers(providers);
+    return Result<void>();
+  }));
+}
+
 Task<void> S3Endpoint::set_cluster_secret(const std::string& secrets) {
   return engine_.call(node::deferred(
       [this, &secrets] { return gateway_->registry().set_cluster_secret(secrets); }));

@@ -51,6 +51,8 @@ class S3Endpoint {
   }
   /// Replaces the configured access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<objects::AccessKey>& keys);
+  /// See `gateway::TokenService::set_providers`.
+  [[nodiscard]] Task<void> set_providers(const identity::Providers& providers);
   /// See `objects::Registry::set_cluster_secret`.
   [[nodiscard]] Task<void> set_cluster_secret(const std::string& secrets);
   [[nodiscard]] Task<gateway::RequestMetrics> metrics();

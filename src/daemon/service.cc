@@ -132,6 +132,7 @@ Task<void> Service::open() {
 Task<void> Service::open_s3() {
   const config::S3Config& config = *config_.s3;
   s3_ = std::make_unique<S3Endpoint>(config, groups_, log_, outermost().access_log());
+  GODWIT_CO_CHECK(co_await s3_->set_providers(config_.providers));
   auto at = co_await s3_->listen(config, embedding_);
   if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
   if (embedding_.front == nullptr)

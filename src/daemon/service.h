@@ -14,6 +14,7 @@
 #include "daemon/node_monitor.h"
 #include "daemon/reload.h"
 #include "daemon/s3_endpoint.h"
+#include "daemon/sign_on.h"
 #include "gateway/admission_control.h"
 #include "http/client.h"
 #include "world/signal.h"
@@ -48,6 +49,9 @@ class Service final : public ApiService {
   [[nodiscard]] const config::Config& config() const override { return config_; }
   [[nodiscard]] const std::vector<RouteInfo>& api_routes() const override { return route_infos(); }
   [[nodiscard]] Task<Reply> handle(std::size_t route, ApiRequest request) override;
+  [[nodiscard]] std::optional<ApiUser> user_of(std::string_view token) const override {
+    return sign_on_.user_of(token);
+  }
   [[nodiscard]] std::string hook_secret(const ApiRequest& request) override;
 
   /// Returns the service whose API the clients reach: the front of a shard, or else this one.
@@ -56,6 +60,7 @@ class Service final : public ApiService {
   }
   [[nodiscard]] const Shard& shard() const { return embedding_.hosting.shard; }
   [[nodiscard]] Groups& groups() { return groups_; }
+  [[nodiscard]] SignOn& sign_on() { return sign_on_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   [[nodiscard]] NodeMonitor& monitor() { return monitor_; }
   /// Limits the object bodies of the HTTP API. The S3 endpoint's thread has its own instance.
@@ -77,6 +82,7 @@ class Service final : public ApiService {
   const Embedding embedding_;
   Groups groups_;
   Jobs jobs_;
+  SignOn sign_on_{*this, config_};
   NodeMonitor monitor_{world_, config_, groups_, log_};
   gateway::AdmissionControl admission_{world_};
 

@@ -134,17 +134,17 @@ TEST_F(ServiceTest, a_paused_target_catches_up_after_a_restart_and_a_resume) {
 
 TEST_F(ServiceTest, a_reload_applies_reloadable_keys_and_reports_the_rest) {
   open();
-  api = "operate_token = \"the-operate-token\"\nmax_connections = 7\nmax_body = \"1KiB\"\n";
+  api = "operate_token = \"the-operate-token\"\nmax_connections = 7\nmetrics_alias = \"old_\"\n";
   group = "mode = \"sync\"\n";
   const Response first = ask("POST", "/api/v1/reload");
   ASSERT_EQ(first.status, 200U) << first.body;
-  EXPECT_EQ(first.json()["applied"], Json({"api.max_body", "api.operate_token"}));
+  EXPECT_EQ(first.json()["applied"], Json({"api.metrics_alias", "api.operate_token"}));
   ASSERT_EQ(first.json()["refused"].size(), 2U) << first.body;
   EXPECT_EQ(first.json()["refused"][0]["key"], "api.max_connections");
   EXPECT_EQ(first.json()["refused"][1]["key"], "groups.g.mode");
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "the-operate-token";
-  EXPECT_EQ(ask("PUT", kGroup + "/objects/k", std::string(1025, 'x')).status, 413U);
+  EXPECT_TRUE(ask("GET", "/metrics").body.contains("\nold_"));
   const Response again = ask("POST", "/api/v1/reload");
   EXPECT_TRUE(again.json()["applied"].empty()) << again.body;
   EXPECT_EQ(again.json()["refused"].size(), 2U);
@@ -322,10 +322,9 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   ASSERT_TRUE(settled());
   stores = {"a", "b", "d"};
   targets = R"({ store = "b", priority = 3 }, { store = "d", workers = 3 })";
-  group = "lag_alert = \"9s\"\n";
   const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"],
-            Json({"groups.g.lag_alert", "groups.g.targets.c.store", "groups.g.targets.d.store",
+            Json({"groups.g.targets.c.store", "groups.g.targets.d.store",
                   "groups.g.targets.d.workers", "stores.c.url", "stores.d.url"}))
       << got.body;
   ASSERT_EQ(got.json()["refused"].size(), 1U) << got.body;
@@ -335,8 +334,6 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   const Json status = ask("GET", kGroup).json();
   ASSERT_EQ(status["targets"].size(), 2U) << status.dump();
   EXPECT_EQ(status["targets"][1]["name"], "d");
-  EXPECT_EQ(service_->groups().find("g").value()->config->alerts.lag,
-            Duration(std::chrono::seconds(9)));
   EXPECT_TRUE(ask("POST", "/api/v1/reload").json()["applied"].empty());
 }
 

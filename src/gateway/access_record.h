@@ -16,6 +16,7 @@ struct AccessRecord {
   std::string request_id;
   std::string address;
   std::string key = {};        ///< the verified access key ID, or "(anonymous)"
+  std::string person = {};     ///< the holder of a login or of temporary credentials
   std::string operation = {};  ///< such as "GetObject"
   std::string bucket = {};
   std::string object = {};

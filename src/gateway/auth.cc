@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "http/url.h"
+#include "identity/session.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
 
@@ -17,6 +18,8 @@ namespace {
 
 constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
 constexpr std::string_view kPresignedSignature = "X-Amz-Signature";
+constexpr std::string_view kSessionToken = "x-amz-security-token";
+constexpr std::size_t kMaxCachedSessions = 1000;
 constexpr Duration kMaxClockSkew = std::chrono::minutes(15);
 constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
 
@@ -200,6 +203,12 @@ Authenticated anonymous_client(const Request& request) {
   return {std::make_shared<const AccessKey>(AccessKey{.id = "(anonymous)"}), std::string(payload)};
 }
 
+http::Login failed_login(const S3Error& error) {
+  const bool is_guess = error.code == kSignatureMismatch || error.code == kInvalidAccessKey;
+  return {.result = is_guess ? http::Login::Result::wrong : http::Login::Result::invalid,
+          .reason = error.message};
+}
+
 /// The unverified SigV4 fields of a request.
 struct Authenticator::SignatureFields {
   std::string_view credential;  ///< "KEY/DATE/REGION/s3/aws4_request"
@@ -207,33 +216,66 @@ struct Authenticator::SignatureFields {
   std::string_view signature;
   std::string_view payload;
   WallTime time{};
+  std::string_view service = "s3";
 };
 
-Authenticator::Authenticator(const std::vector<AccessKey>& keys) {
+Authenticator::Authenticator(const std::vector<AccessKey>& keys, std::string cluster_secret,
+                             identity::Providers providers)
+    : cluster_secret_(std::move(cluster_secret)), providers_(std::move(providers)) {
   for (const AccessKey& key : keys) keys_[key.id].key = std::make_shared<const AccessKey>(key);
 }
 
-S3Result<Authenticator::KeyEntry*> Authenticator::find(std::string_view id) {
+S3Result<Authenticator::KeyEntry*> Authenticator::find(std::string_view id,
+                                                       const http::Headers& headers, WallTime now) {
   const auto found = keys_.find(id);
   if (found != keys_.end()) return &found->second;
-  return refuse(kInvalidAccessKey, "there is no such access key");
+  const std::string_view token = headers.find(kSessionToken).value_or("");
+  if (token.empty()) return refuse(kInvalidAccessKey, "there is no such access key");
+  const Sha256Digest hash = sha256(as_bytes(token));
+  if (!sessions_.contains(hash)) {
+    GODWIT_TRY(const auto opened, identity::Session::open(cluster_secret_, token));
+    GODWIT_TRY(AccessKey key, opened.effective_key(permanent_key(opened.key.id).get(), providers_));
+    if (sessions_.size() >= kMaxCachedSessions) sessions_.clear();
+    sessions_[hash] = {{.key = std::make_shared<const AccessKey>(std::move(key))},
+                       opened.id,
+                       opened.terms.expires};
+  }
+  SessionEntry& session = sessions_.at(hash);
+  if (session.id != id) return refuse(identity::kInvalidToken, "the session token is invalid");
+  if (now < session.expires) return &session.entry;
+  return refuse(identity::kExpiredToken, "the temporary credentials have expired");
+}
+
+std::shared_ptr<const AccessKey> Authenticator::permanent_key(std::string_view id) const {
+  const auto found = keys_.find(id);
+  return found == keys_.end() ? nullptr : found->second.key;
+}
+
+S3Result<Authenticated> Authenticator::check_sts(Request request, std::string_view body,
+                                                 WallTime now) {
+  if (!request.headers.find("authorization"))
+    return refuse(kAccessDenied, "the request is not signed");
+  request.headers.set("x-amz-content-sha256", to_hex(sha256(as_bytes(body))));
+  GODWIT_TRY(SignatureFields claim, parse_authorization_header(request, now));
+  claim.service = "sts";
+  return check_v4(request, claim, now);
 }
 
 S3Result<Authenticated> Authenticator::check(const Request& request, WallTime now) {
   if (has_v2_header(request)) return check_v2_header(request, now);
   if (request.headers.find("authorization")) {
     GODWIT_TRY(const SignatureFields claim, parse_authorization_header(request, now));
-    return check_v4(request, claim);
+    return check_v4(request, claim, now);
   }
   if (request.query.contains(kPresignedSignature)) {
     GODWIT_TRY(const SignatureFields claim, parse_presigned_url(request, now));
-    return check_v4(request, claim);
+    return check_v4(request, claim, now);
   }
   if (request.query.contains("Signature")) return check_v2_url(request, now);
   return refuse(kAccessDenied, "the request is not signed");
 }
 
-S3Result<Authenticated> Authenticator::check_form(const Form& form) {
+S3Result<Authenticated> Authenticator::check_form(const Form& form, WallTime now) {
   const bool is_v4 = form.field("x-amz-algorithm") == kAlgorithm;
   const std::string_view signature = form.field(is_v4 ? "x-amz-signature" : "signature");
   const auto credential = split(form.field(is_v4 ? "x-amz-credential" : "awsaccesskeyid"), '/');
@@ -243,7 +285,9 @@ S3Result<Authenticated> Authenticator::check_form(const Form& form) {
         kInvalidArgument,
         "a signed form needs policy, x-amz-algorithm, x-amz-credential and x-amz-signature");
   }
-  GODWIT_TRY(const KeyEntry* const entry, find(credential[0]));
+  http::Headers token;
+  token.add(kSessionToken, std::string(form.field(kSessionToken)));
+  GODWIT_TRY(const KeyEntry* const entry, find(credential[0], token, now));
   const std::string& secret = entry->key->secret;
   std::string expected;
   if (is_v4) {
@@ -306,15 +350,18 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(cons
 }
 
 S3Result<Authenticated> Authenticator::check_v4(const Request& request,
-                                                const SignatureFields& claim) {
+                                                const SignatureFields& claim, WallTime now) {
   const std::vector<std::string_view> scope = split(claim.credential, '/');
-  if (scope.size() != 5 || scope[3] != "s3") {
-    return refuse(kAuthorizationMalformed, "the credential is not KEY/DATE/REGION/s3/aws4_request");
+  if (scope.size() != 5 || scope[3] != claim.service) {
+    return refuse(
+        kAuthorizationMalformed,
+        fmt::format("the credential is not KEY/DATE/REGION/{}/aws4_request", claim.service));
   }
-  GODWIT_TRY(KeyEntry* const entry, find(scope[0]));
+  GODWIT_TRY(KeyEntry* const entry, find(scope[0], request.headers, now));
   GODWIT_TRY(const SignedHeaders headers, signed_headers(request, claim.headers));
-  if (!entry->signer || entry->signer->region() != scope[2]) {
-    entry->signer.emplace(std::string(scope[2]), "s3");
+  if (!entry->signer || entry->signer->region() != scope[2] || entry->service != claim.service) {
+    entry->signer.emplace(std::string(scope[2]), std::string(claim.service));
+    entry->service = claim.service;
   }
   const http::Credentials credentials{entry->key->id, entry->key->secret, {}};
   const std::string query = canonical_query(request.query);
@@ -341,7 +388,8 @@ S3Result<Authenticated> Authenticator::check_v2_url(const Request& request, Wall
   const auto expiry = s3::to_size(expires);
   if (!expiry)
     return refuse(kAccessDenied, "a presigned URL needs AWSAccessKeyId, Expires and Signature");
-  GODWIT_TRY(const KeyEntry* const entry, find(request.parameter("AWSAccessKeyId").value_or("")));
+  GODWIT_TRY(const KeyEntry* const entry,
+             find(request.parameter("AWSAccessKeyId").value_or(""), request.headers, now));
   const std::string_view signature = request.parameter("Signature").value_or("");
   GODWIT_CHECK(check_signature_v2(request, *entry->key, expires, signature));
   const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
@@ -359,7 +407,7 @@ S3Result<Authenticated> Authenticator::check_v2_header(const Request& request, W
   const auto amz_date = request.headers.find("x-amz-date");
   const std::string_view date = amz_date ? "" : request.headers.find("date").value_or("");
   GODWIT_CHECK(check_request_time(s3::parse_http_date(amz_date.value_or(date)), now));
-  GODWIT_TRY(const KeyEntry* const entry, find(id));
+  GODWIT_TRY(const KeyEntry* const entry, find(id, request.headers, now));
   GODWIT_CHECK(check_signature_v2(request, *entry->key, date, signature));
   const auto payload =
       request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload);

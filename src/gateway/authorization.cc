@@ -21,7 +21,13 @@ struct Attempt {
   std::string_view key;
   PolicyTags tags = {};
 
+  [[nodiscard]] bool exceeds_session() const {
+    return client.session_policy &&
+           !client.session_policy->allows(action, bucket, key, tags, origin);
+  }
+
   [[nodiscard]] PolicyEffect decide() const {
+    if (exceeds_session()) return PolicyEffect::deny;
     const bool has_right = action.right == Right::any ? client.may_somewhere(Right::any, bucket)
                                                       : client.may(action.right, bucket, key);
     // An owner can always repair the policy.
@@ -43,6 +49,8 @@ struct Attempt {
   }
 
   [[nodiscard]] std::string reason_for_denial() const {
+    if (exceeds_session())
+      return fmt::format("the session policy does not allow s3:{} here", action.name);
     if (is_anonymous(client))
       return fmt::format("the request is not signed, and s3:{} is not public here", action.name);
     if (settings != nullptr && settings->is_policy_unreadable) {
@@ -147,8 +155,10 @@ S3Task<void> Call::authorize(Action action, const std::string& bucket_name,
 
 S3Task<void> authorize_route(Call& call, const Route& route) {
   const Request& request = call.request;
-  if (route.level == Route::Level::service && !is_anonymous(call.signer))
-    co_return S3Result<void>();
+  if (route.level == Route::Level::service && !is_anonymous(call.signer)) {
+    const Attempt listing = attempt_of(call, route.action, "");
+    co_return listing.exceeds_session() ? listing.check() : S3Result<void>();
+  }
   // A link could otherwise make any public object a web page.
   if (is_anonymous(call.signer) && overrides_response(request)) {
     co_return refuse(kInvalidRequest, "the response-* parameters need a signed request");
@@ -157,7 +167,7 @@ S3Task<void> authorize_route(Call& call, const Route& route) {
   const bool is_listing = action.right == Right::list;
   const std::string_view key = is_listing ? request.parameter("prefix").value_or("") : request.key;
   Attempt attempt = attempt_of(call, action, key);
-  if (call.settings != nullptr && call.settings->policy)
+  if (call.signer.session_policy || (call.settings != nullptr && call.settings->policy))
     attempt.tags.encryption = requested_encryption(request, route);
   if (action.name == "PutObject" && request.headers.find("x-amz-tagging")) {
     const Attempt tagging = attempt_of(call, iam("PutObjectTagging"), key);
@@ -165,7 +175,8 @@ S3Task<void> authorize_route(Call& call, const Route& route) {
     attempt.tags.requested = requested_tags(request);
   }
   const PolicyEffect effect = attempt.decide();
-  const bool handler_checks = route.name == "DeleteObjects" || route.name == "CreateBucket";
+  const bool handler_checks =
+      route.name == "DeleteObjects" || (route.name == "CreateBucket" && !attempt.exceeds_session());
   if (effect == PolicyEffect::allow || (handler_checks && attempt.is_allowed_somewhere())) {
     co_return S3Result<void>();
   }

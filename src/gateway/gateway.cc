@@ -20,12 +20,6 @@ S3Code code_of_status(unsigned status) {
   return status == 408 ? kRequestTimeout : kInvalidRequest;
 }
 
-http::Login failed_login(const S3Error& error) {
-  const bool is_guess = error.code == kSignatureMismatch || error.code == kInvalidAccessKey;
-  return {.result = is_guess ? http::Login::Result::wrong : http::Login::Result::invalid,
-          .reason = error.message};
-}
-
 /// Rejects an unsigned request unless its bucket has public content.
 S3Result<void> check_anonymous(Registry& registry, const std::string& bucket,
                                const BucketSettings* settings) {
@@ -90,7 +84,7 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
     : world_(world),
       log_(log),
       registry_(world, std::move(config), std::move(groups)),
-      authenticator_(registry_.keys().usable()),
+      authenticator_(registry_.keys().usable(), registry_.config().cluster_secret),
       admission_(world) {}
 
 Result<void> Gateway::join_shards(Shard own, http::Transport& transport,
@@ -196,17 +190,23 @@ asio::awaitable<void> Gateway::respond(http::Exchange& exchange,
   }
 }
 
+/// Returns the authenticator for the current keys, cluster secret and providers.
+Authenticator& Gateway::authenticator() {
+  const AccessKeys& keys = registry_.keys();
+  if (std::exchange(keys_generation_, keys.generation()) != keys.generation()) {
+    authenticator_ =
+        Authenticator(keys.usable(), registry_.config().cluster_secret, token_service_.providers());
+  }
+  return authenticator_;
+}
+
 /// Checks the signature of a request or of its form. A preflight repeats the URL, and so the
 /// signature, of another request, and is always anonymous.
 S3Result<void> Gateway::authenticate(const http::RequestHead& head, Visitor& visitor) {
-  const AccessKeys& keys = registry_.keys();
-  if (std::exchange(keys_generation_, keys.generation()) != keys.generation()) {
-    authenticator_ = Authenticator(keys.usable());
-  }
   Request& request = visitor.request;
   const WallTime now = world_.wall_now();
   if (visitor.upload && visitor.upload->form().has_credentials()) {
-    GODWIT_TRY(visitor.authenticated, authenticator_.check_form(visitor.upload->form()));
+    GODWIT_TRY(visitor.authenticated, authenticator().check_form(visitor.upload->form(), now));
     GODWIT_TRY(visitor.upload_sizes, visitor.upload->form().check_policy(request.bucket, now));
     return {};
   }
@@ -219,13 +219,13 @@ S3Result<void> Gateway::authenticate(const http::RequestHead& head, Visitor& vis
         kNotImplemented,
         "signature version 2 is disabled: use AWS4-HMAC-SHA256, or set signature_v2 in [s3]");
   }
-  S3Result<Authenticated> checked = authenticator_.check(request, now);
+  S3Result<Authenticated> checked = authenticator().check(request, now);
   // The client signed the host name that it used, which a proxy may have moved to this header.
   const bool is_mismatch = !checked && checked.error().code == kSignatureMismatch;
   if (const auto hosts = is_mismatch ? head.headers.find("X-Forwarded-Host") : std::nullopt) {
     const std::string_view host = hosts->substr(0, hosts->find(','));
     GODWIT_TRY(request, parse_request(head, host, registry_.config().domain));
-    checked = authenticator_.check(request, now);
+    checked = authenticator().check(request, now);
   }
   GODWIT_TRY(visitor.authenticated, std::move(checked));
   return {};
@@ -265,7 +265,10 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
       admitted = std::unexpected(preflight_error(request));
     }
   }
-  if (admitted) record.key = visitor.authenticated.key->id;
+  if (admitted) {
+    record.key = visitor.authenticated.key->id;
+    record.person = visitor.authenticated.key->person;
+  }
   const http::Login login =
       admitted ? http::Login{.client = record.key} : failed_login(admitted.error());
   const Result<void> logged_in = co_await exchange.log_in(login);
@@ -286,6 +289,8 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
     const bool is_healthy = check == "live" || !is_ready_ || is_ready_();
     co_return new_response(world_, record.request_id, is_healthy ? 200 : kUnavailable.status);
   }
+  if (is_sts_request(exchange.head(), registry_.config().domain))
+    co_return co_await token_service_.serve(exchange, record);
   Visitor visitor;
   GODWIT_CO_CHECK(co_await admit(exchange, visitor, record, headers));
   Request& request = visitor.request;

@@ -9,6 +9,7 @@
 #include "gateway/client_origin.h"
 #include "gateway/forwarder.h"
 #include "gateway/other_shards.h"
+#include "gateway/token_service.h"
 #include "godwit/log.h"
 #include "objects/expiry.h"
 #include "objects/registry.h"
@@ -44,6 +45,7 @@ class Gateway {
   [[nodiscard]] http::Server& server() { return *server_; }
   /// Returns the buckets and access keys. Changes apply to subsequent requests.
   [[nodiscard]] Registry& registry() { return registry_; }
+  [[nodiscard]] TokenService& token_service() { return token_service_; }
   /// Sets a function that is called, on the gateway's executor, after each request.
   void observe(std::function<void(const AccessRecord&)> observer) {
     observer_ = std::move(observer);
@@ -65,6 +67,7 @@ class Gateway {
   [[nodiscard]] asio::awaitable<void> respond(http::Exchange& exchange,
                                               S3Result<http::ServerResponse> reply,
                                               AccessRecord& record, const http::Headers& headers);
+  [[nodiscard]] Authenticator& authenticator();
   [[nodiscard]] S3Result<void> authenticate(const http::RequestHead& head, Visitor& visitor);
   [[nodiscard]] S3Task<void> identify(http::Exchange& exchange, Visitor& visitor);
   [[nodiscard]] S3Task<void> admit(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
@@ -85,6 +88,8 @@ class Gateway {
   Listener listener_;
   Authenticator authenticator_;
   std::uint64_t keys_generation_ = 0;  ///< of the keys in `authenticator_`
+  TokenService token_service_{world_, registry_, log_,
+                              std::bind_front(&Gateway::authenticator, this)};
   Uploads uploads_{world_, log_};
   AdmissionControl admission_;
   Forwarder forwarder_{registry_};

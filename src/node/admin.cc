@@ -140,7 +140,7 @@ Result<void> set_bandwidth(Session& session, const std::string& target,
 
 Result<void> set_alerts(Session& session, const AlertLimits& alerts) {
   if (alerts.lag.value_or(Duration::zero()) < Duration::zero()) {
-    return fail(Code::invalid_argument, "lag_alert is negative");
+    return fail(Code::invalid_argument, "alerts.lag is negative");
   }
   session.stores().set_alerts(alerts);
   return {};

@@ -74,7 +74,7 @@ Result<void> check_numbers(const ReplicationConfig& config) {
   if (config.max_replication_lag < kNone) return invalid_config("max_replication_lag is negative");
   if (config.max_staleness != kNone && config.max_staleness < std::chrono::seconds(1))
     return invalid_config("max_staleness must be at least 1s");
-  if (config.alerts.lag.value_or(kNone) < kNone) return invalid_config("lag_alert is negative");
+  if (config.alerts.lag.value_or(kNone) < kNone) return invalid_config("alerts.lag is negative");
   if (config.health_check_interval <= kNone)
     return invalid_config("health_check_interval must be > 0");
   if (config.health_check_timeout <= kNone)

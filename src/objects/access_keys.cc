@@ -24,7 +24,7 @@ constexpr std::string_view kRevoked = "revoked";
 std::string key_label(const std::string& id) { return "access key " + id; }
 
 std::string encrypt_key(World& world, const std::string& cluster_secret, const AccessKey& key) {
-  Fields fields{{"secret", key.secret}};
+  Fields fields{{"secret", key.secret}, {"incarnation", key.incarnation}};
   for (const Right right : kRights) {
     fields[name_of(right)] = fmt::to_string(fmt::join(key.*patterns_of(right), "\n"));
   }
@@ -39,7 +39,7 @@ Result<AccessKey> decrypt_key(const std::string& cluster_secret, const std::stri
                     .with_hint("restore the original cluster_secret, or revoke the key"));
   }
   GODWIT_TRY(Fields fields, decode_fields(decrypted.text));
-  AccessKey key{.id = id, .secret = fields["secret"]};
+  AccessKey key{.id = id, .secret = fields["secret"], .incarnation = fields["incarnation"]};
   for (const Right right : kRights) {
     const std::vector<std::string_view> patterns = split(fields[name_of(right)], '\n');
     (key.*patterns_of(right)).assign(patterns.begin(), patterns.end());
@@ -229,7 +229,8 @@ Result<void> check_credentials(const std::string& id, const std::string& secret)
 
 Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
   const AccessKey key{.id = id.empty() ? "GW" + new_secret(world_, 9) : id,
-                      .secret = secret.empty() ? new_secret(world_) : secret};
+                      .secret = secret.empty() ? new_secret(world_) : secret,
+                      .incarnation = std::to_string(world_.wall_now().time_since_epoch().count())};
   GODWIT_CO_CHECK(check_credentials(key.id, key.secret));
   GODWIT_CO_CHECK(co_await update(key.id, [&](std::optional<std::string>& record) -> Result<void> {
     if (record) {

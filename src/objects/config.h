@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +20,8 @@ inline constexpr std::array kRights{Right::read, Right::write, Right::remove, Ri
 /// Returns the permission's name as used in the config.
 [[nodiscard]] const char* name_of(Right right);
 
+struct SessionPolicy;
+
 /// An S3 access key and its permissions.
 struct AccessKey {
   std::string id;
@@ -30,6 +33,11 @@ struct AccessKey {
   std::vector<std::string> remove = {};
   std::vector<std::string> list = {};
   std::uint32_t rate_limit = 0;  ///< requests per second; 0: unlimited
+  std::string incarnation = {};  ///< differs between run-time keys that reuse an ID
+  // Temporary credentials have the ID of their parent key, and these two fields.
+  std::string person = {};  ///< the holder, for logs; empty for a permanent key
+  std::shared_ptr<const SessionPolicy> session_policy =
+      {};  ///< if set, must allow each request too
 
   /// Returns true if the key has `right` on every object of `bucket` that starts with `prefix`.
   [[nodiscard]] bool may(Right right, std::string_view bucket, std::string_view prefix) const;

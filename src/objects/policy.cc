@@ -14,6 +14,8 @@ using nlohmann::json;
 
 constexpr Bytes kMaxPolicySize = 20 * kKiB;
 constexpr std::string_view kResourceArn = "arn:aws:s3:::";
+/// The principal of each statement of a session policy. Matches no key's ID.
+constexpr std::string_view kSessionHolder = "(session)";
 constexpr std::string_view kUserArn = "arn:aws:iam:::user/";
 
 std::unexpected<S3Error> bad_policy(std::string_view element, std::string_view problem) {
@@ -119,7 +121,8 @@ S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statemen
   for (const Action& action : kActions) {
     // Everyone could otherwise take over a bucket whose policy allows "s3:*".
     if (is_public && (action.right == Right::own || action.name == "DeleteBucket")) continue;
-    if (action.name == "ListAllMyBuckets") continue;
+    if (action.name == "ListAllMyBuckets" && !statement.principals.contains(kSessionHolder))
+      continue;
     if (matches(action.name)) names.insert(action.name);
     if (action.version_name.empty()) continue;
     // A key's right covers both actions, so adding "?versionId" must not evade a Deny.
@@ -138,20 +141,21 @@ S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statemen
   return {};
 }
 
-/// REQUIRES: the actions are set.
+/// An empty `bucket` admits all buckets. REQUIRES: the actions are set.
 S3Result<void> add_resources(const std::vector<std::string>& arns, const std::string& bucket,
                              PolicyStatement& statement) {
   bool has_bucket = false;
   bool has_objects = false;
   for (const std::string& arn : arns) {
     GODWIT_CHECK(check_policy_pattern(arn));
-    const std::string pattern =
-        arn.starts_with(kResourceArn) ? arn.substr(kResourceArn.size()) : "";
-    if (!matches_wildcard(pattern.substr(0, pattern.find('/')), bucket)) {
+    std::string pattern = arn.starts_with(kResourceArn) ? arn.substr(kResourceArn.size()) : "";
+    if (bucket.empty() && arn == "*") pattern = arn;
+    const std::string named = pattern.substr(0, pattern.find('/'));
+    if (bucket.empty() ? named.empty() : !matches_wildcard(named, bucket)) {
       return bad_policy(arn, fmt::format("is not a Resource in {}{}", kResourceArn, bucket));
     }
     has_bucket = has_bucket || !pattern.contains('/');
-    has_objects = has_objects || pattern != bucket;
+    has_objects = has_objects || pattern.contains('/') || pattern.contains('*');
     statement.resources.push_back(pattern);
   }
   const auto applies = [&](std::string_view name) {
@@ -213,6 +217,8 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const json
   if (key.starts_with("s3:ExistingObjectTag/")) condition.tags = &PolicyTags::existing;
   if (key.starts_with("s3:RequestObjectTag/")) condition.tags = &PolicyTags::requested;
   if (condition.tags != nullptr) {
+    if (statement.principals.contains(kSessionHolder))
+      return bad_policy(key, "is not supported in a session policy");
     if (condition.is_negated || statement.effect == PolicyEffect::deny) {
       return bad_policy(key, "is supported only in an Allow, with StringEquals or StringLike");
     }
@@ -253,14 +259,20 @@ S3Result<void> add_conditions(const json& conditions, PolicyStatement& statement
   return {};
 }
 
+/// `bucket` is empty for a session policy.
 S3Result<PolicyStatement> parse_statement(const json& object, const std::string& bucket) {
-  GODWIT_CHECK(
-      expect_members(object, "Statement", "Effect Principal Action Resource", "Sid Condition"));
+  const char* const required =
+      bucket.empty() ? "Effect Action Resource" : "Effect Principal Action Resource";
+  GODWIT_CHECK(expect_members(object, "Statement", required, "Sid Condition"));
   const json& effect = object.at("Effect");
   if (effect != "Allow" && effect != "Deny") return bad_policy("Effect", "must be Allow or Deny");
   PolicyStatement statement;
   statement.effect = effect == "Allow" ? PolicyEffect::allow : PolicyEffect::deny;
-  GODWIT_CHECK(add_principals(object.at("Principal"), statement));
+  if (bucket.empty()) {
+    statement.principals.emplace(kSessionHolder);
+  } else {
+    GODWIT_CHECK(add_principals(object.at("Principal"), statement));
+  }
   GODWIT_TRY(const auto actions, policy_strings(object, "Action"));
   for (const std::string& pattern : actions) GODWIT_CHECK(add_actions(pattern, statement));
   GODWIT_TRY(const auto resources, policy_strings(object, "Resource"));
@@ -304,30 +316,9 @@ bool is_about(const PolicyStatement& statement, std::string_view principal, Acti
          (statement.principals.contains("*") || statement.principals.contains(principal));
 }
 
-}  // namespace
-
-S3Result<BucketPolicy> BucketPolicy::parse(std::string_view text, const std::string& bucket_name) {
-  if (text.size() > kMaxPolicySize) return bad_policy("Policy", "exceeds 20 KiB");
-  GODWIT_TRY(const json document, parse_policy_json(text));
-  GODWIT_CHECK(expect_members(document, "Policy", "Statement", "Version Id"));
-  const auto version = document.find("Version");
-  if (version != document.end() && *version != "2012-10-17" && *version != "2008-10-17") {
-    return bad_policy("Version", "must be 2012-10-17");
-  }
-  BucketPolicy policy{bucket_name};
-  const json& listed = document.at("Statement");
-  if (!listed.is_array()) {
-    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(listed, bucket_name));
-    return policy;
-  }
-  for (const json& statement : listed) {
-    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(statement, bucket_name));
-  }
-  return policy;
-}
-
-PolicyEffect BucketPolicy::evaluate(std::string_view principal, Action action, std::string_view key,
-                                    const PolicyTags& tags, const ClientOrigin& origin) const {
+PolicyEffect effect_of(const std::vector<PolicyStatement>& statements, std::string_view principal,
+                       Action action, const std::string& bucket, std::string_view key,
+                       const PolicyTags& tags, const ClientOrigin& origin) {
   const std::string resource =
       is_object_action(action.name) ? fmt::format("{}/{}", bucket, key) : bucket;
   const auto is_met = [&](const PolicyCondition& condition, PolicyEffect if_met) {
@@ -353,6 +344,44 @@ PolicyEffect BucketPolicy::evaluate(std::string_view principal, Action action, s
     }
   }
   return effect;
+}
+
+}  // namespace
+
+S3Result<BucketPolicy> BucketPolicy::parse(std::string_view text, const std::string& bucket_name) {
+  if (text.size() > kMaxPolicySize) return bad_policy("Policy", "exceeds 20 KiB");
+  GODWIT_TRY(const json document, parse_policy_json(text));
+  GODWIT_CHECK(expect_members(document, "Policy", "Statement", "Version Id"));
+  const auto version = document.find("Version");
+  if (version != document.end() && *version != "2012-10-17" && *version != "2008-10-17") {
+    return bad_policy("Version", "must be 2012-10-17");
+  }
+  BucketPolicy policy{bucket_name};
+  const json& listed = document.at("Statement");
+  if (!listed.is_array()) {
+    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(listed, bucket_name));
+    return policy;
+  }
+  for (const json& statement : listed) {
+    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(statement, bucket_name));
+  }
+  return policy;
+}
+
+PolicyEffect BucketPolicy::evaluate(std::string_view principal, Action action, std::string_view key,
+                                    const PolicyTags& tags, const ClientOrigin& origin) const {
+  return effect_of(statements, principal, action, bucket, key, tags, origin);
+}
+
+S3Result<SessionPolicy> SessionPolicy::parse(std::string_view text) {
+  GODWIT_TRY(BucketPolicy policy, BucketPolicy::parse(text, ""));
+  return SessionPolicy{std::move(policy.statements)};
+}
+
+bool SessionPolicy::allows(Action action, const std::string& bucket, std::string_view key,
+                           const PolicyTags& tags, const ClientOrigin& origin) const {
+  return effect_of(statements, kSessionHolder, action, bucket, key, tags, origin) ==
+         PolicyEffect::allow;
 }
 
 bool BucketPolicy::needs_object_tags(std::string_view principal, Action action) const {

@@ -41,8 +41,8 @@ struct PolicyCondition {
   enum class Key : std::uint8_t { prefix, tag, secure_transport, source_ip, header, lacks_header };
 
   Key key = Key::prefix;
-  Tags PolicyTags::*tags = nullptr;  ///< null unless the key is a tag
-  std::string tag;                   ///< or the name of the header
+  Tags PolicyTags::* tags = nullptr;  ///< null unless the key is a tag
+  std::string tag;                    ///< or the name of the header
   std::vector<std::string> values;
   std::vector<Network> networks;  ///< the values of `source_ip`
   bool has_wildcards = false;
@@ -83,6 +83,17 @@ struct BucketPolicy {
   /// Returns true if one of `tags` meets a condition of a statement that allows everyone an action
   /// on the object `key`.
   [[nodiscard]] bool publishes_by_tag(std::string_view key, const Tags& tags) const;
+};
+
+/// Limits temporary credentials. The statements have no principal, and can name any bucket.
+struct SessionPolicy {
+  std::vector<PolicyStatement> statements;
+
+  /// Errors: those of `BucketPolicy::parse`; conditions on tags are not supported.
+  [[nodiscard]] static S3Result<SessionPolicy> parse(std::string_view text);
+  /// Returns true if a statement allows the action, and no statement denies it.
+  [[nodiscard]] bool allows(Action action, const std::string& bucket, std::string_view key,
+                            const PolicyTags& tags, const ClientOrigin& origin) const;
 };
 
 [[nodiscard]] S3Result<std::string> normalize_policy(std::string_view text,

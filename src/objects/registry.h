@@ -42,6 +42,7 @@ class Registry {
     return tasks_.join();
   }
 
+  [[nodiscard]] World& world() { return world_; }
   [[nodiscard]] const Config& config() const { return config_; }
   [[nodiscard]] const Groups& groups() const { return groups_; }
   [[nodiscard]] Buckets& buckets() { return buckets_; }

@@ -47,11 +47,12 @@ void write_content(XmlWriter& xml, const XmlElement& element) {
 
 }  // namespace
 
-XmlWriter::XmlWriter(std::string_view root) : open_{root} {
+XmlWriter::XmlWriter(std::string_view root, std::string_view xmlns) : open_{root} {
   text_.append("<").append(root);
   // Clients recognize these two documents only without a namespace.
   const bool is_plain = root == "Error" || root == "PostResponse";
-  text_ += is_plain ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
+  if (!is_plain) text_.append(" xmlns=\"").append(xmlns).append("\"");
+  text_ += '>';
 }
 
 XmlWriter& XmlWriter::open(std::string_view name) {

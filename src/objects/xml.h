@@ -15,7 +15,8 @@ namespace godwit::objects {
 /// Builds an XML document without the declaration. Element names must outlive the writer.
 class XmlWriter {
  public:
-  explicit XmlWriter(std::string_view root);
+  explicit XmlWriter(std::string_view root,
+                     std::string_view xmlns = "http://s3.amazonaws.com/doc/2006-03-01/");
 
   XmlWriter& open(std::string_view name);
   /// Closes the innermost open element.

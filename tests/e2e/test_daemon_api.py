@@ -46,17 +46,16 @@ def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
 
 
 def test_an_oversized_body_is_rejected_before_it_is_sent(daemon):
-    daemon.configure(api='max_body = "1MiB"\n').start()
+    daemon.configure().start()
     with connect(daemon) as connection:
         connection.sendall(f"PUT {GROUP}/objects/k HTTP/1.1\r\nHost: localhost\r\n"
-                           "Content-Length: 10000000000\r\n\r\n".encode())
+                           "Content-Length: 10000000000000\r\n\r\n".encode())
         response = b""
         while b"request_id" not in response:
             received = connection.recv(65536)
             assert received, response
             response += received
     assert b" 413 " in response
-    assert_error(daemon.request("PUT", f"{GROUP}/objects/k", bytes(2 << 20)), 413, "limit_exceeded")
     daemon.put("k", bytes(1 << 20))
 
 
@@ -71,10 +70,9 @@ def test_the_daemon_survives_input_that_is_not_http(daemon):
     assert daemon.request("GET", "/healthz")[0] == 200
 
 
-def test_a_body_of_unknown_size_is_limited_while_it_arrives(daemon):
-    daemon.configure(api='max_body = "10MiB"\n').start()
-    path, limit = f"{GROUP}/objects/k", 10 * 2**20
-    for size in (1, limit):
+def test_a_body_of_unknown_size_is_stored(daemon):
+    daemon.configure().start()
+    path, large = f"{GROUP}/objects/k", 10 * 2**20
+    for size in (1, large):
         assert daemon.request("PUT", path, iter([bytes(size)]))[0] == 200
-    assert daemon.request("PUT", path, iter([bytes(limit + 1)]))[0] == 413
-    assert daemon.request("GET", path) == (200, bytes(limit))
+    assert daemon.request("GET", path) == (200, bytes(large))

@@ -4,12 +4,9 @@ The real tools render the files, and support/containers.py runs the rendered com
 builds the image or uses a container engine.
 """
 import base64
-import http.client
 import json
 import os
 import re
-import ssl
-import subprocess
 import tomllib
 from contextlib import closing
 from pathlib import Path
@@ -17,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from support import containers
-from support.daemon import CONNECTION_ERRORS, make_certificate
+from support.daemon import CONNECTION_ERRORS
 from support.etcd import EtcdUnavailable, program as etcd_program
-from support.ports import reserve_port
+from support.kubernetes import Kubernetes
 from support.programs import run
-from support.wait import DEFAULT_TIMEOUT, eventually
+from support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "packaging/helm/godwit"
@@ -408,42 +405,6 @@ def test_scaling_a_shared_store_restarts_no_pod(helm):
 def test_the_chart_rejects_a_wrong_shared_store(helm, options, message):
     with pytest.raises(AssertionError, match=message):
         render(helm, *options)
-
-
-class Kubernetes:
-    """A real API server. It has no controllers and no nodes, so it runs no pods."""
-
-    def __init__(self, program, etcd, home):
-        self.port = reserve_port()
-        certificate, key = make_certificate(home, "kubernetes", "rsa:2048")
-        self.tls = ssl.create_default_context(cafile=certificate)
-        self.helm_options = [f"--kube-apiserver=https://127.0.0.1:{self.port}",
-                             "--kube-token=token", f"--kube-ca-file={certificate}"]
-        (home / "tokens").write_text("token,admin,admin,system:masters\n")
-        self.process = subprocess.Popen([
-            program, f"--etcd-servers={etcd.url}", f"--secure-port={self.port}",
-            "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-            "--endpoint-reconciler-type=none", f"--token-auth-file={home}/tokens",
-            f"--tls-cert-file={certificate}", f"--tls-private-key-file={key}",
-            f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
-            "--service-account-issuer=test", "--disable-admission-plugins=ServiceAccount",
-            "--watch-cache=false"])
-
-    def close(self):
-        self.process.kill()
-        self.process.wait()
-
-    def request(self, path, body=None):
-        """Sends a GET, or a POST of `body`, which must succeed. Returns the response's body."""
-        if self.process.poll() is not None:
-            raise RuntimeError(f"kube-apiserver exited with {self.process.returncode}")
-        headers = {"Authorization": "Bearer token", "Content-Type": "application/json"}
-        with closing(http.client.HTTPSConnection("127.0.0.1", self.port, context=self.tls,
-                                                 timeout=DEFAULT_TIMEOUT)) as connection:
-            connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
-            response = connection.getresponse()
-            assert response.status < 300, response.read()
-            return response.read()
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (const auto form = Form::parse("multipart/form-data; boundary=b", text)) {
     must(form->file_offset <= size &&
-         !Authenticator({AccessKey{"key", "secret"}}).check_form(*form));
+         !Authenticator({AccessKey{"key", "secret"}}).check_form(*form, WallTime()));
     const auto put = form->to_put({});
     must(!put || (!put->key.empty() && !put->headers.find("x-amz-copy-source")));
   }

@@ -20,7 +20,6 @@ struct ApiConfig {
   std::string metrics_token;  ///< never printed
   /// The contents of `generated_token_path`, which the daemon fills in. Never printed.
   std::string generated_token;
-  Bytes max_body = Bytes{5} << 40;  ///< of an uploaded object
   std::size_t max_connections = 256;
 
   std::uint32_t rate_limit = 0;  ///< requests per second per caller; 0: unlimited
@@ -41,12 +40,14 @@ struct ApiConfig {
 enum class LogFormat : std::uint8_t { text, json };
 BOOST_DESCRIBE_ENUM(LogFormat, text, json)
 
+/// Requests and store calls that take longer are logged as warnings.
+inline constexpr Duration kSlowThreshold = std::chrono::seconds(10);
+
 /// [log]: logging to standard error.
 struct LogConfig {
   LogLevel level = LogLevel::info;
   LogFormat format = LogFormat::text;
-  Duration slow_threshold = std::chrono::seconds(10);  ///< slower requests are logged; 0: never
-  std::string access_file;                             ///< the access log; empty: none
+  std::string access_file;  ///< the access log; empty: none
 };
 
 /// The part of a parsed config file that all daemons share.

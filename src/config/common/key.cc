@@ -53,9 +53,6 @@ Keys<LogConfig> log_keys() {
   using T = LogConfig;
   return {key("level", GODWIT_FIELD(level), "minimum level to log"),
           key("format", GODWIT_FIELD(format), "format of the log lines on standard error"),
-          key("slow_threshold", GODWIT_FIELD(slow_threshold),
-              "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
-              "change applies to store calls only after a restart"),
           with_check(key("access_file", GODWIT_FIELD(access_file),
                          "file that receives one JSON line per S3 or API request (default: none)"),
                      check_access_file)};

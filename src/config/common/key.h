@@ -39,14 +39,6 @@ Key<T> key(const char* name, Field<T, Member> field, const char* help) {
           [field](T& into, const Value& given) { return read_value(given, field(into)); }};
 }
 
-/// Defines a key for a size such as "8MiB".
-template <class T>
-Key<T> size_key(const char* name, Field<T, Bytes> field, const char* help) {
-  T defaults{};
-  return {{name, "size", show_size(field(defaults)), help},
-          [field](T& into, const Value& given) { return read_size(given, field(into)); }};
-}
-
 inline constexpr const char* kRelativePathHelp =
     "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
 

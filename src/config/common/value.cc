@@ -133,14 +133,6 @@ Result<void> read_value(const Value& value, std::uint64_t& into) {
   return read_number(value, "a non-negative integer", into);
 }
 
-Result<void> read_size(const Value& value, Bytes& into) {
-  if (std::holds_alternative<std::int64_t>(value.any)) return read_value(value, into);
-  const auto* text = std::get_if<std::string>(&value.any);
-  if (text == nullptr) return must_be("a size, such as \"8MiB\"");
-  GODWIT_TRY(into, parse_bytes(*text));
-  return {};
-}
-
 Result<void> read_units(const Value& value, Duration unit, Duration& into) {
   double number = 0;
   if (const auto* fraction = std::get_if<double>(&value.any)) {
@@ -202,12 +194,6 @@ std::string show_value(Duration value) {
   if (ms % 60'000 == 0 && ms != 0) return fmt::format("{}m", ms / 60'000);
   if (ms % 1000 == 0) return fmt::format("{}s", ms / 1000);
   return fmt::format("{}ms", ms);
-}
-
-std::string show_size(Bytes value) {
-  std::string text = format_bytes(value);
-  std::erase(text, ' ');
-  return text;
 }
 
 }  // namespace godwit::config

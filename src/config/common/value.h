@@ -30,8 +30,7 @@ struct Value {
   }
 };
 
-// Each overload parses a value, or fails with invalid_argument describing the expected form. Sizes
-// use `read_size` because `Bytes` is the same type as std::uint64_t.
+// Each overload parses a value, or fails with invalid_argument describing the expected form.
 [[nodiscard]] Result<void> read_value(const Value& value, std::string& into);
 /// A single string counts as a one-element list.
 [[nodiscard]] Result<void> read_value(const Value& value, std::vector<std::string>& into);
@@ -53,8 +52,6 @@ template <class E>
   into = *found;
   return {};
 }
-/// Parses a size such as "8MiB", or a number of bytes.
-[[nodiscard]] Result<void> read_size(const Value& value, Bytes& into);
 /// Parses a possibly fractional number of `unit`s.
 [[nodiscard]] Result<void> read_units(const Value& value, Duration unit, Duration& into);
 
@@ -83,7 +80,6 @@ template <class E>
 [[nodiscard]] std::string show_value(E value) {
   return std::string(enum_name(value));
 }
-[[nodiscard]] std::string show_size(Bytes value);
 
 /// Describes the values that a key of this type accepts, for the reference.
 [[nodiscard]] inline std::string values_of(const std::string&) { return "text"; }

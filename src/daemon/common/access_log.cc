@@ -24,6 +24,7 @@ std::string access_line(const gateway::AccessRecord& record) {
             {"bytes_received", record.bytes_received},
             {"bytes_sent", record.bytes_sent},
             {"duration_ms", static_cast<double>(micros) / 1000}};
+  if (!record.person.empty()) json["person"] = record.person;
   if (!record.error.empty()) json["error"] = record.error;
   if (!record.source.empty()) json["source"] = record.source;
   if (!record.deleted.empty()) json["deleted"] = record.deleted;

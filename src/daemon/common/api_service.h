@@ -14,6 +14,12 @@
 
 namespace godwit::daemon {
 
+/// A person who has logged in through an identity provider.
+struct ApiUser {
+  Access access = Access::read;
+  std::string person;
+};
+
 /// The base of a daemon: its log, its events and the server of its HTTP API. A subclass supplies
 /// the routes and the resources that it serves. Use only on the main event loop.
 class ApiService {
@@ -37,6 +43,10 @@ class ApiService {
   [[nodiscard]] virtual Task<Reply> handle(std::size_t route, ApiRequest request) = 0;
   /// Returns the secret that authorizes `request` on a route with `Access::hook`, or "" if none.
   [[nodiscard]] virtual std::string hook_secret(const ApiRequest& /*request*/) { return ""; }
+  /// Returns the holder of a bearer token, if the token is a valid login with a role.
+  [[nodiscard]] virtual std::optional<ApiUser> user_of(std::string_view /*token*/) const {
+    return std::nullopt;
+  }
 
   [[nodiscard]] http::Endpoint endpoint() const { return server_->endpoint(); }
   [[nodiscard]] World& world() { return world_; }

@@ -75,9 +75,8 @@ void CommonReload::apply_api() {
   if (has_changed("api.rate_limit") && !is_dry_run_)
     components_.rate_limit.configure(rate_of(wanted));
   api.rate_limit = wanted.rate_limit;
-  api.max_body = wanted.max_body;
   api.metrics_alias = wanted.metrics_alias;
-  for (const char* key : {"api.rate_limit", "api.max_body", "api.metrics_alias"}) mark_applied(key);
+  for (const char* key : {"api.rate_limit", "api.metrics_alias"}) mark_applied(key);
 }
 
 void CommonReload::apply_certificate() {

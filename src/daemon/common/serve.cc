@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/public_enums.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "daemon/common/request.h"
 #include "http/calls.h"
@@ -30,6 +31,12 @@ bool is_foreign_page(const ApiService& service, const http::RequestHead& head) {
   if (host && !is_loopback_host(*host)) return true;
   const std::string own = api.certificate_file.empty() ? "http://" : "https://";
   return origin && *origin != own + std::string(host.value_or(""));
+}
+
+/// Returns the person whose login is the request's bearer token.
+std::optional<ApiUser> user_in(const ApiService& service, const http::RequestHead& head) {
+  std::string_view token = head.headers.find("Authorization").value_or("");
+  return take_until(token, ' ') == "Bearer" ? service.user_of(token) : std::nullopt;
 }
 
 /// The result of checking a webhook secret. With `undecided`, the API token is checked instead.
@@ -109,8 +116,12 @@ asio::awaitable<std::optional<Reply>> admit(ApiService& service, http::Exchange&
   if (hook == Hook::refused) denied = no_token(route, id);
   if (hook == Hook::undecided) denied = check_access(service, head, route, id);
   if (route.access == Access::open) co_return denied;
-  const http::Login login = login_of(service, head, hook);
+  http::Login login = login_of(service, head, hook);
   record.key = login.client;
+  if (const auto user = user_in(service, head)) {
+    record.key = fmt::format("{} login", enum_name(user->access));
+    record.person = login.client = user->person;
+  }
   record.operation = fmt::format("{} {}", route.method, route.path);
   const Result<void> logged_in = co_await exchange.log_in(login);
   if (denied) co_return denied;
@@ -152,7 +163,9 @@ asio::awaitable<Reply> reply_to(ApiService& service, http::Exchange& exchange,
   if (auto refusal = co_await admit(service, exchange, route, hook, record)) {
     co_return *std::move(refusal);
   }
-  request.caller = record.key;
+  request.caller = record.person.empty() ? record.key : record.person;
+  // An identity provider returns to the console with a query that only the page reads.
+  if (route.path == "/" && request.query.contains("state")) request.query.clear();
   Result<Reply> reply = co_await run_route(service, *found->index, std::move(request));
   if (reply) co_return *std::move(reply);
   Reply failed = error_reply(reply.error(), id);
@@ -172,9 +185,8 @@ struct RequestOutcome {
 };
 
 /// Returns true if the request took long enough for a warning. Event streams are exempt.
-bool is_slow(const ApiService& service, const RequestOutcome& outcome) {
-  const Duration threshold = service.config().log.slow_threshold;
-  return threshold > Duration::zero() && outcome.took > threshold && !outcome.reply.follows;
+bool is_slow(const RequestOutcome& outcome) {
+  return outcome.took > config::kSlowThreshold && !outcome.reply.follows;
 }
 
 /// Returns the message of an error response, or "". Ignores the `error` string in a job's status.
@@ -189,7 +201,7 @@ void log_request(ApiService& service, const RequestOutcome& outcome) {
   const std::string error = error_of(reply);
   // A 503 without an error body, such as "not ready", is not a failure.
   const bool failed = reply.status >= 500 && !error.empty();
-  const bool slow = is_slow(service, outcome);
+  const bool slow = is_slow(outcome);
   const LogLevel level = failed || slow ? LogLevel::warning : LogLevel::debug;
   if (!service.log().wants(level)) return;
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(outcome.took).count();
@@ -234,7 +246,9 @@ std::optional<Access> granted_access(const ApiService& service, const http::Requ
   const config::ApiConfig& api = service.config().api;
   const std::string_view authorization = head.headers.find("Authorization").value_or("");
   if (!api.has_tokens()) return Access::operate;
-  return access_of(authorization, api);
+  if (const auto access = access_of(authorization, api)) return access;
+  const auto user = user_in(service, head);
+  return user ? std::optional(user->access) : std::nullopt;
 }
 
 asio::awaitable<void> serve(ApiService& service, http::Exchange& exchange) {

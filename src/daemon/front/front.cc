@@ -150,8 +150,10 @@ asio::awaitable<void> Front::close() {
 }
 
 Task<Reply> Front::handle(std::size_t route, ApiRequest request) {
-  return serve_as_one_group({*this, config_, addresses_, local_, tunnels_}, route_infos()[route],
-                            std::move(request));
+  // A login works while no shard is open.
+  if (route_infos()[route].path.starts_with(kLoginPath)) co_return co_await sign_on_.serve(request);
+  co_return co_await serve_as_one_group({*this, config_, addresses_, local_, tunnels_},
+                                        route_infos()[route], std::move(request));
 }
 
 Task<ReloadReport> Front::reload(ReloadMode mode) {

@@ -27,6 +27,9 @@ class Front final : public ApiService {
   [[nodiscard]] const config::Config& config() const override { return config_; }
   [[nodiscard]] const std::vector<RouteInfo>& api_routes() const override { return route_infos(); }
   [[nodiscard]] Task<Reply> handle(std::size_t route, ApiRequest request) override;
+  [[nodiscard]] std::optional<ApiUser> user_of(std::string_view token) const override {
+    return sign_on_.user_of(token);
+  }
   [[nodiscard]] std::string hook_secret(const ApiRequest& /*request*/) override {
     return config_.detect.begin()->second.hook_secret;
   }
@@ -39,6 +42,7 @@ class Front final : public ApiService {
 
   config::Config config_;
   const Service::Reader reader_;
+  SignOn sign_on_{*this, config_};
   Addresses addresses_;
   TunnelClient tunnels_{world_, addresses_};
   LocalShards local_;
