@@ -58,6 +58,8 @@ struct WriteOptions {
   /// primary rejects the write if that bucket has been deleted.
   std::string bucket = {};
   std::string incarnation = {};
+  /// Set by the S3 layer: who must be notified if the write commits. Opaque.
+  std::string subscriptions = {};
 };
 
 struct ReadOptions {

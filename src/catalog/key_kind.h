@@ -74,9 +74,10 @@ inline constexpr std::array<KeyKind, 5> kKeyKinds{{
   return key.substr(0, key.rfind(kBeforeVersionId));
 }
 
-/// The folders of the records that protect data: access keys, buckets, their versioning, and locks.
-inline constexpr std::array<std::string_view, 4> kProtectionFolders{"keys/", "buckets/",
-                                                                    "versioning/", "locks/"};
+/// The folders of the records that protect data: access keys, buckets, their versioning, locks,
+/// and the keys of server-side encryption.
+inline constexpr std::array<std::string_view, 5> kProtectionFolders{
+    "keys/", "buckets/", "versioning/", "locks/", "data-keys/"};
 
 /// Returns true if a change of `key` must reach a second store in every mode.
 [[nodiscard]] constexpr bool is_protection(std::string_view key) {

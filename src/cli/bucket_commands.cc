@@ -9,6 +9,7 @@ namespace {
 struct BucketArguments {
   ServiceOptions service;
   std::string name;
+  std::string location;
   std::string max_size;
   std::optional<std::uint64_t> max_objects;
   bool dry_run = false;
@@ -53,7 +54,8 @@ Task<int> call_for_bucket(Session& session, const BucketArguments& a, ServiceCal
 }
 
 Task<int> run_bucket_create(Session& session, const BucketArguments& a) {
-  return call_for_bucket(session, a, {"POST", "/api/v1/buckets", {{"name", a.name}}});
+  return call_for_bucket(session, a,
+                         {"POST", "/api/v1/buckets", {{"name", a.name}, {"location", a.location}}});
 }
 
 Task<int> run_bucket_info(Session& session, const BucketArguments& a) {
@@ -110,7 +112,8 @@ CLI::App& add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
     return command.footer(fmt::format("\nExamples:\n  godwit bucket {} {}", name, example));
   };
   add("create", "create a bucket", run_bucket_create,
-      "photos && godwit bucket quota photos --max-size 1TiB");
+      "photos && godwit bucket quota photos --max-size 1TiB")
+      ->add_option("--location", a->location, "a group in new_buckets_in (default: the first)");
   add_service_command(bucket, chosen, a, "list", "list the buckets with their usage",
                       run_bucket_list)
       .alias("ls")

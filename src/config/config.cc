@@ -11,6 +11,7 @@
 #include "config/keys.h"
 #include "config/node_view.h"
 #include "http/transport.h"
+#include "objects/notifications.h"
 #include "store/coding/coding_spec.h"
 #include "store/objects.h"
 #include "store/shard.h"
@@ -93,6 +94,8 @@ class Reader : private TableReader {
   Result<void> read_group(const std::string& name, const toml::node& node);
   Result<void> read_bucket(const std::string& name, const toml::node& node);
   Result<void> read_access_key(const std::string& name, const toml::node& node);
+  Result<void> read_webhook(const std::string& name, const toml::node& node);
+  Result<void> read_locations(const toml::node& node);
   [[nodiscard]] Result<void> check_group(const std::string& name, const toml::node& node) const;
   using ReadMember = Result<void> (Reader::*)(const std::string& name, const toml::node& node);
   Result<void> read_named(const toml::node* tables, const std::string& path, ReadMember read_one) {
@@ -116,6 +119,7 @@ class Reader : private TableReader {
   std::map<std::string, NodeEntry> nodes_;
   std::map<std::string, std::string> node_of_store_;
   std::set<std::string> shared_stores_;
+  std::set<std::string> all_groups_;  ///< including those that have no store on this node
 };
 
 Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
@@ -128,6 +132,9 @@ Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
 }
 
 Result<std::map<std::string, NodeEntry>> Reader::read_nodes(const toml::table& root) {
+  if (const toml::table* const groups = root["groups"].as_table()) {
+    for (const auto& [name, group] : *groups) all_groups_.emplace(name.str());
+  }
   GODWIT_CHECK(read_named(root.get("nodes"), "nodes", &Reader::read_node));
   // A reload must ignore the overrides of other nodes, and sees those of this node in their effect.
   std::erase_if(config_.settings, [](const auto& entry) { return !entry.first.ends_with(".url"); });
@@ -405,8 +412,9 @@ Result<void> Reader::read_s3(const toml::table& root) {
   GODWIT_CHECK(read_table(*node, s3_keys(), "s3", config_.s3.emplace()));
   const toml::table& table = *node->as_table();
   const objects::Config& s3 = config_.s3->gateway;
-  if (!s3.new_buckets_in.empty())
-    GODWIT_CHECK(check_group(s3.new_buckets_in, *table.get("new_buckets_in")));
+  if (!s3.new_buckets_in.empty() || !s3.locations.empty())
+    GODWIT_CHECK(read_locations(*table.get("new_buckets_in")));
+  GODWIT_CHECK(read_named(table.get(kWebhooks), "s3.webhooks", &Reader::read_webhook));
   GODWIT_CHECK(read_named(table.get(kBuckets), "s3.buckets", &Reader::read_bucket));
   if (s3.buckets.empty() && s3.new_buckets_in.empty()) {
     return error_at(*node, "[s3] has no bucket", "add [s3.buckets.NAME] with group = \"GROUP\"");
@@ -419,6 +427,39 @@ Result<void> Reader::read_s3(const toml::table& root) {
   if (listen == config_.api.listen && !listen.ends_with(":0")) {
     return error_at(*node, "[s3] and [api] both listen on " + listen, "use different ports");
   }
+  return {};
+}
+
+Result<void> Reader::read_locations(const toml::node& node) {
+  objects::Config& s3 = config_.s3->gateway;
+  GODWIT_CHECK(check_group(s3.new_buckets_in, node));
+  for (const std::string& name : s3.locations) {
+    if (name == s3.region)
+      return error_at(node, fmt::format("the location '{}' is also the default region", name),
+                      "change 'region' in [s3]");
+    const Result<void> is_local = check_group(name, node);
+    if (!all_groups_.contains(name)) return is_local;
+    if (!is_local) s3.foreign_locations.insert(name);
+  }
+  for (const ReplicationConfig& group : config_.groups) {
+    const bool is_listed = group.name == s3.new_buckets_in || s3.locations.contains(group.name);
+    if (s3.locations.empty() || !is_listed || group.topology == Topology::primary_replica) continue;
+    return error_at(node, fmt::format("the group '{}' has no primary", group.name),
+                    "with locations, every listed group needs a primary");
+  }
+  return {};
+}
+
+Result<void> Reader::read_webhook(const std::string& name, const toml::node& node) {
+  if (!objects::is_webhook_name(name))
+    return error_at(node, "the webhook's name is invalid", "use up to 64 letters, digits, - and _");
+  WebhookDraft webhook;
+  GODWIT_CHECK(read_table(node, webhook_keys(), "s3.webhooks." + name, webhook));
+  if (!http::parse_url(webhook.url))
+    return error_at(node, fmt::format("[s3.webhooks.{}] has no valid url", name),
+                    R"(url = "https://HOST/PATH")");
+  config_.s3->gateway.webhooks[name] = std::move(webhook.url);
+  config_.s3->gateway.ca_file = config_.node.ca_file;
   return {};
 }
 
@@ -440,7 +481,7 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, bucket));
   GODWIT_CHECK(check_group(bucket.group, node));
   // Clients may create a bucket at any prefix of that group, which could overlap this bucket.
-  if (bucket.group == s3.new_buckets_in) {
+  if (bucket.group == s3.new_buckets_in || s3.locations.contains(bucket.group)) {
     return error_at(
         node, fmt::format("the group '{}' is reserved for client-created buckets", bucket.group),
         "use [s3.buckets] or new_buckets_in for one group, not both");
@@ -516,7 +557,9 @@ Result<void> place_access_keys(Config& config) {
   objects::Config& s3 = config.s3->gateway;
   s3.cluster_secret = config.node.cluster_secret;
   if (!s3.keys_in.empty()) return {};
-  const auto has_buckets = [&](const ReplicationConfig& group) { return s3.uses(group.name); };
+  const auto has_buckets = [&](const ReplicationConfig& group) {
+    return s3.uses(group.name) && !s3.locations.contains(group.name);
+  };
   if (std::ranges::count_if(config.groups, has_buckets) != 1) {
     return fail(Error(Code::invalid_argument, "[s3] has buckets in several groups, but no keys_in")
                     .with_hint("set keys_in to the group that stores the access keys"));
@@ -578,6 +621,7 @@ std::vector<SectionInfo> config_sections() {
           info_of("s3", s3_keys()),
           info_of("s3.keys.ID", access_key_keys()),
           info_of("s3.buckets.NAME", bucket_keys()),
+          info_of("s3.webhooks.NAME", webhook_keys()),
           info_of("identity.ISSUER", provider_keys()),
           info_of("log", log_keys()),
           info_of("stores.NAME", store_keys()),

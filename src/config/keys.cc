@@ -76,9 +76,7 @@ Keys<GroupDraft> make_quorum_keys() {
   return {key("write_quorum", GODWIT_FIELD(config.write_quorum),
               "for `leaderless`: number of stores that must hold a write; 0: a majority"),
           key("read_quorum", GODWIT_FIELD(config.read_quorum),
-              "for `leaderless`: number of stores that must respond to a read; 0: a majority"),
-          key("allow_weak_quorum", GODWIT_FIELD(config.allow_weak_quorum),
-              "allow quorums that do not overlap; a read may then miss a write")};
+              "for `leaderless`: number of stores that must respond to a read; 0: a majority")};
 }
 
 /// Keys for replication between nodes, including the witness and etcd.
@@ -203,6 +201,16 @@ Result<void> read_grants(identity::Provider& provider, const Value& given) {
   return {};
 }
 
+Result<void> read_bucket_groups(S3Config& s3, const Value& given) {
+  std::vector<std::string> groups;
+  GODWIT_CHECK(read_value(given, groups));
+  if (groups.empty()) return {};
+  s3.gateway.new_buckets_in = groups.front();
+  s3.gateway.locations = {groups.begin() + 1, groups.end()};
+  if (!s3.gateway.locations.contains(groups.front())) return {};
+  return fail(Code::invalid_argument, fmt::format("'{}' is listed twice", groups.front()));
+}
+
 /// Parses a list such as "webhook, scan, inotify".
 Result<void> read_detectors(const Value& value, DetectConfig& into) {
   std::string text;
@@ -293,7 +301,8 @@ Keys<NodeConfig> node_keys() {
           "region of the node's store)"),
       with_check(data_dir, check_data_dir),
       key("ca_file", GODWIT_FIELD(ca_file),
-          "PEM file of additional CA certificates, for https to stores, other nodes and identity "
+          "PEM file of additional CA certificates, for https to stores, other nodes, webhooks and "
+          "identity "
           "providers"),
       key("drain_timeout", GODWIT_FIELD(drain_timeout),
           "maximum time that a shutdown waits for transfers to end and targets to catch up")};
@@ -352,9 +361,11 @@ Keys<S3Config> s3_keys() {
       key("signature_v2", GODWIT_FIELD(gateway.signature_v2),
           "also accepts Signature Version 2 in the `Authorization` header, for old clients"),
       with_check(proxies, check_trusted_proxies),
-      key("new_buckets_in", GODWIT_FIELD(gateway.new_buckets_in),
-          "the group whose top-level folders are buckets, and in which new buckets are created "
-          "(default: only configured buckets exist)"),
+      {{"new_buckets_in", "text, or list of texts", "",
+        "the group whose top-level folders are buckets, and in which new buckets are created; "
+        "further groups are [locations](../guides/data-residency.md) that clients can choose "
+        "(default: only configured buckets exist)"},
+       read_bucket_groups},
       key("keys_in", GODWIT_FIELD(gateway.keys_in),
           "the group that stores the access keys of `godwit key create` (default: the only group "
           "with buckets)"),
@@ -364,6 +375,7 @@ Keys<S3Config> s3_keys() {
   add_certificate(keys);
   keys.push_back({.info = {.name = kAccessKeys}});
   keys.push_back({.info = {.name = kBuckets}});
+  keys.push_back({.info = {.name = kWebhooks}});
   return keys;
 }
 
@@ -391,6 +403,15 @@ Keys<objects::BucketLocation> bucket_keys() {
   return {key("group", GODWIT_FIELD(group), "the group that holds the bucket's objects"),
           key("prefix", GODWIT_FIELD(prefix),
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};
+}
+
+Keys<WebhookDraft> webhook_keys() {
+  using T = WebhookDraft;
+  Keys<T> keys;
+  add_secret(keys, "url", GODWIT_FIELD(url),
+             "required; the URL that receives the [events](../guides/s3-events.md) of the buckets "
+             "whose rules name this webhook");
+  return keys;
 }
 
 Keys<identity::Provider> provider_keys() {

@@ -40,6 +40,10 @@ struct GroupDraft {
   std::uint32_t shards = 1;
 };
 
+struct WebhookDraft {
+  std::string url;
+};
+
 /// A [s3.keys.ID] table before `all` is added to each right.
 struct AccessKeyDraft : objects::AccessKey {
   std::vector<std::string> all = {};
@@ -53,6 +57,7 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<AccessKeyDraft> access_key_keys();
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
 [[nodiscard]] Keys<identity::Provider> provider_keys();
+[[nodiscard]] Keys<WebhookDraft> webhook_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();
 [[nodiscard]] Keys<ReplicaTarget> target_keys();
@@ -61,5 +66,6 @@ struct AccessKeyDraft : objects::AccessKey {
 inline constexpr const char* kTargets = "targets";
 inline constexpr const char* kAccessKeys = "keys";
 inline constexpr const char* kBuckets = "buckets";
+inline constexpr const char* kWebhooks = "webhooks";
 
 }  // namespace godwit::config

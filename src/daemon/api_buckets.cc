@@ -72,7 +72,8 @@ Task<Reply> get_bucket(Registry& registry, const Call& call) {
 
 Task<Reply> create_bucket(Registry& registry, const Call& call) {
   const std::string name = field(call, "name");
-  GODWIT_CO_CHECK(to_result(co_await registry.buckets().create(name, call.id)));
+  GODWIT_CO_CHECK(
+      to_result(co_await registry.buckets().create(name, call.id, {}, field(call, "location"))));
   co_return co_await bucket_reply(registry, call, name);
 }
 
@@ -318,8 +319,10 @@ std::vector<Route> bucket_routes() {
               "Deletes the acl, cors, lifecycle, policy or tagging of a bucket", "BucketSettings"),
           change_route("POST", "/buckets/{bucket}/versioning", on_registry<change_versioning>,
                        "Enables or suspends S3 versioning", "BucketSettings", {enabled}),
-          change_route("POST", "/buckets", on_registry<create_bucket>, "Creates a bucket", "Bucket",
-                       {{.name = "name", .required = true, .help = "the bucket's name"}}),
+          change_route(
+              "POST", "/buckets", on_registry<create_bucket>, "Creates a bucket", "Bucket",
+              {{.name = "name", .required = true, .help = "the bucket's name"},
+               {.name = "location", .help = "a group in `new_buckets_in` (default: the first)"}}),
           change_route("POST", "/buckets/{bucket}/quota", on_registry<set_quota>,
                        "Changes the quota of a bucket", "Bucket", quota),
           change_route("POST", "/buckets/{bucket}/import", on_registry<change_import>,

@@ -137,9 +137,11 @@ Result<objects::Object> object_to_read(node::Session& session, const std::string
 }
 
 /// Makes `object` follow the rules of the bucket `name`, if that bucket exists.
-Task<void> apply_bucket(objects::Registry& registry, const std::string& name,
-                        const std::string& request_id, objects::Object& object) {
+Task<void> apply_bucket(objects::Registry& registry, const std::string& group,
+                        const std::string& name, const std::string& request_id,
+                        objects::Object& object) {
   auto found = co_await registry.buckets().find(name, request_id);
+  GODWIT_CO_CHECK(registry.buckets().check_group(name, group));
   // A write to a new top-level folder creates the bucket.
   if (!found && found.error().code == objects::kNoSuchBucket) co_return Result<void>();
   GODWIT_CO_TRY(object.bucket, objects::to_result(std::move(found)));
@@ -148,9 +150,9 @@ Task<void> apply_bucket(objects::Registry& registry, const std::string& name,
 
 /// The key of a write, and the S3 bucket whose rules apply to that key.
 struct WriteAddress {
-  explicit WriteAddress(const Call& call) : key(call.path.at("key")), s3(call.service.s3()) {
-    if (s3 != nullptr)
-      bucket = call.service.config().s3->gateway.bucket_of(call.path.at("group"), key);
+  explicit WriteAddress(const Call& call)
+      : group(call.path.at("group")), key(call.path.at("key")), s3(call.service.s3()) {
+    if (s3 != nullptr) bucket = call.service.config().s3->gateway.bucket_of(group, key);
   }
 
   /// Runs on the group's thread, which a group with buckets shares with the gateway.
@@ -159,10 +161,11 @@ struct WriteAddress {
                   object_to_read(session, key,
                                  {.timeout = options.timeout, .request_id = options.request_id}));
     if (bucket.empty()) co_return object;
-    GODWIT_CO_CHECK(co_await s3->call(apply_bucket, bucket, options.request_id, object));
+    GODWIT_CO_CHECK(co_await s3->call(apply_bucket, group, bucket, options.request_id, object));
     co_return object;
   }
 
+  std::string group;
   std::string key;
   S3Endpoint* s3;
   std::string bucket;  ///< empty if no bucket can contain the key

@@ -39,11 +39,13 @@ Result<RestoreOptions> restore_options(const Call& call) {
   return options;
 }
 
-Task<std::optional<objects::Bucket>> find_encrypting(objects::Registry& registry, const Call& call,
-                                                     const std::string& key) {
+Task<std::optional<objects::Bucket>> find_restored_bucket(objects::Registry& registry,
+                                                          const Call& call,
+                                                          const std::string& key) {
   const std::string name = registry.config().bucket_of(call.path.at("group"), key);
   GODWIT_CO_TRY(const auto settings, to_result(co_await registry.buckets().settings(name)));
-  if (!settings || !settings->encrypts) co_return std::nullopt;
+  GODWIT_CO_CHECK(registry.buckets().check_group(name, call.path.at("group")));
+  if (!settings || !(settings->encrypts || settings->notifications)) co_return std::nullopt;
   co_return to_result(co_await registry.buckets().find(name, call.id));
 }
 
@@ -51,9 +53,11 @@ Task<std::optional<objects::Bucket>> find_encrypting(objects::Registry& registry
 template <auto operation>
 Task<RestoreReport> run_restore(node::Session& session, const Call& call,
                                 const RestoreOptions& options) {
-  objects::FindEncrypting find;
+  objects::FindBucket find;
   if (S3Endpoint* const s3 = call.service.s3())
-    find = [s3, &call](const std::string& key) { return s3->call(find_encrypting, call, key); };
+    find = [s3, &call](const std::string& key) {
+      return s3->call(find_restored_bucket, call, key);
+    };
   const Context context = session.streaming_context({}, call.id);
   co_return co_await operation(context, session.group(), session.stores(), options, find);
 }

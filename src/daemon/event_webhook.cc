@@ -1,11 +1,10 @@
 #include "daemon/event_webhook.h"
 
-#include <fmt/format.h>
+#include "http/webhook.h"
 
 namespace godwit::daemon {
 namespace {
 
-constexpr Duration kRequestTimeout = std::chrono::seconds(10);  // per attempt
 constexpr Duration kInitialBackoff = std::chrono::seconds(1);
 constexpr int kMaxAttempts = 6;  // 31 s of backoff in total
 constexpr Duration kIdleWait = std::chrono::seconds(15);
@@ -20,26 +19,11 @@ std::string describe_event(const Json& event) {
   return text;
 }
 
-Task<void> post(const Context& context, http::Transport& transport, const http::Url& url,
-                const std::string& text) {
-  ViewBody body(as_bytes(text));
-  http::Request request{.method = "POST",
-                        .endpoint = url.endpoint,
-                        .target = url.target,
-                        .body = &body,
-                        .body_size = text.size()};
-  request.headers.set("Content-Type", "application/json");
-  const Context attempt = context.with_timeout(kRequestTimeout);
-  GODWIT_CO_TRY(const http::Response response, co_await transport.send(attempt, request));
-  if (response.status / 100 == 2) co_return Result<void>();
-  co_return fail(Code::unavailable, fmt::format("status {}", response.status));
-}
-
 Task<void> post_with_retries(const Context& context, http::Transport& transport,
                              const http::Url& url, const std::string& text) {
   Duration backoff = kInitialBackoff;
   for (int attempt = 1;; ++attempt) {
-    auto posted = co_await post(context, transport, url, text);
+    auto posted = co_await http::post_to_webhook(context, transport, url, text);
     if (posted || attempt == kMaxAttempts) co_return posted;
     GODWIT_CO_CHECK(co_await context.sleep(backoff));
     backoff *= 2;

@@ -261,6 +261,13 @@ void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
     out.value(label("bucket", bucket) + ",direction=\"received\"", double(traffic.received));
     out.value(label("bucket", bucket) + ",direction=\"sent\"", double(traffic.sent));
   }
+  out.begin("godwit_s3_events_waiting", Kind::gauge, "Events that this node has yet to deliver.");
+  for (const auto& [webhook, events] : s3.events)
+    out.value(label("webhook", webhook), double(events.waiting));
+  out.begin("godwit_s3_events_dropped_total", Kind::counter,
+            "Events that were lost because the backlog or a store was full.");
+  for (const auto& [webhook, events] : s3.events)
+    out.value(label("webhook", webhook), double(events.dropped));
   out.begin("godwit_s3_expired_total", Kind::counter,
             "Versions, delete markers and uploads that lifecycle rules expired on this node.");
   for (const auto& [series, count] : s3.expired) {

@@ -48,13 +48,17 @@ Task<Reply> audited(World& world, AccessLog& log, const ApiRequest& request,
   record.object = head.target;
   Result<Reply> reply = co_await std::move(work);
   record.status = reply ? reply->status : status_of(reply.error().code());
+  // Elsewhere, this code means that a store has denied access to the daemon.
+  if (!reply && reply.error().code() == Code::permission_denied) record.status = 403;
   record.duration = world.mono_now() - began;
   log.add(record);
   if (reply) co_return reply;
   const http::Login failed{.result = http::Login::Result::invalid,
                            .reason = reply.error().message()};
   GODWIT_CO_CHECK(co_await request.exchange.log_in(failed));
-  co_return reply;
+  Reply refusal = error_reply(reply.error(), request.id);
+  refusal.status = record.status;
+  co_return refusal;
 }
 
 /// Runs on the gateway's thread.

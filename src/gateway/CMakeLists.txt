@@ -5,7 +5,7 @@ godwit_add_library(gateway
           delete_calls.cc tag_calls.cc upload_calls.cc version_calls.cc version_xml.cc xml.cc
           attribute_calls.cc checksums.cc conditions.cc download.cc encryption_headers.cc form.cc form_upload.cc web_calls.cc
           client_origin.cc forwarded_exchange.cc forwarder.cc import_plan.cc bucket_importer.cc
-          other_shards.cc
+          other_shards.cc notifier.cc
   DEPS base world http store store_s3 transfer group objects identity
   LINK nlohmann_json::nlohmann_json
   TESTS auth_test.cc chunk_decoder_test.cc gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc

@@ -42,6 +42,11 @@ struct RequestMetrics {
   std::map<std::string, DurationHistogram> durations;  ///< by operation
   /// Deletes by lifecycle rules, by bucket and kind.
   std::map<std::pair<std::string, std::string>, std::uint64_t> expired;
+  struct Events {
+    std::uint64_t waiting = 0;
+    std::uint64_t dropped = 0;
+  };
+  std::map<std::string, Events> events;  ///< by webhook
 };
 
 }  // namespace godwit::gateway

@@ -49,6 +49,20 @@ void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
   }
 }
 
+std::string region_of_bucket(const Call& call) {
+  return call.config.region_of(call.buckets.location_of(call.request.bucket).group);
+}
+
+/// Returns the group that CreateBucket names, or "". Clients send their own region by default, so
+/// any name is accepted while there is nothing to choose.
+S3Result<std::string> requested_group(const Config& config, const std::string& xml) {
+  if (config.locations.empty() || xml.empty()) return "";
+  GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, "CreateBucketConfiguration"));
+  GODWIT_CHECK(root.expect("LocationConstraint? Tags{}?"));
+  const std::string location = root.text_of("LocationConstraint");
+  return location == config.region ? "" : location;
+}
+
 }  // namespace
 
 S3Result<PageQuery> page_query_of(const Request& request, std::string_view marker) {
@@ -92,13 +106,12 @@ Reply list_buckets(const Call& call) {
   if (limit < 1 || limit > kMaxBucketsPerPage) {
     co_return refuse(kInvalidArgument, "max-buckets must be from 1 to 10,000");
   }
-  const std::string& region = call.config.region;
-  const bool is_this_region = request.parameter("bucket-region").value_or(region) == region;
   GODWIT_CO_TRY(std::vector<BucketInfo> buckets, co_await call.buckets.all(call.id));
   if (call.shards != nullptr) GODWIT_CO_CHECK(co_await call.shards->add_buckets(buckets));
   std::erase_if(buckets, [&](const BucketInfo& bucket) {
-    return !is_this_region || bucket.name <= query.after ||
-           !bucket.name.starts_with(query.prefix) ||
+    const std::string region = call.config.region_of(bucket.location.group);
+    return request.parameter("bucket-region").value_or(region) != region ||
+           bucket.name <= query.after || !bucket.name.starts_with(query.prefix) ||
            !call.signer.may_somewhere(Right::any, bucket.name);
   });
   XmlWriter xml("ListAllMyBucketsResult");
@@ -112,7 +125,8 @@ Reply list_buckets(const Call& call) {
   xml.open("Buckets");
   for (const BucketInfo& bucket : buckets) {
     xml.open("Bucket").add("Name", bucket.name);
-    xml.add("CreationDate", timestamp(bucket.settings.created)).add("BucketRegion", region).close();
+    xml.add("CreationDate", timestamp(bucket.settings.created));
+    xml.add("BucketRegion", call.config.region_of(bucket.location.group)).close();
   }
   co_return call.xml_response(xml.finish());
 }
@@ -124,15 +138,17 @@ Reply create_bucket(const Call& call) {
     const Action action = iam("PutBucketObjectLockConfiguration");
     GODWIT_CO_CHECK(co_await call.authorize(action, call.request.bucket, ""));
   }
-  // Discard the body, which names a region: a bucket exists in every region that has a replica.
-  GODWIT_CO_CHECK(co_await read_document(call));
+  GODWIT_CO_TRY(const Document body, co_await read_document(call));
+  GODWIT_CO_TRY(const std::string group, requested_group(call.config, body.text));
   // Creating an existing bucket succeeds, as in us-east-1. Some clients do so before each upload,
   // even with a key that may write only below a prefix.
   S3Result<void> created = co_await call.authorize(iam("CreateBucket"), call.request.bucket, "");
   if (created) {
-    created = co_await call.buckets.create(call.request.bucket, call.id, {.has_lock = wants_lock});
+    created =
+        co_await call.buckets.create(call.request.bucket, call.id, {.has_lock = wants_lock}, group);
   } else if (co_await call.bucket()) {
-    created = refuse(kBucketExists, "the bucket already exists");
+    if (group.empty() || group == call.buckets.location_of(call.request.bucket).group)
+      created = refuse(kBucketExists, "the bucket already exists");
   }
   if (!created && created.error().code != kBucketExists) co_return std::unexpected(created.error());
   if (wants_lock) GODWIT_CO_CHECK(created);  // success would claim that an existing bucket has lock
@@ -144,7 +160,7 @@ Reply create_bucket(const Call& call) {
 Reply head_bucket(const Call& call) {
   GODWIT_CO_CHECK(co_await call.bucket());
   http::ServerResponse response = call.response();
-  response.headers.add("x-amz-bucket-region", call.config.region);
+  response.headers.add("x-amz-bucket-region", region_of_bucket(call));
   co_return response;
 }
 
@@ -156,10 +172,12 @@ Reply delete_bucket(const Call& call) {
 }
 
 Reply get_location(const Call& call) {
-  GODWIT_CO_CHECK(co_await call.bucket());
+  const S3Result<Bucket> found = co_await call.bucket();
+  const std::string group = call.buckets.location_of(call.request.bucket).group;
+  if (!call.config.foreign_locations.contains(group)) GODWIT_CO_CHECK(found);
   XmlWriter xml("LocationConstraint");
   // S3 reports us-east-1 as an empty location.
-  if (call.config.region != "us-east-1") xml.text(call.config.region);
+  if (const std::string region = region_of_bucket(call); region != "us-east-1") xml.text(region);
   co_return call.xml_response(xml.finish());
 }
 

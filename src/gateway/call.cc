@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/encryption_headers.h"
+#include "gateway/notifier.h"
 #include "gateway/object_headers.h"
 #include "gateway/other_shards.h"
 #include "objects/tags.h"
@@ -82,6 +83,8 @@ http::ServerResponse Call::upload_response(const std::string& etag,
 S3Task<Bucket> Call::bucket(const std::string& name) const {
   GODWIT_CO_TRY(Bucket found, co_await buckets.find(name, id));
   found.reads.may_be_local = may_be_local;
+  if (found.state->settings->notifications && !request.is_read())
+    found.origin = std::make_shared<EventOrigin>(event_origin_of(*this));
   if (permit) {
     found.context = found.context.with_permit(permit);
     found.reads.preference = ReadPreference::primary;

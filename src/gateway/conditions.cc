@@ -54,7 +54,8 @@ std::string request_token(const Call& call) {
   if (!headers.find("if-match") && !headers.find("if-none-match")) return {};
   if (headers.find("amz-sdk-invocation-id").value_or("").empty()) return {};
   // The other headers distinguish the requests of a client that reuses an ID.
-  std::string text = call.signer.id;
+  // The secret keeps the stored token from confirming a guess of an encrypted body.
+  std::string text = call.signer.id + '\n' + call.signer.secret;
   for (const char* const name :
        {"amz-sdk-invocation-id", "if-match", "if-none-match", "content-length", "content-md5",
         "x-amz-content-sha256", "x-amz-copy-source"}) {

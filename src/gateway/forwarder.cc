@@ -121,7 +121,7 @@ S3Task<std::string> view_of(const Call& call) {
     for (const auto& [name, location] : config.buckets) packer.add(name);
   }
   for (const std::string& name : buckets_in(call.request)) {
-    const BucketLocation location = config.location_of(name);
+    const BucketLocation location = call.buckets.location_of(name);
     pack_into(packer, name, location.group, location.prefix, config.buckets.contains(name));
     GODWIT_CO_TRY(const auto settings, co_await call.buckets.settings(name));
     packer.add(settings ? settings->fields : Fields());
@@ -133,12 +133,14 @@ S3Task<std::string> view_of(const Call& call) {
 /// learn whether a bucket exists, which it does by executing the request.
 const objects::Group* Forwarder::group_of(const Request& request) const {
   const Config& config = registry_.config();
-  const std::string name =
-      request.bucket.empty() ? config.new_buckets_in : config.location_of(request.bucket).group;
+  const std::string name = request.bucket.empty()
+                               ? config.new_buckets_in
+                               : registry_.buckets().location_of(request.bucket).group;
   const auto found = registry_.groups().find(name);
   if (found == registry_.groups().end()) return nullptr;
   for (const std::string& bucket : buckets_in(request)) {
-    if (!registry_.buckets().is_current(bucket) || config.location_of(bucket).group != name)
+    if (!registry_.buckets().is_current(bucket) ||
+        registry_.buckets().location_of(bucket).group != name)
       return nullptr;
   }
   return &found->second;

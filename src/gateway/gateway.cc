@@ -108,6 +108,7 @@ Result<void> Gateway::listen(http::ServerOptions options, const http::ServerFact
                                   [this](http::Exchange& exchange) { return handle(exchange); }));
   registry_.start();
   expiry_.start();
+  notifier_.start();
   set_forwarded_handler(std::bind_front(&Gateway::handle_forwarded, this));
   return {};
 }
@@ -132,6 +133,7 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
   (void)co_await grace_timer.stop();
   registry_.cancel();
   co_await expiry_.join();
+  co_await notifier_.join();
   co_await uploads_.stop();
   co_await registry_.stop();
 }
@@ -400,6 +402,12 @@ void Gateway::log_request(const http::RequestHead& head, const AccessRecord& rec
               {"access_key", record.key},
               {"request_id", record.request_id},
               {"error", cause}});
+}
+
+RequestMetrics Gateway::metrics() const {
+  RequestMetrics all = metrics_;
+  notifier_.count(all);
+  return all;
 }
 
 void Gateway::count(const AccessRecord& record) {

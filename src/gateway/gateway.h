@@ -8,6 +8,7 @@
 #include "gateway/call.h"
 #include "gateway/client_origin.h"
 #include "gateway/forwarder.h"
+#include "gateway/notifier.h"
 #include "gateway/other_shards.h"
 #include "gateway/token_service.h"
 #include "godwit/log.h"
@@ -46,13 +47,14 @@ class Gateway {
   /// Returns the buckets and access keys. Changes apply to subsequent requests.
   [[nodiscard]] Registry& registry() { return registry_; }
   [[nodiscard]] TokenService& token_service() { return token_service_; }
+  [[nodiscard]] Notifier& notifier() { return notifier_; }
   /// Sets a function that is called, on the gateway's executor, after each request.
   void observe(std::function<void(const AccessRecord&)> observer) {
     observer_ = std::move(observer);
   }
   /// Sets the function that decides MinIO's readiness checks, on the gateway's executor.
   void set_readiness(std::function<bool()> is_ready) { is_ready_ = std::move(is_ready); }
-  [[nodiscard]] const RequestMetrics& metrics() const { return metrics_; }
+  [[nodiscard]] RequestMetrics metrics() const;
   /// Stops accepting requests and cancels any that are still running after `grace`.
   [[nodiscard]] asio::awaitable<void> stop(Duration grace);
 
@@ -99,6 +101,7 @@ class Gateway {
   RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
   RequestMetrics metrics_;
   Expiry expiry_{world_, registry_, uploads_, log_, metrics_.expired};
+  Notifier notifier_{registry_};
   std::function<void(const AccessRecord&)> observer_;
   std::function<bool()> is_ready_;
   std::unique_ptr<http::Server> server_;

@@ -31,7 +31,7 @@ struct ForeignSetting {
 constexpr std::array kForeignSettings = std::to_array<ForeignSetting>({
     {"acl", "<URI>", "the grants to groups, such as public access, are dropped"},
     {"encryption", "<Rule", "the other stores need encryption of their own"},
-    {"notification", "<Event>", "godwit sends no bucket notifications"},
+    {"notification", "<Event>", "set the rules again, with godwit's webhooks"},
     {"replication", "<Rule", "the service's rules continue, without godwit's own objects"},
     {"website", "<WebsiteConfiguration", "godwit hosts no websites"},
 });

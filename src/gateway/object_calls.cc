@@ -152,6 +152,20 @@ S3Task<std::string> copy_object(const Call& call, const Object& object) {
   co_return xml.finish();
 }
 
+constexpr std::string_view kReplicationStatus = "x-amz-replication-status";
+
+/// Adds the replication status of `read`. Unknown progress counts as pending.
+asio::awaitable<void> add_replication_status(const Object& object, const group::ReadResult& read,
+                                             http::Headers& headers) {
+  const group::LocalView& view = object.bucket.group->local_view();
+  if (!view.has_several_stores()) co_return;
+  Result<bool> is_complete = view.is_all_replicated();
+  if (!*is_complete)
+    is_complete =
+        co_await view.is_replicated(object.key, read.version.time, read.object.info.label);
+  headers.add(kReplicationStatus, is_complete.value_or(false) ? "COMPLETED" : "PENDING");
+}
+
 }  // namespace
 
 Reply get_object(const Call& call) {
@@ -191,6 +205,7 @@ Reply get_object(const Call& call) {
   http::ServerResponse response = call.response(conditions == ConditionResult::met ? 200 : 304);
   add_object_headers(got.info, request, response.headers);
   if (conditions == ConditionResult::not_modified) co_return response;
+  co_await add_replication_status(object, *found, response.headers);
   Bytes size = got.info.size;
   if (part > 0) {
     GODWIT_CO_TRY(const ByteRange range, range_of_part(got.info, part));

@@ -7,6 +7,7 @@
 #include "gateway/attribute_calls.h"
 #include "gateway/call.h"
 #include "gateway/encryption_headers.h"
+#include "gateway/notifier.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
 #include "gateway/web_calls.h"
@@ -67,6 +68,10 @@ constexpr std::array kRoutes = std::to_array<Route>({
      setting_call<kEncryptionSetting>},
     {"DeleteBucketEncryption", "DELETE", Level::bucket, "encryption",
      iam("PutEncryptionConfiguration"), setting_call<kEncryptionSetting>},
+    {"PutBucketNotificationConfiguration", "PUT", Level::bucket, "notification",
+     iam("PutBucketNotification"), put_notifications},
+    {"GetBucketNotificationConfiguration", "GET", Level::bucket, "notification",
+     iam("GetBucketNotification"), get_notifications},
     {"PutBucketAcl", "PUT", Level::bucket, "acl", iam("PutBucketAcl"), put_bucket_acl},
     {"GetBucketAcl", "GET", Level::bucket, "acl", iam("GetBucketAcl"), get_bucket_acl},
     {"PutObjectAcl", "PUT", Level::object, "acl", iam("PutObjectAcl"), put_object_acl, "versionId"},

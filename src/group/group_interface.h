@@ -9,6 +9,7 @@
 #include "godwit/replicated_store.h"
 #include "group/events.h"
 #include "group/local_view.h"
+#include "group/outbox.h"
 #include "group/record_journal.h"
 #include "group/request_channel.h"
 #include "replica/types.h"
@@ -73,6 +74,8 @@ class GroupInterface {
   [[nodiscard]] virtual LocalView& local_view() = 0;
   /// Returns the channel to the primary's node, or null if the group has no primary.
   [[nodiscard]] virtual RequestChannel* requests() { return nullptr; }
+  /// Returns the queue of notifications, or null if the group has no primary.
+  [[nodiscard]] virtual Outbox* outbox() { return nullptr; }
   /// Returns the group's status. ReplicatedStore later adds its event handler counters.
   [[nodiscard]] virtual GroupStatus status() const = 0;
   [[nodiscard]] virtual ReplicationMetrics metrics() const = 0;

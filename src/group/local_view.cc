@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "group/replica_set.h"
+#include "replica/version_key.h"
 
 namespace godwit::group {
 namespace {
@@ -94,6 +95,33 @@ Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) 
     GODWIT_CO_CHECK(co_await source->replica->drain(context));
   co_return co_await source->replica->usage(context, prefix);
 }
+
+bool LocalView::is_all_replicated() const {
+  const replica::Replica& home = *replicas_.home().replica;
+  const catalog::ReplicaState& own = home.self();
+  if (!has_primary() || home.is_target() || !own.is_complete) return false;
+  return std::ranges::all_of(replicas_.peers(), [&own](const replica::Peer* peer) {
+    const catalog::VersionVector& clock = peer->self().clock;
+    return clock.of(own.id) >= own.counter && clock.covers(own.seen_in_records);
+  });
+}
+
+Task<bool> LocalView::is_replicated(const std::string& key, HybridTime time,
+                                    const std::string& label) const {
+  const replica::Replica& home = *replicas_.home().replica;
+  GODWIT_CO_TRY(catalog::KeyState row, co_await home.committed_state(key));
+  std::erase_if(row.record.versions, [time](const auto& version) { return version.time != time; });
+  if (row.record.versions.empty() && !label.empty()) {
+    const std::string older = replica::version_key(key, replica::Label::parse(label).id);
+    GODWIT_CO_TRY(row, co_await home.committed_state(older));
+  }
+  if (row.record.versions.empty()) co_return false;
+  co_return std::ranges::all_of(replicas_.peers(), [&](const replica::Peer* peer) {
+    return peer == &home || peer->self().clock.covers(row.record.versions.front().dot);
+  });
+}
+
+bool LocalView::has_several_stores() const { return replicas_.size() > 1; }
 
 bool LocalView::has_primary() const { return replicas_.roles().has_primary; }
 

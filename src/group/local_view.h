@@ -48,6 +48,13 @@ class LocalView {
   /// Returns the history of `key`. See replica::History::versions_of.
   [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
                                                              const std::string& key) const;
+  /// Returns true if this node has the primary, and all stores are known to hold all its writes.
+  [[nodiscard]] bool is_all_replicated() const;
+  /// Returns true if all stores are known to hold the version of `key` that was written at `time`.
+  /// `label` is the version's label, or "".
+  [[nodiscard]] Task<bool> is_replicated(const std::string& key, HybridTime time,
+                                         const std::string& label) const;
+  [[nodiscard]] bool has_several_stores() const;
   [[nodiscard]] bool has_primary() const;
   /// Returns true if one node orders all writes, so that the group supports conditional writes.
   [[nodiscard]] bool has_single_writer() const;

@@ -5,6 +5,7 @@
 #include <utility>
 #include "replica/system_record.h"
 #include "store/objects.h"
+#include "transfer/attributes.h"
 
 namespace godwit::node {
 namespace {
@@ -91,7 +92,10 @@ Result<Handle<Listing>> open_listing(Session& session, const ListRange& range,
 Task<std::vector<ListEntry>> next_page(Session& session, const Handle<Listing>& listing,
                                        const ReadOptions& options) {
   const Context context = session.context(options.timeout, options.request_id);
-  co_return co_await listing->next(context);
+  GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
+  for (ListEntry& entry : page)
+    entry.etag.resize(std::min(entry.etag.size(), entry.etag.find(transfer::kBeforeEnvelope)));
+  co_return page;
 }
 
 Task<std::vector<ListEntry>> list_objects(Session& session, const ListRange& range,

@@ -112,7 +112,8 @@ Result<void> check_quorums(const ReplicationConfig& config) {
   return invalid_config(
       fmt::format("write_quorum {} and read_quorum {} of {} stores: a read may miss a write",
                   quorums.write, quorums.read, stores),
-      "make their sum exceed the number of stores, or set allow_weak_quorum");
+      "make their sum exceed the number of stores, or use multi_primary (in the library, you can "
+      "also set allow_weak_quorum)");
 }
 
 /// Validates the URL of the node that serves a remote store.

@@ -12,6 +12,7 @@
 #include "objects/cors.h"
 #include "objects/encryption.h"
 #include "objects/lifecycle.h"
+#include "objects/notifications.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
 #include "replica/bucket_record.h"
@@ -83,6 +84,9 @@ void BucketSettings::load_access(const std::string& bucket, const std::string& c
   if (auto parsed = CorsRules::parse(value(kCorsSetting.field))) {
     cors = std::make_shared<CorsRules>(*std::move(parsed));
   }
+  if (auto parsed = Notifications::parse(value(kNotificationSetting.field), bucket)) {
+    notifications = std::make_shared<Notifications>(*std::move(parsed));
+  }
   limits = access_limits_in(fields);
   if (auto parsed = BucketPolicy::parse(verified(kPolicySetting.field), bucket)) {
     if (limits.ignores_public_policy && parsed->is_public()) parsed->revoke_from_everyone();
@@ -114,6 +118,12 @@ Task<Receipt> Bucket::apply(const Context& call, const std::string& key,
                             replica::Operation operation, WriteOptions options) const {
   options.bucket = name;
   options.incarnation = incarnation;
+  const bool is_watched = state && state->settings && state->settings->notifications;
+  if (is_watched && catalog::kind_of(key).is_user_data && key != prefix &&
+      replica::is_any<replica::Put, replica::Delete, replica::DeleteVersion>(operation)) {
+    options.subscriptions = state->settings->notifications->subscriptions(
+        key.substr(prefix.size()), origin ? *origin : EventOrigin());
+  }
   Result<Receipt> written = co_await group->apply(call, key, std::move(operation), options);
   if (!written && state && replica::is_bucket_gone(written.error())) state->is_outdated = true;
   co_return written;

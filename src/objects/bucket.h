@@ -12,7 +12,9 @@
 
 namespace godwit::objects {
 
+struct EventOrigin;
 struct Lifecycle;
+struct Notifications;
 
 /// Limits on the current objects of a bucket. 0 means no limit.
 struct Quota {
@@ -57,6 +59,7 @@ struct BucketSettings {
   Fields fields;                               ///< the whole record
   bool encrypts = false;                       ///< new objects get SSE-S3 by default
   std::shared_ptr<const CorsRules> cors = {};
+  std::shared_ptr<const Notifications> notifications = {};
   std::shared_ptr<const BucketPolicy> policy = {};
   bool is_policy_unreadable = false;  ///< the policy is malformed or not authentic, and denies all
   Acl acl = Acl::owner_only;
@@ -112,11 +115,12 @@ struct Bucket {
   std::string incarnation = {};
   DataKeys* data_keys = nullptr;  ///< null without a cluster secret
   Encryption encryption = {};
+  bool encrypts_by_default = false;                ///< as of the start of the request
+  std::shared_ptr<const EventOrigin> origin = {};  ///< null for godwit's own writes
 
   /// Returns true if the request's new object must be encrypted (encryption.h).
   [[nodiscard]] bool encrypts() const {
-    return encryption.customer_key || encryption.is_requested ||
-           (state && state->settings && state->settings->encrypts);
+    return encryption.customer_key || encryption.is_requested || encrypts_by_default;
   }
 
   /// Executes `operation` on `key`, which includes the prefix, if this bucket still exists.

@@ -67,6 +67,7 @@ Buckets::Buckets(World& world, const Config& config, const Groups& groups)
     : world_(world), config_(config), groups_(groups) {
   for (const auto& [name, group] : groups)
     records_.try_emplace(name, group, std::string(replica::kBucketFolder));
+  if (groups.contains(config.new_buckets_in)) home_ = &records_.at(config.new_buckets_in);
 }
 
 asio::awaitable<void> Buckets::run() {
@@ -79,6 +80,13 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
                                   const std::string& request_id) const {
   const auto found = groups_.find(location.group);
   if (found == groups_.end()) {
+    if (config_.foreign_locations.contains(location.group)) {
+      return refuse(
+          {400, "IllegalLocationConstraintException"},
+          fmt::format(
+              "this node has no store in the location '{}': use the endpoint of a node there",
+              location.group));
+    }
     return refuse(kUnavailable, fmt::format("the group '{}' is unavailable: see the server's log",
                                             location.group));
   }
@@ -110,19 +118,20 @@ std::shared_ptr<BucketState> Buckets::state_of(const std::string& name) {
 Result<std::shared_ptr<BucketState>> Buckets::current_state(const std::string& name,
                                                             const RecordFolder& records) {
   std::shared_ptr<BucketState> state = state_of(name);
-  if (state->settings && state->generation == records.generation()) return state;
+  if (state->settings && state->generation == generation()) return state;
   GODWIT_TRY(BucketInfo described, describe(name));
   state->settings = std::make_shared<BucketSettings>(std::move(described.settings));
-  state->generation = records.generation();
+  state->generation = generation();
   if (records.values().contains(name)) state->exists_until = {};
   return state;
 }
 
 Result<BucketInfo> Buckets::describe(const std::string& name) const {
-  BucketInfo info{.name = name,
-                  .location = config_.location_of(name),
-                  .is_configured = config_.buckets.contains(name)};
-  const auto records = records_.find(info.location.group);
+  BucketInfo info{
+      .name = name, .location = location_of(name), .is_configured = config_.buckets.contains(name)};
+  auto records = records_.find(info.location.group);
+  // Outside a bucket's location, only the pointer tells when the bucket was created.
+  if (records == records_.end()) records = records_.find(config_.location_of(name).group);
   if (records == records_.end()) return info;
   const RecordFolder::Values& values = records->second.values();
   if (const auto record = values.find(name); record != values.end()) {
@@ -169,8 +178,11 @@ S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request
   RecordFolder& records = records_.at(location.group);
   if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
   const bool is_configured = config_.buckets.contains(name);
-  if (!is_configured) GODWIT_CO_CHECK(co_await check_exists(name, bucket, records));
+  if (!is_configured && pointer_of(name).empty())
+    GODWIT_CO_CHECK(co_await check_exists(name, bucket, records));
+  if (!pointer_of(name).empty()) co_return co_await follow_pointer(name, request_id);
   GODWIT_CO_TRY(bucket.state, current_state(name, records));
+  bucket.encrypts_by_default = bucket.state->settings->encrypts;
   if (is_configured) co_return bucket;
   const Fields& fields = bucket.state->settings->fields;
   bucket.name = name;
@@ -180,7 +192,9 @@ S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request
 }
 
 S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings(const std::string& name) {
-  const auto found = records_.find(config_.location_of(name).group);
+  if (home_ != nullptr && !home_->is_loaded() && !name.empty() && !config_.buckets.contains(name))
+    GODWIT_CO_CHECK(co_await home_->wait_until_loaded());
+  const auto found = records_.find(location_of(name).group);
   if (found == records_.end() || name.empty()) co_return nullptr;
   RecordFolder& records = found->second;
   if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
@@ -244,7 +258,7 @@ std::map<std::string, std::string> Buckets::documents_in(const std::string& grou
   for (const auto& [name, record] : records_.at(group).values()) {
     std::string document = std::move(decode_fields(record).value_or(Fields())[setting.field]);
     // The config may have moved the bucket to another group.
-    if (document.empty() || config_.location_of(name).group != group) continue;
+    if (document.empty() || location_of(name).group != group) continue;
     documents.emplace(name, std::move(document));
   }
   return documents;
@@ -254,7 +268,7 @@ std::map<std::string, Fields> Buckets::records() const {
   std::map<std::string, Fields> all;
   for (const auto& [group, folder] : records_) {
     for (const auto& [name, record] : folder.values()) {
-      if (config_.location_of(name).group != group) continue;
+      if (location_of(name).group != group) continue;
       all[name] = decode_fields(record).value_or(Fields());
     }
   }
@@ -262,7 +276,7 @@ std::map<std::string, Fields> Buckets::records() const {
 }
 
 bool Buckets::is_recent(const std::string& name) const {
-  const auto found = records_.find(config_.location_of(name).group);
+  const auto found = records_.find(location_of(name).group);
   return found != records_.end() && found->second.is_recent();
 }
 
@@ -281,8 +295,8 @@ void Buckets::invalidate() {
   for (auto& [name, state] : states_) state->generation = std::numeric_limits<std::uint64_t>::max();
 }
 
-S3Task<void> Buckets::create(const std::string& name, const std::string& request_id,
-                             replica::CreateBucket request) {
+S3Task<void> Buckets::create_at_home(const std::string& name, const std::string& request_id,
+                                     replica::CreateBucket request) {
   if (const Result<void> valid = check_new_bucket_name(name); !valid) {
     // Some clients create the bucket before each upload, even if it is another tool's folder.
     if (co_await find(name, request_id)) co_return bucket_exists(name);
@@ -321,13 +335,14 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
   co_return S3Result<void>();
 }
 
-S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id,
-                             replica::DeleteBucket request) {
+S3Task<void> Buckets::remove_from_group(const std::string& name, const std::string& request_id,
+                                        replica::DeleteBucket request) {
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
   GODWIT_CO_TRY(Bucket bucket, co_await find(name, request_id));
-  bucket.reads = groups_.at(config_.new_buckets_in).latest_reads();
+  const std::string group = location_of(name).group;
+  bucket.reads = groups_.at(group).latest_reads();
   // A primary checks again. This check spares the uploads of a bucket that must stay.
   GODWIT_CO_CHECK(co_await check_deletable(bucket, request));
   // The next owner of the name must not find these uploads. The sweep deletes their parts.
@@ -337,7 +352,7 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
     GODWIT_CO_CHECK(co_await table.remove(replica::upload_record_key(upload.id)));
   }
   const Context context = bucket.operation_context();
-  RecordFolder& records = records_.at(config_.new_buckets_in);
+  RecordFolder& records = records_.at(group);
   if (bucket.has_primary) {
     auto deleted = co_await bucket.apply(context, bucket.prefix, request, {});
     if (!deleted && replica::is_about_settings(deleted.error())) co_return needs_owner();
@@ -357,7 +372,7 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
 
 S3Task<void> Buckets::edit(const std::string& name, const std::string& request_id, Edit change) {
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
-  RecordFolder& records = records_.at(config_.location_of(name).group);
+  RecordFolder& records = records_.at(location_of(name).group);
   const WriteOptions options{.bucket = bucket.name, .incarnation = bucket.incarnation};
   const Result<void> edited = co_await records.update(name, field_edit(std::move(change)), options);
   if (!edited && replica::is_bucket_gone(edited.error())) bucket.state->is_outdated = true;
@@ -401,7 +416,7 @@ S3Task<void> Buckets::set(const std::string& name, const std::string& request_id
 S3Task<void> Buckets::set_quota(const std::string& name, const std::string& request_id,
                                 std::optional<std::uint64_t> max_objects,
                                 std::optional<Bytes> max_bytes) {
-  if (std::ranges::count(config_.location_of(name).prefix, '/') > 1) {
+  if (std::ranges::count(location_of(name).prefix, '/') > 1) {
     co_return refuse(kInvalidArgument, "a bucket with a nested prefix cannot have a quota");
   }
   co_return co_await edit(name, request_id, [&](Fields& fields) {

@@ -27,6 +27,9 @@ struct BucketInfo {
 /// to a deleted bucket (primary/bucket_guard.h). In other groups, a write that races with the
 /// deletion makes the bucket exist again, and so is never hidden.
 ///
+/// A bucket with a location is such a folder in another group. Its record in `new_buckets_in`, the
+/// pointer, reserves the name. The pointer is written last and deleted last (decision 73).
+///
 /// Errors of all calls: 503 if the bucket's group is not open; those of the group.
 /// Thread safety: event loop thread only.
 class Buckets {
@@ -41,6 +44,11 @@ class Buckets {
 
   /// Resolves a bucket name, usually without I/O. Errors: NoSuchBucket.
   [[nodiscard]] S3Task<Bucket> find(const std::string& name, const std::string& request_id);
+  /// Returns where a bucket is or would be, according to this node's copy of the records.
+  [[nodiscard]] BucketLocation location_of(const std::string& name) const;
+  /// Checks that S3 clients would see a write to the folder of the bucket `name` in `group`.
+  /// Errors: invalid_argument.
+  [[nodiscard]] Result<void> check_group(const std::string& name, const std::string& group) const;
   /// Returns this node's copy of a bucket's settings, or null if the bucket has no record or its
   /// group is not open. Waits for the first copy, and does no other I/O.
   [[nodiscard]] S3Task<std::shared_ptr<const BucketSettings>> settings(const std::string& name);
@@ -76,8 +84,10 @@ class Buckets {
 
   /// Creates a bucket. Errors: InvalidBucketName; BucketAlreadyOwnedByYou; AccessDenied without
   /// `new_buckets_in`; NotImplemented for object lock in a group without a primary.
+  /// With a `group`: InvalidLocationConstraint; BucketAlreadyExists if another group has the
+  /// bucket.
   [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id,
-                                    replica::CreateBucket request = {});
+                                    replica::CreateBucket request = {}, std::string group = {});
 
   /// Deletes a bucket and its settings. Errors: NoSuchBucket; BucketNotEmpty; AccessDenied for a
   /// configured bucket, or as `request` demands.
@@ -99,6 +109,19 @@ class Buckets {
                                        std::optional<Bytes> max_bytes);
 
  private:
+  [[nodiscard]] S3Task<void> create_at_home(const std::string& name, const std::string& request_id,
+                                            replica::CreateBucket request);
+  [[nodiscard]] S3Task<void> remove_from_group(const std::string& name,
+                                               const std::string& request_id,
+                                               replica::DeleteBucket request);
+  [[nodiscard]] std::string pointer_of(const std::string& name) const;
+  [[nodiscard]] S3Task<Bucket> follow_pointer(const std::string& name,
+                                              const std::string& request_id);
+  [[nodiscard]] S3Task<void> drop_dangling_pointer(const std::string& name,
+                                                   const std::string& request_id, bool is_deleted);
+  [[nodiscard]] S3Task<std::string> prepare_in(const std::string& group, const std::string& name,
+                                               const std::string& request_id,
+                                               const replica::CreateBucket& request);
   [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,
                                          const std::string& request_id) const;
   [[nodiscard]] S3Task<void> check_exists(const std::string& name, const Bucket& bucket,
@@ -114,6 +137,7 @@ class Buckets {
   const Groups& groups_;
   std::map<std::string, RecordFolder> records_;                 ///< by group
   std::map<std::string, std::shared_ptr<BucketState>> states_;  ///< of the buckets that were found
+  RecordFolder* home_ = nullptr;  ///< of `new_buckets_in`, if that group is open
   bool requires_imports_ = false;
   ConditionVariable import_wanted_;
 };

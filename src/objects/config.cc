@@ -113,7 +113,7 @@ std::vector<AccessKey> without_new_rights(const std::vector<AccessKey>& current,
 }
 
 bool Config::uses(const std::string& group) const {
-  return group == new_buckets_in || group == keys_in ||
+  return group == new_buckets_in || group == keys_in || locations.contains(group) ||
          std::ranges::any_of(buckets,
                              [&](const auto& entry) { return entry.second.group == group; });
 }
@@ -125,7 +125,7 @@ BucketLocation Config::location_of(const std::string& bucket) const {
 }
 
 std::string Config::bucket_of(const std::string& group, std::string_view key) const {
-  if (group == new_buckets_in) {
+  if (group == new_buckets_in || locations.contains(group)) {
     const std::string folder(bucket_part(key));
     return key.contains('/') && check_bucket_name(folder) && !buckets.contains(folder) ? folder
                                                                                        : "";

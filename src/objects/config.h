@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -69,10 +70,19 @@ struct Config {
   std::string cluster_secret = {};  ///< never printed; empty disables run-time access keys
   bool signature_v2 = false;        ///< accept Signature Version 2 in the Authorization header
   std::vector<std::string> trusted_proxies = {};  ///< addresses and ranges; see `Network`
+  std::set<std::string> locations = {};           ///< the other groups that CreateBucket can name
+  std::set<std::string> foreign_locations = {};   ///< those in which this node has no store
+  std::map<std::string, std::string> webhooks = {};  ///< URLs by name; never printed
+  std::string ca_file = {};                          ///< for the webhooks
 
   /// Returns true if `group` holds buckets or access keys.
   [[nodiscard]] bool uses(const std::string& group) const;
-  /// Returns where a bucket is or would be. The group is empty if the bucket cannot exist.
+  /// Returns the region that clients see for the buckets of `group`.
+  [[nodiscard]] std::string region_of(const std::string& group) const {
+    return locations.contains(group) ? group : region;
+  }
+  /// Returns where a bucket's record is or would be; see also Buckets::location_of. The group is
+  /// empty if the bucket cannot exist.
   [[nodiscard]] BucketLocation location_of(const std::string& bucket) const;
   /// Returns the name of the innermost bucket that would contain a group's key, or "".
   [[nodiscard]] std::string bucket_of(const std::string& group, std::string_view key) const;

@@ -80,7 +80,7 @@ void DataKeys::count_records(const std::string& secrets, SecretUse& use) const {
 
 Task<std::uint64_t> DataKeys::reencrypt(LostAcls lost) {
   GODWIT_CO_CHECK(co_await records_.refresh());
-  // A failover of an async group can have lost the record of a key that objects use.
+  // A forced failover can have lost the record of a key that objects use.
   const std::vector<std::string> secrets = split_secrets(secrets_);
   for (const std::string& secret : std::span(secrets).subspan(1)) {
     const coding::MasterKey key = data_key_of(secret);

@@ -74,6 +74,8 @@ asio::awaitable<void> Expiry::run_rules(std::string group_name) {
         if (!begun) end_pass(group, name, schedule, begun);
       }
       if (!schedule.pass) continue;
+      // Updates the pass's notification rules. The step reports a group that is unavailable.
+      std::ignore = co_await registry_.buckets().settings(name);
       co_await schedule.pass->step();
       if (schedule.pass->is_done()) end_pass(group, name, schedule, schedule.pass->result());
       is_busy = is_busy || schedule.pass.has_value();

@@ -10,6 +10,7 @@
 #include "objects/data_keys.h"
 #include "objects/encryption.h"
 #include "objects/lifecycle.h"
+#include "objects/notifications.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
 #include "objects/tags.h"
@@ -55,10 +56,11 @@ void add_bucket_to(Inventory& inventory, const std::string& name, const std::str
   std::vector<std::string>& settings = inventory.buckets[name];
   const auto parsed = BucketSettings::parse(record);
   if (!parsed) return;
+  if (parsed->fields.contains(replica::kPointerField)) settings.emplace_back("in another group");
   if (parsed->quota != Quota()) settings.emplace_back("quota");
   for (const BucketSetting& setting :
        {kAclSetting, kCorsSetting, kLifecycle, kPolicySetting, kBucketTags, kAccessBlockSetting,
-        kOwnershipSetting, kEncryptionSetting}) {
+        kOwnershipSetting, kEncryptionSetting, kNotificationSetting}) {
     const char* const field = setting.field;
     const auto value = parsed->fields.find(field);
     if (value == parsed->fields.end()) continue;

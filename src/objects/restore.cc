@@ -148,7 +148,7 @@ class Restore {
  public:
   /// All arguments must outlive this object.
   Restore(const Context& context, GroupInterface& group, group::Group& stores,
-          const RestoreOptions& options, FindEncrypting find)
+          const RestoreOptions& options, FindBucket find)
       : context_(context),
         group_(group),
         stores_(stores),
@@ -357,8 +357,14 @@ class Restore {
 
   Task<void> write(const RestoreStep& step) {
     WriteOptions write_options{.expected = precondition_};
+    Object object{whole_group_, step.key};
+    if (find_) {
+      GODWIT_CO_TRY(const std::optional<Bucket> bucket, co_await find_(step.key));
+      if (bucket) object.bucket = *bucket;
+    }
     if (!step.version) {
-      GODWIT_CO_CHECK(co_await group_.remove(context_, step.key, write_options));
+      GODWIT_CO_CHECK(
+          co_await object.bucket.apply(context_, step.key, replica::Delete(), write_options));
       co_return Result<void>();
     }
     if (!step.version->replaced) {
@@ -378,15 +384,11 @@ class Restore {
     // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
-    if (find_ && envelope_in(write_options.metadata).empty()) {
-      GODWIT_CO_TRY(const std::optional<Bucket> bucket, co_await find_(step.key));
-      if (bucket) {
-        const Object object{*bucket, step.key};
-        GODWIT_CO_CHECK(to_result(co_await object.put(context_, body, write_options)));
-        co_return Result<void>();
-      }
+    if (object.bucket.encrypts() && envelope_in(write_options.metadata).empty()) {
+      GODWIT_CO_CHECK(to_result(co_await object.put(context_, body, write_options)));
+    } else {
+      GODWIT_CO_CHECK(co_await object.bucket.put(context_, step.key, body, write_options));
     }
-    GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, write_options));
     co_return Result<void>();
   }
 
@@ -399,7 +401,7 @@ class Restore {
                             .reads = {.preference = ReadPreference::primary},
                             .has_primary = stores_.replicas().roles().has_primary};
   const RestoreOptions& options_;
-  FindEncrypting find_;
+  FindBucket find_;
   RestoreReport report_;
   std::optional<Expected> precondition_;  ///< of every write
   std::size_t rows_ = 0;                  ///< catalog rows read by this call
@@ -422,7 +424,7 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
 }
 
 Task<RestoreReport> restore(const Context& context, GroupInterface& group, group::Group& stores,
-                            const RestoreOptions& options, FindEncrypting find) {
+                            const RestoreOptions& options, FindBucket find) {
   const Member& home = stores.replicas().home();
   GODWIT_CO_TRY(const auto horizon,
                 co_await home.replica->history().horizon(options.key, options.is_prefix));
@@ -448,7 +450,7 @@ Task<DeletedPage> list_deleted(const Context& context, const group::Group& store
 }
 
 Task<RestoreReport> undelete(const Context& context, GroupInterface& group, group::Group& stores,
-                             const RestoreOptions& options, FindEncrypting find) {
+                             const RestoreOptions& options, FindBucket find) {
   GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
   Restore restore(context, group, stores, options, std::move(find));
   co_return co_await restore.undelete();

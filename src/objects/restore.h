@@ -11,8 +11,9 @@
 /// ReplicatedStore::restore. Thread safety: event loop thread only.
 namespace godwit::objects {
 
-/// Returns the S3 bucket that contains a key, if that bucket has default encryption.
-using FindEncrypting = std::function<Task<std::optional<Bucket>>(const std::string& key)>;
+/// Returns the S3 bucket that contains a key, if that bucket has default encryption or
+/// notifications.
+using FindBucket = std::function<Task<std::optional<Bucket>>(const std::string& key)>;
 
 /// Returns the element of `versions` that was current at `time`, or null if none was. No I/O.
 [[nodiscard]] const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions,
@@ -21,7 +22,7 @@ using FindEncrypting = std::function<Task<std::optional<Bucket>>(const std::stri
 /// keeps its key. Other versions are encrypted if `find` returns a bucket.
 [[nodiscard]] Task<RestoreReport> restore(const Context& context, group::GroupInterface& group,
                                           group::Group& stores, const RestoreOptions& options,
-                                          FindEncrypting find = {});
+                                          FindBucket find = {});
 
 /// Returns the key of the object that holds the older version `id` of `key`.
 /// Errors: invalid_argument.
@@ -47,6 +48,6 @@ struct DeletedPage {
 /// or of those deleted since `options.at`. Never overwrites an object. Otherwise like `restore`.
 [[nodiscard]] Task<RestoreReport> undelete(const Context& context, group::GroupInterface& group,
                                            group::Group& stores, const RestoreOptions& options,
-                                           FindEncrypting find = {});
+                                           FindBucket find = {});
 
 }  // namespace godwit::objects

@@ -29,9 +29,12 @@ constexpr Duration kMaxReleaseDelay = std::chrono::seconds(30);
 
 std::unexpected<S3Error> no_upload() { return refuse(kNoSuchUpload, "there is no such upload"); }
 
+/// Marks the upload of `put_staged`. A client that completed it would bypass the PUT's encryption.
+constexpr const char* kStagedLabel = "staged";
+
 S3Task<UploadRecord> find_upload(const UploadTable& table, const UploadId& upload) {
   GODWIT_CO_TRY(auto record, co_await table.find(upload.id));
-  if (!record || record->key != upload.key) co_return no_upload();
+  if (!record || record->key != upload.key || record->label == kStagedLabel) co_return no_upload();
   co_return *std::move(record);
 }
 
@@ -325,8 +328,7 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
     GODWIT_CO_TRY(const ObjectKey created, co_await ObjectKey::create(bucket));
     record.metadata.user[kEnvelopeMetadata] = created.seal(world_, {}, {}).envelope;
   }
-  GODWIT_CO_CHECK(
-      co_await table.write(replica::upload_record_key(id), replica::encode_upload(record)));
+  GODWIT_CO_CHECK(co_await table.create(id, record));
   co_return id;
 }
 
@@ -442,7 +444,8 @@ S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string pr
   std::vector<UploadId> uploads;
   for (const auto& [key, text] : records) {
     GODWIT_CO_TRY(UploadRecord record, replica::decode_upload(text));
-    if (!record.is_open() || !record.key.starts_with(prefix)) continue;
+    if (!record.is_open() || record.label == kStagedLabel || !record.key.starts_with(prefix))
+      continue;
     uploads.push_back({std::move(record.key), replica::upload_id_in(key), record.changed});
   }
   co_return uploads;
@@ -484,8 +487,9 @@ S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
   const UploadTable table(bucket);
   const std::string id = table.new_id();
   const std::string name = replica::upload_record_key(id);
-  const UploadRecord record{.key = object.key, .changed = bucket.context.world().wall_now()};
-  GODWIT_CO_CHECK(co_await table.write(name, replica::encode_upload(record)));
+  const UploadRecord record{
+      .key = object.key, .changed = bucket.context.world().wall_now(), .label = kStagedLabel};
+  GODWIT_CO_CHECK(co_await table.create(id, record));
   const Result<UploadedPart> part = co_await write_part_data(bucket, id, 1, body);
   S3Result<Receipt> receipt;
   if (part) {

@@ -101,6 +101,16 @@ Task<std::set<std::string>> UploadTable::keys_below(std::string prefix) const {
   }
 }
 
+Task<void> UploadTable::create(const std::string& id, const replica::UploadRecord& record) const {
+  const std::string key = replica::upload_record_key(id);
+  const std::string value = replica::encode_upload(record);
+  const Context context = bucket_.operation_context(value.size());
+  ViewBody bytes(as_bytes(value));
+  const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
+  GODWIT_CO_CHECK(co_await bucket_.put(context, key, body, {}));
+  co_return Result<void>();
+}
+
 Task<void> UploadTable::write(std::string key, std::string value, WriteOptions options,
                               std::function<void(const std::string&)> on_stored) const {
   const Context context = bucket_.operation_context(value.size());

@@ -32,6 +32,8 @@ class UploadTable {
   /// Returns the system records below `prefix`, by key. Costs one listing, and a read for each
   /// record that has not reached this node yet.
   [[nodiscard]] Task<std::map<std::string, std::string>> read_below(std::string prefix) const;
+  /// Writes the record of a new upload. Errors: also those of Bucket::apply.
+  [[nodiscard]] Task<void> create(const std::string& id, const replica::UploadRecord& record) const;
   /// See transfer::Incoming for `on_stored`.
   [[nodiscard]] Task<void> write(std::string key, std::string value, WriteOptions options = {},
                                  std::function<void(const std::string&)> on_stored = {}) const;

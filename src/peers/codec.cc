@@ -81,9 +81,10 @@ GODWIT_MAP(Retention, Retention, (mode, until));
 GODWIT_MAP(ObjectLock, ObjectLock, (retention, legal_hold));
 GODWIT_MAP(replica::DeleteVersion, DeleteVersion, (version, bypasses_governance));
 GODWIT_MAP(replica::SetLock, SetLock, (version, retention, legal_hold, bypasses_governance));
-GODWIT_MAP(replica::CreateBucket, CreateBucket, (has_lock));
+GODWIT_MAP(replica::CreateBucket, CreateBucket, (has_lock, pointer));
 GODWIT_MAP_PART(WriteOptions, WriteOptions,
-                (metadata, expected, mode, priority, lock, attributes, bucket, incarnation),
+                (metadata, expected, mode, priority, lock, attributes, bucket, incarnation,
+                 subscriptions),
                 /*not sent:*/ (region, time, merge, timeout, receipt, request_id));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_local));

@@ -196,7 +196,8 @@ Task<Receipt> BucketGuard::create(const Context& context, Member& primary,
   const std::string policy_key = replica::policy_key(write.key);
   GODWIT_CO_TRY(const Row old_policy, co_await find(context, primary, policy_key));
   std::optional<std::string> policy;
-  if (std::get<replica::CreateBucket>(write.operation).has_lock) {
+  const auto& request = std::get<replica::CreateBucket>(write.operation);
+  if (request.has_lock) {
     policy = replica::VersioningPolicy{.state = replica::Versioning::enabled, .has_lock = true}
                  .to_text();
   }
@@ -209,8 +210,10 @@ Task<Receipt> BucketGuard::create(const Context& context, Member& primary,
   GODWIT_CO_CHECK(co_await confirm(context, primary, policy_key));
 
   const HybridTime now = node_.group.replicas().clock().tick(node_.world.wall_now());
-  GODWIT_CO_CHECK(co_await step(context, primary, write, key,
-                                replica::new_bucket_record(node_.role.epoch(), now)));
+  GODWIT_CO_CHECK(
+      co_await step(context, primary, write, key,
+                    replica::new_bucket_record(node_.role.epoch(), now, request.pointer)));
+  if (!request.pointer.empty()) co_return Receipt();
   Result<Receipt> shown = co_await step(context, primary, write, write.key, std::string());
   if (!shown) co_return with_outcome(std::move(shown), Outcome::applied);
   co_return shown;

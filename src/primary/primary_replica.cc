@@ -67,7 +67,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       monitor_(node_, *lease_, gate_),
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
-      writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, monitor_),
+      writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, outbox_, monitor_),
       reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, members_, local_reads_,
              options_.read_preference),
       tasks_(world.executor()) {

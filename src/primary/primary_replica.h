@@ -72,6 +72,7 @@ class PrimaryReplica final : public group::GroupInterface {
   }
   [[nodiscard]] group::LocalView& local_view() override { return group_->local_view(); }
   [[nodiscard]] RequestForwarder* requests() override { return &requests_; }
+  [[nodiscard]] group::Outbox* outbox() override { return &outbox_; }
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
   [[nodiscard]] Events& events() override { return group_->events(); }
@@ -109,7 +110,6 @@ class PrimaryReplica final : public group::GroupInterface {
   /// Errors: precondition_failed if the node serves the primary, or might be about to.
   [[nodiscard]] Result<void> remove_node(OtherNode& node);
 
-  [[nodiscard]] NodeView node_of(const std::string& store) const { return lease_->node_of(store); }
   /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
   /// an event if no switchover succeeds before `context` ends.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
@@ -160,6 +160,7 @@ class PrimaryReplica final : public group::GroupInterface {
   CommitGate gate_{node_, *lease_, committer_};
   InheritedVersions inherited_{node_, *lease_, takeover_, committer_, gate_};
   Executor executor_{node_, committer_, gate_};
+  PrimaryOutbox outbox_{{node_, *lease_, takeover_, committer_, gate_, inherited_}, executor_};
   Rollback rollback_{node_, *lease_, takeover_, executor_};
   PrimaryMonitor monitor_;
   PrimaryMover mover_;

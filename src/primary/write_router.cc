@@ -142,7 +142,9 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   write.may_miss_versions = takeover_.may_miss_writes();
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();
-  auto written = co_await executor_.execute(context, primary, write);
+  auto executing = write.options.subscriptions.empty() ? executor_.execute(context, primary, write)
+                                                       : outbox_.execute(context, primary, write);
+  auto written = co_await std::move(executing);
   if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
   // A store that refuses parts may still have room for other writes.

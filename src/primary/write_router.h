@@ -4,6 +4,7 @@
 
 #include "primary/executor.h"
 #include "primary/inherited_versions.h"
+#include "primary/primary_outbox.h"
 #include "primary/takeover.h"
 #include "primary/write_forwarder.h"
 
@@ -16,7 +17,7 @@ class WriteRouter {
   /// All arguments must outlive this object.
   WriteRouter(const LocalNode& node, PrimaryLease& lease, PrimaryLocator& locator,
               Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
-              Executor& executor, PrimaryMonitor& monitor)
+              Executor& executor, PrimaryOutbox& outbox, PrimaryMonitor& monitor)
       : node_(node),
         role_(node.role),
         lease_(lease),
@@ -25,6 +26,7 @@ class WriteRouter {
         gate_(gate),
         inherited_(inherited),
         executor_(executor),
+        outbox_(outbox),
         monitor_(monitor) {}
 
   /// Writes to the primary. If the primary fails during the call, retries at the next primary.
@@ -52,6 +54,7 @@ class WriteRouter {
   CommitGate& gate_;
   InheritedVersions& inherited_;
   Executor& executor_;
+  PrimaryOutbox& outbox_;
   PrimaryMonitor& monitor_;
 };
 

@@ -25,12 +25,14 @@ std::string bucket_key(std::string_view name) {
   return fmt::format("{}{}/{}", catalog::kSystemKeys, kBucketFolder, name);
 }
 
-std::string new_bucket_record(std::uint32_t epoch, HybridTime time) {
+std::string new_bucket_record(std::uint32_t epoch, HybridTime time, const std::string& pointer) {
   const auto created = std::chrono::floor<std::chrono::seconds>(time.wall().time_since_epoch());
-  Packer packer;
-  packer.add(std::map<std::string, std::string>{
+  std::map<std::string, std::string> fields{
       {"created", std::to_string(created.count())},
-      {kIncarnationField, fmt::format("{}-{:x}", epoch, time.value)}});
+      {kIncarnationField, fmt::format("{}-{:x}", epoch, time.value)}};
+  if (!pointer.empty()) fields[kPointerField] = pointer;
+  Packer packer;
+  packer.add(fields);
   return packer.take();
 }
 

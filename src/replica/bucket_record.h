@@ -16,11 +16,14 @@ inline constexpr std::string_view kBucketFolder = "buckets";
 /// The field that distinguishes a bucket from earlier and later buckets of the same name. A folder
 /// that no client has created as a bucket has the incarnation "".
 inline constexpr const char* kIncarnationField = "incarnation";
+/// The field, "GROUP/INCARNATION", of a record that stands for a bucket in another group.
+inline constexpr const char* kPointerField = "points_to";
 
 [[nodiscard]] std::string bucket_key(std::string_view name);
 
 /// Returns the record of a bucket that is created at `time` in `epoch`.
-[[nodiscard]] std::string new_bucket_record(std::uint32_t epoch, HybridTime time);
+[[nodiscard]] std::string new_bucket_record(std::uint32_t epoch, HybridTime time,
+                                            const std::string& pointer = {});
 
 [[nodiscard]] std::string incarnation_in(std::string_view record);
 

@@ -46,6 +46,8 @@ struct SetLock {
 /// Errors: precondition_failed if the bucket exists.
 struct CreateBucket {
   bool has_lock = false;  ///< enables versioning and object lock
+  /// If not empty, only reserves the name for a bucket in another group; see kPointerField.
+  std::string pointer = {};
 };
 
 /// Deletes the bucket whose folder is the key, with its settings. Needs a group with a primary.

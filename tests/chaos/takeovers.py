@@ -19,6 +19,7 @@ import urllib.parse
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
 from chaos.cluster import SECRET_KEY
+from chaos.events import check_events
 from chaos.gateway_clients import REFUSALS, field, sign
 from chaos.guarantees import RegisterClient
 from chaos.load import Load, name_of
@@ -30,6 +31,7 @@ from support.minio import Minio
 from support.relay import Relay
 from support.sharded import ShardedGroup
 from support.wait import eventually
+from support.webhook import Webhook, rule, subscribe
 
 SINGLE_NODE_FAULTS = ("kill", "freeze", "terminate", "cut_from_etcd")
 FAULTS = (*SINGLE_NODE_FAULTS, "kill", "freeze", "two_owners", "etcd", "database", "region")
@@ -94,10 +96,13 @@ class TakeoverCluster(ShardedGroup):
         self.relays, self.avoided, self.buckets = {}, (), []
         self.violations, self.events = [], []
         self.is_verbose, self.began = is_verbose, time.monotonic()
+        self.webhook, self.has_events = Webhook(), number % 3 != 0
+        self.webhook.accepts = lambda record: random.random() < 0.9
         super().__init__(
             binary, home, nodes=3, others=("nyc",) if number % 3 == 2 else ("nyc", "sgp"),
             group=f'mode = "{self.mode}"\nfailover_cooldown = "1s"\nmax_failovers_per_day = 1000',
-            extra=f'[s3.keys.key]\nsecret_key = "{SECRET_KEY}"\nall = ["*"]')
+            extra=f'[s3.keys.key]\nsecret_key = "{SECRET_KEY}"\nall = ["*"]\n{self.webhook.section}')
+        self.enter_context(self.webhook)
         self.names = [node.name for node in self.nodes]
         self.store = client_of(self.minio.url, Minio.ACCESS_KEY, Minio.SECRET_KEY)
         # GatewayClient reads these attributes of a Cluster.
@@ -106,7 +111,7 @@ class TakeoverCluster(ShardedGroup):
 
     def __str__(self):
         return (f"{self.mode:9} {len(self.others) + 1} regions {self.round_trip:3} ms"
-                + " versioned" * self.has_versions)
+                + " versioned" * self.has_versions + " events" * self.has_events)
 
     def url_of(self, node, seen_from):
         """Puts a relay between each node of fra and etcd, and between distant regions."""
@@ -129,6 +134,11 @@ class TakeoverCluster(ShardedGroup):
         self.buckets, s3 = self.create_buckets(), self.fra[0].s3()
         for bucket in self.buckets * self.has_versions:
             s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+        for bucket in self.buckets * self.has_events:
+            subscribe(s3, bucket, rule())
+            for client in (node.s3() for node in self.others):
+                wait(lambda: "QueueConfigurations" in
+                     client.get_bucket_notification_configuration(Bucket=bucket))
         return self
 
     def now(self):
@@ -238,6 +248,15 @@ class TakeoverCluster(ShardedGroup):
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(check, itertools.count(), list(load.history)))
 
+    def has_delivered_events(self):
+        keys = []
+        for shard in self.store.list_objects_v2(Bucket=Minio.BUCKET, Prefix=".godwit/shards/",
+                                                Delimiter="/")["CommonPrefixes"]:
+            keys += self.store.list_objects_v2(
+                Bucket=Minio.BUCKET, Prefix=shard["Prefix"] + "system/events/").get("Contents", [])
+        assert not keys, f"undelivered events: {keys}"
+        return True
+
     def run_round(self, seed, fault):
         """Returns a one-line summary. Adds to `violations`."""
         self.began, self.events, rng = time.monotonic(), [], random.Random(seed)
@@ -255,6 +274,11 @@ class TakeoverCluster(ShardedGroup):
             self.log("the group has recovered")
             after = self.epochs()
             self.check_final_values(load)
+            if self.has_events and (self.mode != "async" or after == before):
+                wait(self.has_delivered_events)
+                for key, history in load.history.items():
+                    for problem in check_events(self.webhook.events_of(*key.split("/")), history):
+                        self.violation(f"events: {problem}", history)
             self.check_logs()
         except AssertionError as error:
             self.violation(str(error))

@@ -23,3 +23,4 @@ def test_a_takeover_passes_and_a_lost_write_fails(tool, build, tmp_path, monkeyp
         monkeypatch.setattr(ShardClient, "send", acknowledge_without_writing)
         cluster.run_round(2, "terminate")
         assert any(violation.startswith("G1") for violation in cluster.violations)
+        assert any("is not announced" in violation for violation in cluster.violations)

@@ -1,4 +1,5 @@
 """Server-side encryption: SSE-S3, bucket defaults and SSE-C."""
+import contextlib
 import hashlib
 import json
 import os
@@ -255,3 +256,14 @@ def test_a_target_region_encrypts_and_copies_between_shards(build, tmp_path):
             for node in group.nodes:
                 assert listed(node.s3(), bucket) == {"k": (len(body), etag_of(body))}
                 assert node.s3().get_object(Bucket=bucket, Key="k")["Body"].read() == body
+
+
+def test_clients_cannot_take_over_the_upload_that_stages_a_put(gateway):
+    gateway.start(node=f'cluster_secret = "{"5e" * 32}"\n')
+    headers = {"x-amz-server-side-encryption": "AES256", "Content-Length": str(9 * MIB)}
+    with contextlib.closing(gateway.connect()) as connection:
+        connection.request("PUT", "/bucket/k", b"1", gateway.sign("PUT", "/bucket/k", headers))
+        [record] = eventually(lambda: list(gateway.home.glob("dir/.godwit/system/uploads/*")))
+        assert "Uploads" not in gateway.s3.list_multipart_uploads(Bucket="bucket")
+        with raises_s3_error(404, "NoSuchUpload"):
+            gateway.upload_part({"Bucket": "bucket", "Key": "k", "UploadId": record.name}, 1, b"1")

@@ -379,7 +379,7 @@ def test_people_log_in_to_the_console(node, oidc, page, shards, secret):
     grants = "groups=ada -> console:operate", "groups=rob -> console:read", "sub=kim -> key:app"
     start(node, oidc.section(*grants) + (f'client_secret = "{secret}"\n' if secret else ""), shards)
     page.load("keys")
-    assert not log_in(page, oidc, "eve", "No grant in [identity] matches eve@example.com")
+    assert not log_in(page, oidc, "eve", "no grant in [identity] matches eve@example.com")
     kim = log_in(page, oidc, "kim", "for S3 only")
     page.click("Get credentials for app")
     values = [field.get_property("value")

@@ -20,6 +20,7 @@ endfunction()
 
 godwit_add_fuzz(config config)
 godwit_add_fuzz(encryption gateway)
+godwit_add_fuzz(notifications objects)
 godwit_add_fuzz(frame_index store_coding)
 godwit_add_fuzz(gateway_chunks gateway)
 godwit_add_fuzz(gateway_request gateway)

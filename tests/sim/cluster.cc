@@ -382,6 +382,8 @@ void Cluster::start_gateway(Node& node) {
                              .failures = &node.stores().replicas().failures()};
   node.gateway = std::make_unique<gateway::Gateway>(
       *node.world, std::move(config), objects::Groups{{kGroup, group}}, options_.log(node.name));
+  if (options_.reach_webhooks)
+    node.gateway->notifier().set_transport(options_.reach_webhooks(*node.world));
   node.s3 = std::make_unique<test::GatewayClient>(*node.gateway, credentials);
 }
 

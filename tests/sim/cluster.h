@@ -57,6 +57,7 @@ class Cluster {
     Detection detection = {};
     /// If present, each node runs the S3 gateway. The cluster adds a key with all rights.
     std::optional<objects::Config> s3 = {};
+    std::function<std::unique_ptr<http::Transport>(World&)> reach_webhooks = {};
     NodeWorld::Environment environment = {};
     /// Returns the log of a node, which must outlive the cluster.
     std::function<LogSink&(const std::string& node)> log = [](auto&) -> LogSink& {

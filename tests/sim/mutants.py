@@ -252,7 +252,7 @@ MUTANTS = [
      "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
-SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption"
+SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption,events"
 HISTORY, LOCKS = "src/replica/versioned_write.cc", "src/replica/versioning.cc"
 SWARM_MUTANTS = [
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
@@ -265,6 +265,7 @@ SWARM_MUTANTS = [
      "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
     ("listing_shows_ciphertext", "src/objects/encryption.cc", "std::string_view envelope = listed;",
      "std::string_view envelope = listed; if (BUG) co_return Result<void>();"),
+    ("event_ignores_next_record", "src/primary/primary_outbox.cc", "else if (!next) {", "else if (BUG || !next) {"),
     ("changed_tags_unread", "src/replica/version_attributes.cc", "if (!value) co_return stored;",
      "if (BUG || !value) co_return stored;"),
     ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same || !requests_.empty()) set(",

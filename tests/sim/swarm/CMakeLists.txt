@@ -18,7 +18,7 @@ godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc scr
                 DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
-  SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc workload.cc
+  SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc subscriber.cc workload.cc
   DEPS swarm_client allocator)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.

@@ -166,6 +166,14 @@ asio::awaitable<Response> change_access_key(objects::AccessKeys& keys, const Req
   co_return outcome_of(changed.error());
 }
 
+/// Returns the bucket `name` if it has notifications, as the daemon does for a restore.
+Task<std::optional<objects::Bucket>> watched_bucket(objects::Buckets& buckets,
+                                                    const std::string& name) {
+  GODWIT_CO_TRY(const auto settings, to_result(co_await buckets.settings(name)));
+  if (!settings || !settings->notifications) co_return std::nullopt;
+  co_return to_result(co_await buckets.find(name, "restore"));
+}
+
 }  // namespace
 
 asio::awaitable<Response> Client::send(Node& node, Request request) {
@@ -238,7 +246,11 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
                               .with_cancel(node.ended.token());
   const RestoreOptions options{.key = request.bucket + "/" + request.key,
                                .version = request.version};
-  const auto report = co_await objects::restore(context, node.replicas(), node.stores(), options);
+  const objects::FindBucket find = [&](const std::string& /*key*/) {
+    return watched_bucket(node.gateway->registry().buckets(), request.bucket);
+  };
+  const auto report =
+      co_await objects::restore(context, node.replicas(), node.stores(), options, find);
   if (!report || report->steps.empty()) co_return Response{Status::declined, "nothing to restore"};
   const RestoreStep& step = report->steps.front();
   if (step.error) co_return outcome_of(*step.error);

@@ -27,6 +27,8 @@ class Client {
   /// Marks all later operations as final.
   void begin_final_reads() { is_final_ = true; }
   [[nodiscard]] const History& history() const { return history_; }
+  /// Returns the content of the put that has this unquoted ETag.
+  [[nodiscard]] std::string content_of(const std::string& etag) const;
 
  private:
   using Node = sim::Cluster::Node;
@@ -37,7 +39,6 @@ class Client {
   [[nodiscard]] Response decode(const Request& request, const test::S3Response& received) const;
   [[nodiscard]] std::vector<ShownVersion> decode_listing(const Request& request,
                                                          const std::string& xml) const;
-  [[nodiscard]] std::string content_of(const std::string& etag) const;
   [[nodiscard]] Duration now() const { return world_.mono_now().time_since_epoch(); }
 
   World& world_;

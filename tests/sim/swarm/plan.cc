@@ -52,6 +52,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"stale_reads", 15, kEtcd},
     {"shards", 20, kPrimary},
     {"encryption", 25},
+    {"events", 20, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},

@@ -39,6 +39,7 @@ enum class Ingredient : std::uint8_t {
   stale_reads,  ///< the group has `max_staleness`
   shards,       ///< the group is one of two shards, and its stores hold objects of the other
   encryption,   ///< two of three puts and copies use SSE-S3
+  events,       ///< a webhook receives the events of the bucket "docs"
   // Faults that last for an episode.
   switchover,
   stop,

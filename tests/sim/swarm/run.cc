@@ -9,6 +9,7 @@
 #include "replica/upload_state.h"
 #include "sim/region.h"
 #include "sim/swarm/nemesis.h"
+#include "sim/swarm/subscriber.h"
 #include "sim/swarm/workload.h"
 #include "support/store_calls.h"
 #include "support/vendor_store.h"
@@ -25,7 +26,7 @@ constexpr Duration kMaxStaleness = 2s;
 /// An object of the other shard. It differs in each store, and must stay so.
 constexpr const char* kNeighbour = "d/k";
 
-Cluster::Options options_of(const Plan& plan, Story& story) {
+Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscriber) {
   Cluster::Options options{
       .topology = plan.topology, .nodes = plan.has_node_per_store, .mode = plan.mode};
   options.stores.resize(plan.stores);
@@ -33,6 +34,10 @@ Cluster::Options options_of(const Plan& plan, Story& story) {
   options.s3 = {.new_buckets_in = Cluster::kGroup,
                 .keys_in = Cluster::kGroup,
                 .cluster_secret = "the secret of the simulated cluster"};
+  if (plan.has(Ingredient::events)) {
+    options.s3->webhooks = {{Subscriber::kWebhook, "http://subscriber/"}};
+    options.reach_webhooks = std::bind_front(&Subscriber::connect, &subscriber);
+  }
   if (!plan.has(Ingredient::short_timeouts)) options.timeouts = Cluster::default_timeouts();
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
   if (plan.has(Ingredient::shards)) options.shard = kSimulatedShard;
@@ -123,6 +128,9 @@ class Run {
     co_await cluster_.open();
     co_await until_all_is_well();
     co_await workload_.set_up();
+    if (plan_.has(Ingredient::events)) {
+      if (!co_await Subscriber::subscribe(cluster_.nodes().front())) violate("cannot subscribe");
+    }
     if (!std::ranges::all_of(client_.history(), &Operation::is_ok) ||
         world_.mono_now() > MonoTime(Plan::kStart)) {
       violate("a new group is not ready in time");
@@ -151,6 +159,10 @@ class Run {
     }
     client_.begin_final_reads();
     co_await workload_.read_everything();
+    if (plan_.has(Ingredient::events)) {
+      const bool is_exact = plan_.mode != Mode::async || !cluster_.has_failed_over();
+      std::ranges::move(subscriber_.check(client_, is_exact), std::back_inserter(violations_));
+    }
     co_await workload_.write_everywhere();
     const auto failed = std::ranges::find_if(client_.history(), [](const Operation& operation) {
       return operation.is_final && !operation.is_decided();
@@ -169,6 +181,8 @@ class Run {
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
         problem = problem_in(node.replicas().status(), cluster_.primary());
+        if (problem.empty() && node.gateway->metrics().events[Subscriber::kWebhook].waiting > 0)
+          problem = "undelivered events";
         reporter = node.name;
       }
       if (problem.empty()) co_return true;
@@ -221,7 +235,8 @@ class Run {
   SimWorld world_{Dice{plan_.seed, plan_.timing, 0, 0}.next()};
   const Context context_{world_};
   Story story_;
-  Cluster cluster_{world_, options_of(plan_, story_)};
+  Subscriber subscriber_{story_};
+  Cluster cluster_{world_, options_of(plan_, story_, subscriber_)};
   Client client_{world_, cluster_, story_};
   Workload workload_{world_, plan_, cluster_, client_};
   Nemesis nemesis_{world_, plan_, cluster_, story_};

@@ -1,0 +1,156 @@
+// The members of Buckets that concern buckets with a location. See decision 73.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "objects/buckets.h"
+#include "objects/versions.h"
+#include "replica/bucket_record.h"
+
+namespace godwit::objects {
+namespace {
+
+/// Unlike kBucketExists, this error never counts as a success of CreateBucket.
+constexpr S3Code kBucketConflict{409, "BucketAlreadyExists"};
+
+/// Returns "GROUP/INCARNATION" if `record` points to a bucket in another group, or else "".
+std::string pointer_in(std::string_view record) {
+  if (!record.contains(replica::kPointerField)) return "";
+  return decode_fields(record).value_or(Fields())[replica::kPointerField];
+}
+
+std::string group_in(const std::string& pointer) { return pointer.substr(0, pointer.rfind('/')); }
+
+/// Returns the pointer that the bucket `name` in `group` needs, as the group's primary knows it.
+Task<std::string> pointer_to(const Bucket& place, const std::string& group,
+                             const std::string& name) {
+  GODWIT_CO_TRY(const auto record, co_await place.read_record(replica::bucket_key(name)));
+  co_return fmt::format("{}/{}", group, record ? replica::incarnation_in(*record) : "");
+}
+
+}  // namespace
+
+std::string Buckets::pointer_of(const std::string& name) const {
+  if (home_ == nullptr || config_.buckets.contains(name)) return "";
+  const auto record = home_->values().find(name);
+  return record == home_->values().end() ? "" : pointer_in(record->second);
+}
+
+BucketLocation Buckets::location_of(const std::string& name) const {
+  BucketLocation location = config_.location_of(name);
+  if (const std::string pointer = pointer_of(name); !pointer.empty())
+    location.group = group_in(pointer);
+  return location;
+}
+
+Result<void> Buckets::check_group(const std::string& name, const std::string& group) const {
+  if (name.empty() || location_of(name).group == group) return {};
+  return fail(
+      Error(Code::invalid_argument, fmt::format("the group '{}' has no bucket '{}'", group, name))
+          .with_hint("godwit bucket list shows the locations"));
+}
+
+/// Resolves a name that has a pointer. The bucket exists if it has the pointer's incarnation.
+S3Task<Bucket> Buckets::follow_pointer(const std::string& name, const std::string& request_id) {
+  for (bool is_fresh = false;; is_fresh = true) {
+    const std::string pointer = pointer_of(name);
+    if (pointer.empty()) co_return co_await find(name, request_id);
+    const std::string group = group_in(pointer);
+    GODWIT_CO_TRY(Bucket bucket, resolve({group, name + '/'}, request_id));
+    RecordFolder& records = records_.at(group);
+    if (!records.is_loaded()) GODWIT_CO_CHECK(co_await records.wait_until_loaded());
+    if (is_fresh) {
+      GODWIT_CO_CHECK(co_await records.reload(name));
+      state_of(name)->is_outdated = false;
+    }
+    if (const auto record = records.values().find(name); record != records.values().end()) {
+      GODWIT_CO_TRY(bucket.state, current_state(name, records));
+      bucket.encrypts_by_default = bucket.state->settings->encrypts;
+      bucket.name = name;
+      bucket.incarnation = replica::incarnation_in(record->second);
+      const bool is_target = pointer_of(name) == fmt::format("{}/{}", group, bucket.incarnation);
+      if (is_target && !bucket.state->is_outdated) co_return bucket;
+    }
+    if (is_fresh) co_return refuse(kNoSuchBucket, fmt::format("there is no bucket '{}'", name));
+    GODWIT_CO_CHECK(co_await home_->reload(name));
+  }
+}
+
+/// Deletes the pointer to a deleted bucket. An incarnation never returns, so this needs no lock.
+S3Task<void> Buckets::drop_dangling_pointer(const std::string& name, const std::string& request_id,
+                                            bool is_deleted) {
+  if (home_ == nullptr || config_.locations.empty()) co_return S3Result<void>();
+  GODWIT_CO_CHECK(co_await home_->reload(name));
+  const std::string pointer = pointer_of(name);
+  if (pointer.empty()) co_return S3Result<void>();
+  const std::string group = group_in(pointer);
+  GODWIT_CO_TRY(const Bucket place, resolve({group}, request_id));
+  GODWIT_CO_TRY(const std::string valid, co_await pointer_to(place, group, name));
+  if (pointer == valid) co_return S3Result<void>();
+  // After a forced failover, only the former primary may know the bucket.
+  if (!is_deleted) GODWIT_CO_CHECK(place.group->local_view().check_complete());
+  const auto erase = [&](std::optional<std::string>& record) {
+    if (record && pointer_in(*record) == pointer) record.reset();
+    return Result<void>();
+  };
+  GODWIT_CO_CHECK(co_await home_->update(name, erase));
+  co_return S3Result<void>();
+}
+
+/// Creates a bucket in `group`, where it stays invisible until the returned pointer is written.
+/// Adopts the bucket of a concurrent or interrupted request.
+S3Task<std::string> Buckets::prepare_in(const std::string& group, const std::string& name,
+                                        const std::string& request_id,
+                                        const replica::CreateBucket& request) {
+  GODWIT_CO_TRY(const Bucket bucket, resolve({group, name + '/'}, request_id));
+  const Context context = bucket.operation_context();
+  const Result<Receipt> created = co_await bucket.apply(context, bucket.prefix, request, {});
+  if (!created && created.error().code() != Code::precondition_failed) GODWIT_CO_CHECK(created);
+  GODWIT_CO_TRY(std::string pointer, co_await pointer_to(bucket, group, name));
+  if (pointer.ends_with('/'))
+    co_return refuse(kBucketConflict, fmt::format("the group '{}' has such a folder", group));
+  GODWIT_CO_TRY(const VersioningPolicy versioning, co_await versioning_of(bucket));
+  if (versioning.has_lock == request.has_lock) co_return pointer;
+  co_return refuse(kBucketConflict,
+                   fmt::format("another request has begun to create the bucket {} object lock",
+                               versioning.has_lock ? "with" : "without"));
+}
+
+S3Task<void> Buckets::create(const std::string& name, const std::string& request_id,
+                             replica::CreateBucket request, std::string group) {
+  if (check_bucket_name(name))
+    GODWIT_CO_CHECK(co_await drop_dangling_pointer(name, request_id, /*is_deleted=*/false));
+  if (group.empty()) co_return co_await create_at_home(name, request_id, request);
+  if (group != config_.new_buckets_in && !config_.locations.contains(group)) {
+    std::string known = config_.new_buckets_in;
+    for (const std::string& location : config_.locations) known.append(", ").append(location);
+    co_return refuse({400, "InvalidLocationConstraint"},
+                     fmt::format("the location must be a group in new_buckets_in ({})", known));
+  }
+  S3Result<void> created =
+      refuse(kBucketExists, fmt::format("the bucket '{}' already exists", name));
+  if (const S3Result<Bucket> existing = co_await find(name, request_id); !existing) {
+    if (existing.error().code != kNoSuchBucket) co_return std::unexpected(existing.error());
+    if (group != config_.new_buckets_in && check_new_bucket_name(name)) {
+      GODWIT_CO_TRY(request.pointer, co_await prepare_in(group, name, request_id, request));
+      request.has_lock = false;
+    }
+    created = co_await create_at_home(name, request_id, request);
+    if (!created && created.error().code != kBucketExists) co_return created;
+    GODWIT_CO_CHECK(co_await find(name, request_id));
+  }
+  const std::string actual = location_of(name).group;
+  if (actual == group) co_return created;
+  co_return refuse(kBucketConflict, fmt::format("the bucket already exists in '{}'", actual));
+}
+
+S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id,
+                             replica::DeleteBucket request) {
+  const S3Result<void> removed = co_await remove_from_group(name, request_id, request);
+  if (pointer_of(name).empty() || (!removed && removed.error().code != kNoSuchBucket))
+    co_return removed;
+  co_return co_await drop_dangling_pointer(name, request_id, removed.has_value());
+}
+
+}  // namespace godwit::objects

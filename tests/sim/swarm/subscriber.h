@@ -1,0 +1,44 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "sim/swarm/client.h"
+#include "sim/swarm/judge.h"
+
+namespace godwit::swarm {
+
+/// An unreliable webhook for all events of the bucket "docs", which compares them with the history.
+class Subscriber {
+ public:
+  static constexpr const char* kWebhook = "subscriber";
+
+  struct Event {
+    std::string name;
+    std::string version;
+    std::string etag;
+    std::string sequencer;
+  };
+  using Events = std::vector<Event>;
+
+  /// `story` must outlive this object.
+  explicit Subscriber(Story& story) : story_(story) {}
+
+  /// Returns a node's connection to this webhook.
+  [[nodiscard]] std::unique_ptr<http::Transport> connect(World& world);
+  /// Sets the bucket's rule. Returns false if that fails.
+  [[nodiscard]] static asio::awaitable<bool> subscribe(sim::Cluster::Node& node);
+  /// Checks that the events tell the story that the clients have seen. Unless `is_exact`, only
+  /// checks that no rejected put is announced. REQUIRES: no write follows the final reads.
+  [[nodiscard]] std::vector<Violation> check(const Client& client, bool is_exact);
+
+ private:
+  void receive(const std::string& json);
+
+  Story& story_;
+  std::map<std::string, Events> events_;  ///< by key, in the order of their first arrival
+};
+
+}  // namespace godwit::swarm
