@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "gateway/subresources.h"
 #include "http/url.h"
 #include "identity/session.h"
 #include "store/s3/s3_headers.h"
@@ -22,29 +23,6 @@ constexpr std::string_view kSessionToken = "x-amz-security-token";
 constexpr std::size_t kMaxCachedSessions = 1000;
 constexpr Duration kMaxClockSkew = std::chrono::minutes(15);
 constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
-
-/// Query parameters that SigV2 covers, in addition to "response-*". The other SigV2 subresources
-/// are rejected as not implemented.
-constexpr std::array kSubresources = std::to_array<std::string_view>({"acl",
-                                                                      "attributes",
-                                                                      "cors",
-                                                                      "delete",
-                                                                      "legal-hold",
-                                                                      "lifecycle",
-                                                                      "location",
-                                                                      "object-lock",
-                                                                      "ownershipControls",
-                                                                      "partNumber",
-                                                                      "policy",
-                                                                      "policyStatus",
-                                                                      "publicAccessBlock",
-                                                                      "retention",
-                                                                      "tagging",
-                                                                      "uploadId",
-                                                                      "uploads",
-                                                                      "versionId",
-                                                                      "versioning",
-                                                                      "versions"});
 
 /// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {
@@ -120,7 +98,7 @@ std::unexpected<S3Error> signature_mismatch() {
 std::unexpected<S3Error> expired() { return refuse(kAccessDenied, "Request has expired"); }
 
 bool is_signed_parameter_v2(std::string_view name) {
-  return name.starts_with("response-") || std::ranges::count(kSubresources, name) > 0;
+  return name.starts_with("response-") || is_subresource(name);
 }
 
 /// Rejects a query whose signed text could also stand for other parameters. SigV2 joins the decoded

@@ -166,7 +166,10 @@ Reply head_bucket(const Call& call) {
 
 Reply delete_bucket(const Call& call) {
   const std::string& name = call.request.bucket;
-  const replica::DeleteBucket request{.must_lack_settings = !call.signer.may(Right::own, name, "")};
+  // The second test applies a session policy.
+  const bool is_owner =
+      call.signer.may(Right::own, name, "") && has_owner_grant(call, iam("DeleteBucketPolicy"));
+  const replica::DeleteBucket request{.must_lack_settings = !is_owner};
   GODWIT_CO_CHECK(co_await call.buckets.remove(name, call.id, request));
   co_return call.response(204);
 }

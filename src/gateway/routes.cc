@@ -8,6 +8,7 @@
 #include "gateway/call.h"
 #include "gateway/encryption_headers.h"
 #include "gateway/notifier.h"
+#include "gateway/subresources.h"
 #include "gateway/tag_calls.h"
 #include "gateway/version_calls.h"
 #include "gateway/web_calls.h"
@@ -182,6 +183,11 @@ S3Result<void> check_supported(const Request& request, const Route& route) {
 }
 
 }  // namespace
+
+bool is_subresource(std::string_view name) {
+  return name == "partNumber" || name == "versionId" ||
+         (!name.empty() && std::ranges::count(kRoutes, name, &Route::selector) > 0);
+}
 
 S3Result<const Route*> find_route(const Request& request) {
   Level level = request.key.empty() ? Level::bucket : Level::object;

@@ -49,11 +49,14 @@ void add_claims(const nlohmann::json& object, const std::string& prefix, Claims&
   for (const auto& member : object.items()) {
     const std::string name = prefix + member.key();
     if (name.size() > kMaxClaimName) continue;
-    std::vector<std::string>& values = claims[name];
+    const auto [claim, is_new] = claims.try_emplace(name);
+    std::vector<std::string>& values = claim->second;
+    values.clear();  // if both "a.b" and the member "b" of "a" exist, neither counts
     if (member.value().is_object()) {
       add_claims(member.value(), name + ".", claims);
       continue;
     }
+    if (!is_new) continue;
     // Iterating over a single value yields the value itself.
     for (const nlohmann::json& item : member.value()) {
       if (item.is_string()) values.push_back(item.get<std::string>());
@@ -97,7 +100,9 @@ std::string pem_of(const Claims& jwk) {
   std::string modulus = bytes("n");
   std::string exponent = bytes("e");
   modulus.erase(0, modulus.find_first_not_of('\0'));
-  const bool has_valid_size = modulus.size() >= 256 && modulus.size() <= 1024 && !exponent.empty();
+  exponent.erase(0, exponent.find_first_not_of('\0'));
+  if (exponent.empty() || exponent == "\1") return "";  // anybody could sign
+  const bool has_valid_size = modulus.size() >= 256 && modulus.size() <= 1024;
   if (claim_of(jwk, "kty") != "RSA" || !has_valid_size) return "";
   const auto number = [](const char* name, std::string& digits) {
     if (std::endian::native == std::endian::little) std::ranges::reverse(digits);

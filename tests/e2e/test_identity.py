@@ -409,3 +409,22 @@ def test_people_log_in_to_the_console(node, oidc, page, shards, secret):
     assert statuses() == [401, 403, 401]
     advance_clock(node, 8 * 3600)
     assert statuses() == [401, 401, 401]
+
+
+def test_links_and_sessions_cannot_reach_settings_by_a_detour(node):
+    start(node)
+    owner = node.s3(signature_version="s3v4")
+    link = node.s3(signature_version="s3").generate_presigned_url("list_objects", {"Bucket": "photos"})
+    for selector, status in [("", 200), ("&encryption", 403), ("&notification", 403)]:
+        assert urllib3.PoolManager().request("GET", link + selector).status == status
+    owner.create_bucket(Bucket="empty")
+    owner.put_bucket_tagging(Bucket="empty", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    upload = owner.create_multipart_upload(Bucket="photos", Key="k")["UploadId"]
+    encrypted = {"StringEquals": {"s3:x-amz-server-side-encryption": "AES256"}}
+    s3 = client(node, assume(node, OWNER, KEY, Policy=policy(
+        statement("s3:DeleteBucket"), statement("s3:*", Condition=encrypted))))
+    s3.put_object(Bucket="photos", Key="k", ServerSideEncryption="AES256")
+    with raises_s3_error(403, "AccessDenied"):
+        s3.delete_bucket(Bucket="empty")
+    with raises_s3_error(403, "AccessDenied"):
+        s3.abort_multipart_upload(Bucket="photos", Key="k", UploadId=upload)
