@@ -288,7 +288,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   group.region = config_.node.region;
   group.data_dir = fmt::format("{}/{}", config_.node.data_dir, name);
   group.ca_file = config_.node.ca_file;
-  group.slow_call = kSlowThreshold;
+  group.slow_call = config_.log.slow_threshold;
   group.sheds_overload = true;
   GODWIT_CHECK(read_members(table, draft));
   GODWIT_CHECK(read_node_link(table, draft));

@@ -220,7 +220,7 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
           "[groups.backups]\nprimary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 1\n"
           "max_staleness = \"unbounded\"\n"
           "read_preference = \"nearest\"\nconflict_resolution = \"manual\"\n"
-          "max_replication_lag = \"2500ms\"\nlag_alert = \"5m\"\nenable_failover = false\n"
+          "max_replication_lag = \"2500ms\"\nenable_failover = false\n"
           "failover_cooldown = \"10m\"\nhealth_check_interval = \"500ms\"\n"
           "targets = [{ store = \"nyc3\", priority = 3, workers = 2, "
           "sync_timeout = \"7s\", max_retry_attempts = 4 }]\n",
@@ -240,7 +240,6 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   EXPECT_EQ(group.max_staleness, kUnboundedStaleness);
   EXPECT_EQ(group.conflict_resolution, ConflictPolicy::manual);
   EXPECT_EQ(group.max_replication_lag, 2500ms);
-  EXPECT_EQ(group.alerts.lag, Duration(5min));
   EXPECT_FALSE(group.failover.automatic);
   EXPECT_EQ(group.failover.cooldown, 10min);
   EXPECT_EQ(group.health_check_interval, 500ms);

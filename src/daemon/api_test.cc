@@ -342,7 +342,7 @@ TEST_F(ApiTest, events_are_streamed_and_recent_events_are_listed) {
 }
 
 TEST_F(ApiTest, a_disconnected_event_subscriber_logs_no_warning) {
-  slow = "1ms";
+  slow = std::chrono::milliseconds(1);
   open();
   http::Request events = request_for("GET", "/api/v1/events");
   ASSERT_TRUE(test::run_task(world_, follow(*client_, context(), events, "following")));
@@ -545,7 +545,7 @@ TEST_F(ApiTest, the_request_id_appears_in_the_response_and_the_log) {
 }
 
 TEST_F(ApiTest, slow_operations_are_logged_with_the_request_id) {
-  slow = "1ms";
+  slow = std::chrono::milliseconds(1);
   open();
   ASSERT_EQ(ask("POST", "/api/v1/doctor", "", {{"X-Request-Id", "mine-2"}}).status, 200U);
   (void)ask("GET", "/healthz");  // A request is logged after its response is sent.
@@ -558,13 +558,6 @@ TEST_F(ApiTest, slow_operations_are_logged_with_the_request_id) {
   EXPECT_NE(log_.str().find("slow store call group=g request_id=mine-3 operation=put_part"),
             std::string::npos)
       << log_.str();
-}
-
-TEST_F(ApiTest, slow_request_logging_can_be_disabled) {
-  slow = "0s";
-  open();
-  ASSERT_EQ(ask("POST", "/api/v1/doctor").status, 200U);
-  EXPECT_EQ(log_.str().find("slow"), std::string::npos) << log_.str();
 }
 
 TEST_F(ApiTest, recent_events_can_exclude_write_events) {

@@ -31,7 +31,7 @@ class ObjectsTest : public ServiceTest {
 };
 
 TEST_F(ObjectsTest, a_read_costs_one_read_of_a_store) {
-  slow = "1ns";
+  slow = std::chrono::nanoseconds(1);
   open();
   const std::string large(5'000'000, 'x');
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "0123456789").status, 200U);

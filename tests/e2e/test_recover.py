@@ -60,7 +60,7 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
         assert s3.get_object_tagging(Bucket="books", Key="ledger")["TagSet"][0]["Value"] == "2"
         assert json.loads(s3.get_bucket_policy(Bucket="site")["Policy"]) == json.loads(POLICY)
         assert s3.get_object(Bucket="site", Key="a/b")["Body"].read() == b"escaped"
-        assert (godwit.home / "disk4/objects/books/ledger").read_bytes() == b"new"
+        assert (godwit.home / "disk4/objects/books/ledger").stat().st_size == 3 + 26  # ciphertext
         assert summary(godwit, "status")["epoch"] > 3
 
 
@@ -80,7 +80,7 @@ def test_one_store_restores_all_shards(godwit, ports):
     with running_recovered(godwit, access, keys) as s3:
         assert version_ids(s3) == versions
         assert json.loads(s3.get_bucket_policy(Bucket="site")["Policy"]) == json.loads(POLICY)
-        assert (godwit.home / "c/books/ledger").read_bytes() == b"new"
+        assert (godwit.home / "c/books/ledger").stat().st_size == 3 + 26  # ciphertext
         assert summary(godwit, "status")["epoch"] > 1
 
 

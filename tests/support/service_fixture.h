@@ -64,8 +64,7 @@ class ServiceTest : public testing::Test {
   [[nodiscard]] std::string base_config() const {
     std::string text = "[node]\ndata_dir = \"" + path("data") + "\"\ndrain_timeout = \"5s\"\n" +
                        node_settings + "[api]\nlisten = \"127.0.0.1:0\"\n" + api +
-                       "[log]\nlevel = \"debug\"\nslow_threshold = \"" + slow + "\"\nformat = \"" +
-                       log_format + "\"\n";
+                       "[log]\nlevel = \"debug\"\nformat = \"" + log_format + "\"\n";
     for (const std::string& name : stores) {
       text += "[stores." + name + "]\nurl = \"file://" + path(name) + "\"\n";
     }
@@ -77,7 +76,10 @@ class ServiceTest : public testing::Test {
   }
   [[nodiscard]] std::string path(const std::string& name) const { return home_.path(name); }
   [[nodiscard]] Result<config::Config> read_config() {
-    return config::parse_config(home_, base_config(), "t.toml");
+    GODWIT_TRY(config::Config config, config::parse_config(home_, base_config(), "t.toml"));
+    config.log.slow_threshold = slow;
+    for (ReplicationConfig& each : config.groups) each.slow_call = slow;
+    return config;
   }
 
   [[nodiscard]] Result<void> try_open() {
@@ -196,7 +198,7 @@ class ServiceTest : public testing::Test {
   std::string more;           ///< additional config tables
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";
-  std::string slow = "10s";
+  Duration slow = std::chrono::seconds(10);
   std::string log_format = "text";
   std::string token;  ///< the bearer token to send
   test::FakeWorld home_;

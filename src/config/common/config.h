@@ -40,14 +40,13 @@ struct ApiConfig {
 enum class LogFormat : std::uint8_t { text, json };
 BOOST_DESCRIBE_ENUM(LogFormat, text, json)
 
-/// Requests and store calls that take longer are logged as warnings.
-inline constexpr Duration kSlowThreshold = std::chrono::seconds(10);
-
 /// [log]: logging to standard error.
 struct LogConfig {
   LogLevel level = LogLevel::info;
   LogFormat format = LogFormat::text;
   std::string access_file;  ///< the access log; empty: none
+  /// Requests and store calls that take longer are logged as warnings. Only tests change this.
+  Duration slow_threshold = std::chrono::seconds(10);
 };
 
 /// The part of a parsed config file that all daemons share.

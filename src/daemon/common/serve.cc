@@ -185,8 +185,8 @@ struct RequestOutcome {
 };
 
 /// Returns true if the request took long enough for a warning. Event streams are exempt.
-bool is_slow(const RequestOutcome& outcome) {
-  return outcome.took > config::kSlowThreshold && !outcome.reply.follows;
+bool is_slow(const ApiService& service, const RequestOutcome& outcome) {
+  return outcome.took > service.config().log.slow_threshold && !outcome.reply.follows;
 }
 
 /// Returns the message of an error response, or "". Ignores the `error` string in a job's status.
@@ -201,7 +201,7 @@ void log_request(ApiService& service, const RequestOutcome& outcome) {
   const std::string error = error_of(reply);
   // A 503 without an error body, such as "not ready", is not a failure.
   const bool failed = reply.status >= 500 && !error.empty();
-  const bool slow = is_slow(outcome);
+  const bool slow = is_slow(service, outcome);
   const LogLevel level = failed || slow ? LogLevel::warning : LogLevel::debug;
   if (!service.log().wants(level)) return;
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(outcome.took).count();

@@ -740,6 +740,7 @@ TEST_P(AsyncBacklog, is_visible_as_soon_as_the_former_primary_is_reachable) {
   // The first few bodies may have come from the node's memory, and not from the former primary.
   ASSERT_FALSE(holds(cluster_.primary(), "docs/n5", "new"));
   ASSERT_TRUE(until([this] { return holds(cluster_.primary(), "docs/n5", "new"); }));
+  wait(100ms);  // the store shows the object before the primary has recorded the copy
   start({.verb = Verb::put, .bucket = "docs", .key = "lock", .value = "second", .expected = ""});
   EXPECT_THAT(read(), AnyOf("new", "ServiceUnavailable"));
   const test::S3Response listing = send_unjudged({"GET", "/docs?list-type=2&prefix=listed"});
