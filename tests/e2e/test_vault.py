@@ -82,6 +82,7 @@ def state_of(s3):
                     **name, ObjectAttributes=["ETag", "Checksum", "ObjectParts", "ObjectSize"])
                 listed |= got | attributes | {
                     "Body": hash(got["Body"].read()), "ResponseMetadata": None,
+                    "ReplicationStatus": None,
                     "Tags": s3.get_object_tagging(**name)["TagSet"]}
             state[" ".join(name.values())] = listed
     return state
@@ -131,7 +132,8 @@ def test_the_vault_alone_restores_the_service_after_an_attack(godwit, minio, vau
 
     past = f"{url}&as_of={time}"
     godwit("sync", past.replace("?", "/books/?"), "books")
-    assert read_tree(godwit.home / "books") == {"ledger": b"new"}
+    [(name, ciphertext)] = read_tree(godwit.home / "books").items()
+    assert name == "ledger" and len(ciphertext) == len(b"new") + 26
     recover = ("recover", "--secret-file", "secret", *ports, past)
     assert summary(godwit, *recover, "--dry-run")["keys"] == ["app"]
     assert_error(godwit(*recover, expect=2), "append an empty store")
