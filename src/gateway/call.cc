@@ -190,6 +190,12 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   if (has_tag_changes(bucket)) {
     GODWIT_CO_TRY(metadata.tags, co_await tags_of(object, source));
   }
+  const bool copies_tags = !metadata.tags.empty() && !call.request.query.contains("uploadId") &&
+                           headers.find("x-amz-tagging-directive") != "REPLACE";
+  if (copies_tags) {
+    const Action tagging = iam("GetObjectTagging").on_version(object.version_id);
+    GODWIT_CO_CHECK(co_await call.authorize(tagging, name.bucket, name.key));
+  }
   co_return OpenSource{std::move(source.object), std::move(stream)};
 }
 

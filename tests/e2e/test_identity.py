@@ -428,3 +428,13 @@ def test_links_and_sessions_cannot_reach_settings_by_a_detour(node):
         s3.delete_bucket(Bucket="empty")
     with raises_s3_error(403, "AccessDenied"):
         s3.abort_multipart_upload(Bucket="photos", Key="k", UploadId=upload)
+
+
+def test_a_copy_needs_the_right_to_read_the_tags_that_it_copies(node):
+    start(node)
+    node.s3().put_object(Bucket="private", Key="k", Tagging="secret=42")
+    s3 = client(node, assume(node, OWNER, KEY, Policy=policy(
+        statement("s3:GetObject"), statement("s3:*", "photos/*"))))
+    with raises_s3_error(403, "AccessDenied", "GetObjectTagging"):
+        s3.copy_object(Bucket="photos", Key="k", CopySource="private/k")
+    s3.copy_object(Bucket="photos", Key="k", CopySource="private/k", TaggingDirective="REPLACE")
