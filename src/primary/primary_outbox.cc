@@ -31,6 +31,17 @@ std::string next_name(const std::set<std::string>& names, const std::string& ste
   return next != names.end() && next->starts_with(stem) ? *next : "";
 }
 
+/// Appends a number to `prefix` that exceeds those of the key's earlier records. A clock can go
+/// back in a takeover. The counter includes writes in doubt, and the feed's end outlasts a new
+/// counter.
+std::string new_name(const std::set<std::string>& names, const std::string& prefix,
+                     const catalog::ReplicaState& catalog) {
+  for (std::uint64_t number = catalog.last + catalog.counter;; ++number) {
+    std::string name = fmt::format("{}{:016X}", prefix, number);
+    if (!names.contains(name)) return name;
+  }
+}
+
 /// Describes the effect of the write of `record`, given the version that it concerns as of `after`.
 std::optional<group::Notice> notice_of(const OutboxRecord& record,
                                        const std::optional<SeenVersion>& after) {
@@ -89,15 +100,14 @@ Task<PrimaryOutbox::Added> PrimaryOutbox::add_records(const Context& context, Me
     if (co_await primary.replica->applier().rejected().check_known(write.key))
       GODWIT_CO_CHECK(record);
   }
-  // Unlike the clock, the feed's end never goes back when another process takes over.
-  const HybridTime now = HybridTime::at(node_.world.wall_now());
-  sequence_ = std::max({sequence_, primary.replica->self().last, now.value}) + 1;
-  const std::string id = fmt::format("{:.32}-{:08X}{:016X}", to_hex(sha256(as_bytes(write.key))),
-                                     node_.role.epoch(), sequence_);
+  const std::string hash = to_hex(sha256(as_bytes(write.key)));
   Added added;
   for (auto& [destination, subscription] : subscriptions) {
     Queue& queue = queue_of(destination);
-    const std::string name = fmt::format("{}{}/{}", kOutboxKeys, destination, id);
+    const std::string name = new_name(
+        queue.names,
+        fmt::format("{}{}/{:.32}-{:08X}", kOutboxKeys, destination, hash, node_.role.epoch()),
+        primary.replica->self());
     Result<void> kept = fail(Code::limit_exceeded, "the backlog is full");
     if (!record) {
       // The record of the rejected write announces this write instead.

@@ -85,7 +85,6 @@ class PrimaryOutbox final : public group::Outbox {
   KeyLocks writing_{node_.world};
   std::map<std::string, Queue> queues_;  ///< by destination; never erased
   Term loaded_;                          ///< in which `queues_` knows all records
-  std::uint64_t sequence_ = 0;
   ConditionVariable written_;
 };
 
