@@ -108,4 +108,4 @@ def test_ceph_keeps_the_names_that_it_accepts_and_holds_all_other_keys(gateway, 
         gateway.put(key, key.encode())
     assert ceph.a.client.get_object(Bucket=gateway.ceph_bucket, Key="a//b")["Body"].read() == b"a//b"
     assert_all_stores_hold(gateway, {key: key.encode() for key in KEYS})
-    gateway.daemon.cli("jobs", "verify")
+    gateway.daemon.verify()

@@ -34,7 +34,7 @@ def test_a_container_is_a_primary_and_a_target(gateway, azurite, monkeypatch):
     assert azurite.request("GET", f"{container}/objects/as-target") == b"small"
     assert gateway.list_store("azure") == gateway.list_store("dir")
     assert "as-primary" not in gateway.list_store("azure")
-    gateway.daemon.cli("jobs", "verify")
+    gateway.daemon.verify()
 
 
 def test_doctor_probes_a_container_and_leaves_nothing(godwit, azurite, monkeypatch):

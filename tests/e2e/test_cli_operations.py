@@ -113,7 +113,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     assert "WARNING   g: no drill has been run  [drill]\n" in first
     assert "          do:  godwit doctor --drill g\n" in first
     cli("doctor", "--drill")
-    cli("jobs", "verify")
+    daemon.verify()
     status, body = daemon.request("POST", "/api/v1/doctor")
     assert status == 200, body
     checks = json.loads(body)["checks"]

@@ -92,7 +92,7 @@ def test_clients_see_the_plaintext_even_if_only_one_coded_store_survives(gateway
         assert gateway.get("parts", Range="bytes=-70001", **key) == bodies["parts"][-70001:]
 
     check(s3)
-    gateway.daemon.cli("jobs", "verify", "--level", "content")
+    gateway.daemon.verify("--level", "content")
     gateway.daemon.stop()
     body = bodies["k65536"]
     assert is_on_disk(gateway, b"k65536")
@@ -102,7 +102,7 @@ def test_clients_see_the_plaintext_even_if_only_one_coded_store_survives(gateway
     shutil.rmtree(gateway.daemon.data_dir)
     gateway.stores, gateway.primary = {"dir2": gateway.stores["dir2"]}, "dir2"
     s3 = start(gateway)
-    eventually(lambda: listed(s3) == expected)  # once the catalog is rebuilt
+    eventually(lambda: listed(s3) == expected, ignoring=(KeyError, s3.exceptions.ClientError))  # the catalog is rebuilt
     check(s3)
     gateway.put("new", bodies["parts"] * 2, **write)
     assert gateway.get("new", **key) == bodies["parts"] * 2

@@ -45,7 +45,7 @@ def test_each_kind_of_write_is_announced_and_no_refused_write(gateway, hook):
     assert first["requestParameters"] == {"sourceIPAddress": "127.0.0.1"}
     gateway.daemon.request("PUT", f"{GROUP}/objects/api", b"333")
     assert summary(hook.wait_for("api", 1), "size") == [("Put", 3)]
-    eventually(lambda: not [path for path in gateway.home.glob("dir*/.godwit/system/events/*/*")])
+    eventually(lambda: not list(gateway.home.glob("dir*/.godwit/system/events/*/*")), ignoring=(FileNotFoundError,))
     assert len(hook.records) == 6
 
 

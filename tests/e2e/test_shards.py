@@ -117,7 +117,7 @@ def test_commands_present_one_group(node):
         return node.get_json(path)
 
     assert run_job(kind="drill")["report"]["result"] == "proven"
-    assert run_job(kind="verify", target="b")["all_well"]
+    eventually(lambda: run_job(kind="verify", target="b")["all_well"])  # once no write is in flight
     (node.home / "b" / BUCKETS[2] / "k").unlink()
     assert not run_job(kind="verify", target="b")["all_well"]
     run_job(kind="repair", target="b")
@@ -215,6 +215,7 @@ class TestSeveralNodes:
     def test_the_loss_of_the_whole_region_is_a_failover(self, make_group):
         group = make_group(group=f'{SEMI_SYNC}\non_insufficient_acks = "degrade"').start()
         group.create_buckets()
+        group.wait_settled()
         for node in group.fra:
             node.kill()
         write_everywhere(group.others[0].s3(), b"written in nyc")

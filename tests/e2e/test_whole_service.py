@@ -48,7 +48,7 @@ def delete(group, key):
 
 
 def assert_is_consistent(group):
-    group.wait_settled().cli("jobs", "verify")
+    group.wait_settled().verify()
     assert group.get_json(f"{GROUP}/review")["items"] == []
 
 

@@ -326,6 +326,15 @@ class Daemon:
         status, response = self.request("PUT", f"{group}/objects/{key}", body)
         assert status == 200, (key, status, response)
 
+    def verify(self, *options):
+        """Asserts that the stores agree. Repeats the job while background writes are in flight."""
+        def conclusive_run():
+            run = self.cli("jobs", "verify", *options, expect=None)
+            return None if run.returncode == 3 and "in flight" in run.stdout else run
+
+        run = eventually(conclusive_run)
+        assert run.returncode == 0, run.stdout + run.stderr
+
     def wait_settled(self, group=GROUP):
         """Waits until every target of the group has caught up."""
         def is_settled():
