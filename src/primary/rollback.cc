@@ -111,6 +111,15 @@ Task<bool> revives_version(const Context& context, const Member& primary,
   co_return is_news(row.record, own);
 }
 
+/// Returns true if the newest entry in the history of `key` is not the current one.
+Task<bool> hides_newest_version(const Context& context, const Member& primary,
+                                const std::string& key) {
+  const std::string prefix = std::string(replica::kHistoryKeys) + catalog::history_name(key, "");
+  const auto listing = primary.replica->list({.prefix = prefix, .page_size = 1});
+  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+  co_return !page.empty() && !replica::Label::parse(page.front().label).is_latest;
+}
+
 }  // namespace
 
 Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
@@ -135,9 +144,11 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
   GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(former, offer));
   const std::string key(catalog::client_key_of(offer.key));
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
-  // An earlier call may have failed after it applied a firm write, and before it settled the key.
-  const bool may_be_unsettled =
-      is_versioned && !offer.own->is_tentative() && takeover_.may_miss_writes();
+  // An earlier call may have failed after it adopted the write, and before it settled the key.
+  bool may_be_unsettled = is_versioned && !offer.own->is_tentative() && takeover_.may_miss_writes();
+  if (is_versioned && !is_leftover && !may_be_unsettled) {
+    GODWIT_CO_TRY(may_be_unsettled, co_await hides_newest_version(context, primary, key));
+  }
   if (!is_leftover && !may_be_unsettled) co_return co_await applier.apply(context, former, offer);
 
   const std::string bucket = key.substr(0, key.find('/'));
@@ -151,8 +162,10 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
       GODWIT_CO_CHECK(co_await undo(context, primary, rows[i]));
     } else if (verdicts[i] == Verdict::adopt && rows[i].key == key) {
       GODWIT_CO_TRY(const bool loses, co_await has_changed_since(context, primary, rows[i]));
-      if (loses && is_versioned)
+      if (loses && is_versioned) {
+        unsettled_.insert(key);
         GODWIT_CO_CHECK(co_await primary.replica->history().join(context, former, rows[i]));
+      }
       // Replicas archive no system record, but an operator must learn of a lost revocation or lock.
       if (loses && catalog::is_protection(key) && takeover_.is_forced())
         GODWIT_CO_CHECK(co_await applier.archive(context, rows[i]));
@@ -163,24 +176,37 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
   if (applied.has_changed_store) takeover_.record_return(former);
   if (is_versioned && (!is_leftover || std::ranges::count(verdicts, Verdict::adopt) > 0)) {
     node_.world.mark("a former primary's versions join the history");
+    unsettled_.insert(key);
     GODWIT_CO_CHECK(
         co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
+    unsettled_.erase(key);
   }
   co_return applied;
 }
 
 asio::awaitable<void> Rollback::run(Context context) {
   std::uint32_t settled_epoch = 0;
-  bool is_due = false;
+  // The previous process may have ended during `judge`.
+  bool is_due = lease_.locate_primary().local != nullptr &&
+                (takeover_.may_miss_writes() ||
+                 std::ranges::any_of(node_.role.state().members, &MemberState::is_former));
   while (context.check()) {
     const std::uint32_t epoch = node_.role.epoch();
     is_due = is_due || (epoch != settled_epoch && may_inherit_unsettled_keys());
     Member* const primary = lease_.locate_primary().local;
-    if (is_due && primary != nullptr && !node_.role.blocks_writes() && takeover_.has_commits()) {
-      const Result<void> settled = co_await settle_all(context, *primary);
-      node_.group.replicas().failures().report({"make the newest versions current", ""}, settled);
-      is_due = !settled;
-      if (settled) settled_epoch = epoch;
+    if (primary == nullptr) {
+      unsettled_.clear();
+    } else if (!node_.role.blocks_writes() && takeover_.has_commits()) {
+      const auto report = [this](const Result<void>& result) {
+        node_.group.replicas().failures().report({"make the newest versions current", ""}, result);
+      };
+      report(co_await settle_interrupted(context, *primary));
+      if (is_due) {
+        const Result<void> settled = co_await settle_all(context, *primary);
+        report(settled);
+        is_due = !settled;
+        if (settled) settled_epoch = epoch;
+      }
     }
     co_await node_.role.sleep(context, kRetryInterval);
   }
@@ -192,6 +218,28 @@ bool Rollback::may_inherit_unsettled_keys() {
   const GroupState& state = node_.role.state();
   return state.epoch > catalog::kFirstEpoch + 1 && takeover_.may_miss_writes() &&
          (state.is_forced || std::ranges::count_if(state.members, &MemberState::is_behind) > 1);
+}
+
+/// Makes the newest version of `key` current.
+Task<void> Rollback::settle(const Context& context, Member& primary, std::string key) {
+  const std::string bucket = key.substr(0, key.find('/'));
+  GODWIT_CO_TRY(const auto bucket_lock, co_await executor_.buckets().share(context, bucket));
+  GODWIT_CO_TRY(const auto key_lock, co_await executor_.lock_history(context, key));
+  GODWIT_CO_CHECK(
+      co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
+  unsettled_.erase(key);
+  co_return Result<void>();
+}
+
+Task<void> Rollback::settle_interrupted(const Context& context, Member& primary) {
+  const std::set<std::string> keys = unsettled_;
+  Result<void> result;
+  for (const std::string& key : keys) {
+    if (!unsettled_.contains(key)) continue;
+    Result<void> settled = co_await settle(context, primary, key);
+    if (result) result = std::move(settled);
+  }
+  co_return result;
 }
 
 /// Settles each key whose newest version is not current. A key that fails delays no other key.
@@ -208,11 +256,7 @@ Task<void> Rollback::settle_all(const Context& context, Member& primary) {
       key = name.substr(replica::kHistoryKeys.size());
       if (replica::Label::parse(entry.label).is_latest) continue;
       node_.world.mark("a new primary settles a key for its predecessor");
-      const std::string bucket = key.substr(0, key.find('/'));
-      GODWIT_CO_TRY(const auto bucket_lock, co_await executor_.buckets().share(context, bucket));
-      GODWIT_CO_TRY(const auto key_lock, co_await executor_.lock_history(context, key));
-      auto settled =
-          co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm);
+      Result<void> settled = co_await settle(context, primary, key);
       if (result) result = std::move(settled);
     }
   }
@@ -267,7 +311,10 @@ Task<std::vector<Rollback::Verdict>> Rollback::verdicts_on(
     if (verdicts.back() == Verdict::adopt && row.own->is_tentative()) adopts_operation = true;
   }
   // The tentative rows are the steps of one operation, which is adopted as a whole.
-  if (adopts_operation) std::ranges::replace(verdicts, Verdict::roll_back, Verdict::adopt);
+  if (adopts_operation) {
+    node_.world.mark("a write of unknown outcome is adopted");
+    std::ranges::replace(verdicts, Verdict::roll_back, Verdict::adopt);
+  }
   co_return verdicts;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,9 +36,9 @@ class Rollback {
   [[nodiscard]] Task<replica::Applied> judge(const Context& context, Member& primary,
                                              replica::Peer& former,
                                              const catalog::FeedEntry& offer);
-  /// Finishes the work of each earlier primary that failed during `judge`, until `context` ends.
-  /// That primary may have added a version to a history without making the version current.
-  /// Cost: a walk of the catalog after a failover, if the previous failover was still incomplete.
+  /// Finishes each interrupted `judge`, until `context` ends. That call may have added a version to
+  /// a history without making the version current, and the former primary may not offer it again.
+  /// Cost: a walk of the catalog after a failover or a restart, if a failover was still incomplete.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
  private:
@@ -63,6 +64,8 @@ class Rollback {
                                                  replica::Peer& former,
                                                  std::vector<catalog::FeedEntry> rows);
   [[nodiscard]] bool may_inherit_unsettled_keys();
+  [[nodiscard]] Task<void> settle(const Context& context, Member& primary, std::string key);
+  [[nodiscard]] Task<void> settle_interrupted(const Context& context, Member& primary);
   [[nodiscard]] Task<void> settle_all(const Context& context, Member& primary);
   [[nodiscard]] Task<void> undo(const Context& context, Member& primary,
                                 const catalog::FeedEntry& row);
@@ -73,6 +76,7 @@ class Rollback {
   const PrimaryLease& lease_;
   Takeover& takeover_;
   Executor& executor_;
+  std::set<std::string> unsettled_;  ///< the keys whose history has gained a version in `judge`
 };
 
 }  // namespace godwit::primary

@@ -491,9 +491,13 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
 
   // The primary has saved or deleted the version, unless the primary never saw the version, or
   // another program overwrote the object there.
-  // A tentative version that the primary never saw belongs to a failed request.
+  // A tentative version that committed is kept by a third store. A group of two may instead have
+  // committed it by degrading, which only the primary can tell.
+  const bool is_tentative = effect.own && effect.own->is_tentative();
+  const bool awaits_verdict =
+      core_.peers.size() == 1 && effect.hides_before && !offer.record.context.covers(version.dot);
   const bool may_be_acknowledged =
-      effect.own ? !effect.own->is_tentative() : !version.label().empty();
+      is_tentative ? awaits_verdict : effect.own || !version.label().empty();
   const bool is_replaced_null =
       is_null(effect.before) && (!is_versioned || (effect.after && is_null(effect.after)));
   const bool was_unseen = effect.loser == effect.before && may_be_acknowledged && !is_replaced_null;
@@ -502,7 +506,7 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   LocalWrite write{.time = HybridTime{offer.position}};
   if (was_unseen && effect.hides_before) {
     // The primary decides about the copy as it would have about the version.
-    write.firmness = catalog::Firmness::firm;
+    write.firmness = is_tentative ? catalog::Firmness::tentative : catalog::Firmness::firm;
     write.epoch = version.epoch;
   }
   auto kept =

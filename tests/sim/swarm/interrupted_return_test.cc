@@ -1,4 +1,4 @@
-// An acknowledged `async` version that only a former primary holds must survive a second fault.
+// An acknowledged version that only a former primary holds must survive a second fault.
 
 #include <gmock/gmock.h>
 
@@ -64,6 +64,32 @@ TEST_P(InterruptedReturn, the_next_primary_makes_a_version_current_that_joined_t
   cluster_.set_stalled(second, false);
   run(cluster_.start(cluster_.node_of(second)));
   settle();
+}
+
+class InterruptedForcedReturn : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, InterruptedForcedReturn,
+                         testing::Values(Variant{
+                             .stores = 2, .versioning = "Enabled", .degrades = true}),
+                         testing::PrintToStringParamName());
+
+TEST_P(InterruptedForcedReturn, a_restarted_primary_makes_the_joined_version_current) {
+  settle();
+  isolate_targets();
+  const std::string id = put("acknowledged");  // is tentative, and commits by degrading
+  isolate_only_a();
+  force_failover("b");
+  must({Verb::remove_version, "docs", "k", put("successor")});
+  reconnect_all();
+  // The primary makes the version current within milliseconds, so `until` would be too slow.
+  for (int waits = 0; !holds("b", ".godwit/versions/docs/k/~" + id, "acknowledged"); ++waits) {
+    ASSERT_LT(waits, 30'000) << "the version does not join the history";
+    wait(1ms);
+  }
+  ASSERT_FALSE(holds("b", "docs/k", "acknowledged"));
+  run(cluster_.kill(cluster_.node_of("b"), Crash::process));
+  run(cluster_.start(cluster_.node_of("b")));
+  bring_back();
+  EXPECT_EQ(read(), "acknowledged");
 }
 
 }  // namespace
