@@ -22,6 +22,7 @@ bool knows_records(const Member* member) {
 struct CatalogExcerpt {
   catalog::VersionVector clock;
   std::map<std::string, catalog::Record> rows = {};
+  bool has_unshared_write = false;  ///< a tentative write that no other store is known to hold
 
   [[nodiscard]] catalog::Record state_of(const std::string& key) const {
     const auto row = rows.find(key);
@@ -30,6 +31,12 @@ struct CatalogExcerpt {
     return record;
   }
 };
+
+bool is_unshared(const catalog::Entry& entry, const catalog::ReplicaState& state) {
+  const auto has_read = [&entry](const auto& reader) { return reader.second >= entry.position; };
+  return entry.own && entry.own->is_tentative() && !state.read_by.empty() &&
+         std::ranges::none_of(state.read_by, has_read);
+}
 
 Task<CatalogExcerpt> read_excerpt(const Context& context, const replica::Replica& source,
                                   const std::string& prefix) {
@@ -40,7 +47,10 @@ Task<CatalogExcerpt> read_excerpt(const Context& context, const replica::Replica
     GODWIT_CO_TRY(auto rows, co_await source.rows(prefix, after));
     if (rows.empty()) co_return excerpt;
     after = rows.back().key;
-    for (catalog::CatalogRow& row : rows) excerpt.rows[row.key] = std::move(row.entry.record);
+    for (catalog::CatalogRow& row : rows) {
+      excerpt.has_unshared_write |= is_unshared(row.entry, source.self());
+      excerpt.rows[row.key] = std::move(row.entry.record);
+    }
   }
 }
 
@@ -60,6 +70,13 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
   std::map<std::string, catalog::Record> newest;
   for (const Member* const member : members) {
     GODWIT_CO_TRY(auto excerpt, co_await read_excerpt(context, *member->replica, prefix));
+    // Another primary may roll such a write back, and the value that it has replaced is gone.
+    const bool may_be_deposed =
+        member->replica->is_target() || (has_primary() && !replicas_.options().remote.empty());
+    if (excerpt.has_unshared_write && may_be_deposed && catalog::is_protection(prefix)) {
+      co_return fail(Error(Code::unavailable, "a change of this setting may not be committed")
+                         .with(Retry::later));
+    }
     for (const auto& row : excerpt.rows) newest.try_emplace(row.first);
     excerpts.push_back(std::move(excerpt));
   }

@@ -35,8 +35,8 @@ class LocalView {
   explicit LocalView(const ReplicaSet& replicas) : replicas_(replicas) {}
 
   /// Returns the records whose keys start with `prefix`, sorted by key, in the newest state that
-  /// any local catalog knows. Errors: also unavailable while all local catalogs are new or are
-  /// being rebuilt; invalid_argument unless `prefix` starts with replica::kSystemKeys.
+  /// any local catalog knows. Errors: also unavailable while all local catalogs are incomplete, or
+  /// if a protection may be rolled back; invalid_argument outside replica::kSystemKeys.
   [[nodiscard]] Task<std::vector<SystemRecord>> records(const Context& context,
                                                         const std::string& prefix) const;
   /// Counts the user objects below `prefix`; during an initial sync, those recorded so far.

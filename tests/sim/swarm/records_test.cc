@@ -83,6 +83,23 @@ TEST_P(PushedRecords, a_key_that_is_rolled_back_is_never_accepted) {
   for (const std::string& store : cluster_.options().stores) EXPECT_FALSE(accepts(store, "lost"));
 }
 
+TEST_P(PushedRecords, a_restart_does_not_put_an_uncommitted_key_into_force) {
+  run(create_key("committed"));
+  settle();
+  interrupt({Verb::create_key, "", "lost", "", "the-secret-of-the-lost-key"});
+  wait(5s);
+  for (const char* const store : {"a", "b"}) {
+    run(cluster_.kill(cluster_.node_of(store), Crash::process));
+    run(cluster_.start(cluster_.node_of(store)));
+    set_reachable(store, false);
+  }
+  wait(20s);
+  EXPECT_FALSE(accepts("a", "lost"));
+  EXPECT_TRUE(accepts("b", "committed"));
+  bring_back();
+  EXPECT_TRUE(accepts("a", "committed"));
+}
+
 class RecreatedBucket : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, RecreatedBucket,
                          testing::Values(Variant{
