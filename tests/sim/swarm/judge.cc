@@ -43,6 +43,18 @@ void order_optional_writes(std::vector<Candidate>& candidates,
   }
 }
 
+/// Returns true if another primary has added a version to the key since the unversioned delete
+/// `removal`. If that delete missed the failover, it loses (section 8, rule 2 of the design), and
+/// has no marker that could join the history.
+bool may_be_overtaken(const Operation& removal, const Operations& operations) {
+  if (removal.request.verb != Verb::remove || !removal.response.versions.empty()) return false;
+  return std::ranges::any_of(operations, [&](const Operation* later) {
+    const std::vector<ShownVersion>& added = later->response.versions;
+    return later->is_write() && later->end > removal.start &&
+           later->primary() != removal.primary() && !added.empty() && added.front().id != kNullId;
+  });
+}
+
 Operations without_declined(Operations operations) {
   std::erase_if(operations,
                 [](const Operation* each) { return each->response.status == Status::declined; });
@@ -151,7 +163,9 @@ class Judge {
         earliest = std::min(earliest, expectations_.first_fault) - Expectations::kMaxCacheAge;
       }
       const bool may_lose =
-          operation->request.verb <= Verb::remove && operation->start <= last_delete;
+          (operation->request.verb <= Verb::remove && operation->start <= last_delete) ||
+          (expectations_.promise == Promise::eventually_linearizable &&
+           may_be_overtaken(*operation, operations));
       const Request& request = operation->request;
       const bool is_unseen = request.verb == Verb::put && !operation->is_ok() &&
                              !request.expected && request.lock == Lock() &&

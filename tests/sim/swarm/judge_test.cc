@@ -183,6 +183,24 @@ TEST_F(JudgeTest, OnlyAfterAnAsyncFailoverCanTagsReachAVersionThatAMarkerHasRepl
   EXPECT_THAT(rules(), ElementsAre("a deleted or replaced version exists"));
 }
 
+TEST_F(JudgeTest, AnUnversionedDeleteLosesOnlyToAVersionOfAnotherAsyncPrimary) {
+  const auto keep_deleted_object = [this](const char* bucket, const char* next_origin) {
+    add({Verb::create_bucket, bucket}, kOk);
+    add({Verb::put, bucket, "k", "", "1"}, shows({{kNullId, "1"}}));
+    add({Verb::remove, bucket, "k"}, kOk).origin = "a>a";
+    add({Verb::set_versioning, bucket, "", "", "Enabled"}, kOk);
+    add({Verb::put, bucket, "k", "", "2"}, shows({{"2", "2"}})).origin = next_origin;
+    add({Verb::list_versions, bucket, "k"}, shows({{"2", "2", true}, {kNullId, "1"}})).is_final =
+        true;
+  };
+  keep_deleted_object("moved", "c>b");
+  EXPECT_THAT(rules({Promise::eventually_linearizable}), IsEmpty());
+  EXPECT_THAT(rules(), ElementsAre("a deleted or replaced version exists"));
+  keep_deleted_object("stayed", "c>a");
+  EXPECT_THAT(rules({Promise::eventually_linearizable}),
+              ElementsAre("after an async failover, a deleted or replaced version exists"));
+}
+
 TEST_F(JudgeTest, AFailedDeleteCannotRemoveAVersionThatWasLockedLater) {
   put("1");
   on_version(Verb::remove_version, "1", kFailed);

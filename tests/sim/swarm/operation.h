@@ -104,7 +104,7 @@ struct Operation {
   Response response = {};
   Duration start{};
   Duration end{};
-  std::string origin = {};  ///< for the reader: the client's node, and the primary at the time
+  std::string origin = {};  ///< the client's node and its primaries, such as "c>a>b"
   bool is_final = false;    ///< sent after the faults ended and the stores converged
 
   [[nodiscard]] bool is_write() const { return request.verb <= kLastWrite; }
@@ -112,6 +112,7 @@ struct Operation {
   [[nodiscard]] bool is_ok() const { return response.status == Status::ok; }
   /// Returns true if the response is one that a server without faults can give.
   [[nodiscard]] bool is_decided() const { return response.status <= Status::refused; }
+  [[nodiscard]] std::string primary() const { return origin.substr(origin.rfind('>') + 1); }
   [[nodiscard]] bool got(std::string_view error) const { return response.error == error; }
   [[nodiscard]] std::string to_string() const;
 };
