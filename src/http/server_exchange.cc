@@ -32,9 +32,10 @@ constexpr std::size_t kTypicalResponseHeadSize = 512;
 
 /// Appends `text` with control characters replaced by spaces, to prevent header injection.
 void append_clean(std::string& to, std::string_view text) {
-  const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7f; };
   const std::size_t at = to.size();
-  std::ranges::replace_if(std::span(to.append(text)).subspan(at), is_control, ' ');
+  // An unconditional store lets the compiler vectorise the loop.
+  for (char& c : std::span(to.append(text)).subspan(at))
+    c = static_cast<unsigned char>(c) < 0x20 || c == 0x7f ? ' ' : c;
 }
 
 }  // namespace
