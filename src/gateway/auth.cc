@@ -126,9 +126,7 @@ std::string text_to_sign_v2(const Request& request, std::string_view time, std::
                                  request.headers.find("content-type").value_or(""), time);
   std::map<std::string_view, std::string> amz;
   for (const auto& [name, value] : request.headers.fields()) {
-    if (!name.starts_with("x-amz-")) continue;
-    const auto [field, is_new] = amz.try_emplace(name);
-    field->second.append(is_new ? "" : ",").append(value);
+    if (name.starts_with("x-amz-")) amz.emplace(name, value);
   }
   for (const auto& [name, value] : amz) text += fmt::format("{}:{}\n", name, value);
   if (request.is_bucket_in_host) text.append("/").append(request.bucket);

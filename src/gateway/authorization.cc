@@ -98,7 +98,8 @@ Tags requested_tags(const Request& request) {
 
 /// Returns PolicyTags::encryption.
 std::optional<Tags> requested_encryption(const Request& request, const Route& route) {
-  if (route.selector == "uploadId" && route.action.name == "PutObject") return std::nullopt;
+  if (route.action.name != "PutObject") return Tags();  // the headers encrypt nothing there
+  if (route.selector == "uploadId") return std::nullopt;
   Tags headers;
   for (const std::string_view name : kEncryptionConditions) {
     const std::string_view value = request.headers.find(name).value_or("");

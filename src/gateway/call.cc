@@ -98,6 +98,8 @@ S3Task<Document> read_document(const Call& call) {
   GODWIT_CO_TRY(auto memory, co_await call.admission.for_document(call.holder(), size));
   auto read = co_await read_all(call.payload, kMaxDocumentSize);
   GODWIT_CO_TRY(std::string text, map_error(std::move(read), Code::limit_exceeded, kMalformedXml));
+  // A client can delay its document, and choose the content after its credentials have ended.
+  if (call.confirm_signer) GODWIT_CO_CHECK(call.confirm_signer());
   co_return Document{std::move(text), std::move(memory)};
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -47,6 +48,8 @@ struct Call {
   std::shared_ptr<const WritePermit> permit = {};
   /// The headers that the result adds to the response, once they are known ahead of the commit.
   mutable std::optional<http::Headers> early_headers = {};
+  /// Fails if `signer` has expired, or has been revoked or changed, since the request began.
+  std::function<S3Result<void>()> confirm_signer = {};
 
   [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
   /// Returns a response with the common headers and no body.

@@ -51,6 +51,16 @@ std::string new_request_id(World& world) {
   return to_hex(std::as_bytes(std::span(&number, 1)));
 }
 
+/// Implements Call::confirm_signer.
+S3Result<void> authenticate_again(Authenticator& authenticator, const Call& call) {
+  GODWIT_TRY(const Authenticated now, authenticator.check(call.request, call.world.wall_now()));
+  for (const Right right : kRights) {
+    if ((*now.key).*patterns_of(right) != call.signer.*patterns_of(right))
+      return refuse(kUnavailable, "the rights of the access key have changed during the request");
+  }
+  return {};
+}
+
 }  // namespace
 
 http::ServerResponse error_response(World& world, const S3Error& error, const std::string& id) {
@@ -344,6 +354,8 @@ Reply Gateway::execute(Call& call, const Route& route, const Visitor& visitor) {
   // A write is authorized before its body takes memory. The authorization of a read can have steps.
   const bool is_read = call.request.is_read();
   if (!is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));
+  if (!is_read && !visitor.upload && !is_anonymous(call.signer))
+    call.confirm_signer = [this, &call] { return authenticate_again(authenticator(), call); };
   call.may_be_local = may_read_locally(call, route, registry_.keys());
   if (!call.permit && !visitor.upload) {
     GODWIT_CO_TRY(const bool is_done, co_await forwarder_.forward(call, route));

@@ -45,8 +45,7 @@ S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
       return refuse(kInvalidArgument, fmt::format("'{}' cannot be sent as a header", header));
     }
-    const auto [field, is_new] = metadata.user.try_emplace(name);
-    field->second.append(is_new ? "" : ",").append(value);
+    metadata.user[name] = value;
     size += name.size() + value.size();
   }
   if (size > kMaxMetadataSize) return refuse(kMetadataTooLarge, "the metadata exceeds 2 KiB");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -51,6 +52,16 @@ S3Result<void> add_query_headers(Request& request) {
   return {};
 }
 
+/// Joins repeated `x-amz-` headers as a signature does, so that handlers see the signed value.
+void add_header(http::Headers& headers, const std::string& name, const std::string& value) {
+  const auto earlier = std::ranges::find(headers.fields(), name, &http::Headers::Field::first);
+  if (earlier != headers.fields().end() && name.starts_with("x-amz-")) {
+    headers.set(name, earlier->second + "," + value);
+  } else {
+    headers.add(name, value);
+  }
+}
+
 }  // namespace
 
 std::optional<std::string_view> Request::parameter(std::string_view name) const {
@@ -89,7 +100,8 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
     return refuse(kInvalidUri, "the path has no bucket name");
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
-  for (const auto& [field, value] : head.headers.fields()) request.headers.add(lower(field), value);
+  for (const auto& [field, value] : head.headers.fields())
+    add_header(request.headers, lower(field), value);
   GODWIT_CHECK(add_query_headers(request));
   return request;
 }

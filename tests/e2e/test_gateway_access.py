@@ -1,4 +1,5 @@
 """Authentication, authorization, buckets and malformed requests at the S3 gateway."""
+import contextlib
 import datetime
 import socket
 import types
@@ -142,3 +143,28 @@ def test_clients_create_buckets_if_the_config_allows_it(gateway):
     s3.delete_bucket(Bucket="bucket")
     with raises_s3_error(404, "NoSuchBucket"):
         gateway.get("k")
+
+
+def test_a_signed_header_keeps_its_meaning_if_it_is_split_at_a_comma(gateway):
+    gateway.start()
+    for key in ("a", "a,b"):
+        gateway.put(key, key.encode())
+    signed = gateway.sign("PUT", "/bucket/copy", {"x-amz-copy-source": "bucket/a,b"})
+    split = {**signed, "x-amz-copy-source": "bucket/a", "X-Amz-Copy-Source": "b"}
+    assert gateway.send("PUT", "/bucket/copy", headers=split)[0] == 200
+    assert gateway.get("copy") == b"a,b"
+
+
+def test_a_document_that_arrives_after_a_revocation_is_refused(gateway):
+    daemon = gateway.start().daemon
+    gateway.put("k", b"1")
+    document = b"<Delete><Object><Key>k</Key></Object></Delete>"
+    headers = {"Content-Length": str(len(document)), "Expect": "100-continue"}
+    with contextlib.closing(gateway.connect()) as connection:
+        connection.request("POST", "/bucket?delete", None, gateway.sign("POST", "/bucket?delete", headers))
+        assert b" 100 " in connection.sock.recv(100)
+        daemon.write_config(daemon.config_path.read_text().replace(SECRET, "another-secret-key"))
+        daemon.cli("config", "reload")
+        connection.send(document)
+        assert connection.getresponse().status == 403
+    assert (gateway.home / "dir/k").exists()

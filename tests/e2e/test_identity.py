@@ -428,6 +428,19 @@ def test_links_and_sessions_cannot_reach_settings_by_a_detour(node):
         s3.delete_bucket(Bucket="empty")
     with raises_s3_error(403, "AccessDenied"):
         s3.abort_multipart_upload(Bucket="photos", Key="k", UploadId=upload)
+    s3.meta.events.register("before-sign.s3", lambda request, **_: request.headers.add_header(
+        "x-amz-server-side-encryption", "AES256"))
+    with raises_s3_error(403, "AccessDenied"):
+        s3.list_objects_v2(Bucket="private")
+
+
+def test_a_reload_that_shards_refuse_still_revokes(node):
+    start(node, shards=2)
+    session = assume(node, OWNER, KEY)
+    node.write_config(node.config_path.read_text().replace(SECRET, "another-secret-key").replace("shards = 2", "shards = 3"))
+    assert node.request("POST", "/api/v1/reload")[0] == 409
+    assert read(node, session) != b"1"
+    assert eventually(lambda: read(node, APP) == b"1")
 
 
 def test_a_copy_needs_the_right_to_read_the_tags_that_it_copies(node):

@@ -21,6 +21,29 @@ auto routing_of(const config::Config& config) {
                     layout.etcd.prefix, s3.listen, s3.gateway.domain, s3.certificate_file.empty());
 }
 
+Result<void> check_reloadable(const config::Config& running, const config::Config& wanted) {
+  if (wanted.layout.shards != running.layout.shards)
+    return fail(Code::precondition_failed, "the number of shards cannot change: undo that edit");
+  if (routing_of(wanted) == routing_of(running)) return {};
+  return fail(Error(Code::precondition_failed,
+                    "this node's region, data_dir, ports, use of TLS or domain have changed")
+                  .with_hint("restart the node, or undo that change"));
+}
+
+/// Returns `running` with the tokens and the providers of `wanted`, and without the access keys and
+/// rights that `wanted` lacks.
+config::Config with_revocations(config::Config running, const config::Config& wanted) {
+  running.api.read_token = wanted.api.read_token;
+  running.api.operate_token = wanted.api.operate_token;
+  running.api.metrics_token = wanted.api.metrics_token;
+  if (!running.node.cluster_secret.empty()) running.providers = wanted.providers;
+  if (running.s3) {
+    std::vector<objects::AccessKey>& keys = running.s3->gateway.keys;
+    keys = objects::without_new_rights(keys, wanted.s3.value_or(config::S3Config()).gateway.keys);
+  }
+  return running;
+}
+
 /// Combines the front's report, which knows only [api] and [log], with those of the open shards.
 ReloadReport combine(ReloadReport front, const std::vector<ReloadReport>& shards) {
   std::set<std::string> applied(front.applied.begin(), front.applied.end());
@@ -158,17 +181,10 @@ Task<Reply> Front::handle(std::size_t route, ApiRequest request) {
 
 Task<ReloadReport> Front::reload(ReloadMode mode) {
   GODWIT_CO_TRY(config::Config wanted, co_await run_blocking(world_, reader_));
-  if (wanted.layout.shards != config_.layout.shards)
-    co_return fail(Code::precondition_failed, "the number of shards cannot change: undo that edit");
-  if (routing_of(wanted) != routing_of(config_)) {
-    co_return fail(Error(Code::precondition_failed,
-                         "this node's region, data_dir, ports, use of TLS or domain have changed")
-                       .with_hint("restart the node, or undo that change"));
-  }
-  if (mode == ReloadMode::apply) {
-    GODWIT_CO_CHECK(co_await try_access_log(wanted.log));
-    GODWIT_CO_CHECK(renew_credentials(wanted));
-  }
+  Result<void> accepted = check_reloadable(config_, wanted);
+  if (accepted && mode == ReloadMode::apply) accepted = co_await try_access_log(wanted.log);
+  if (accepted && mode == ReloadMode::apply) accepted = renew_credentials(wanted);
+  if (!accepted) wanted = with_revocations(config_, wanted);
   config::Config running = config_;
   CommonReload common(running, wanted, api_components(), mode);
   common.apply_common();
@@ -176,6 +192,7 @@ Task<ReloadReport> Front::reload(ReloadMode mode) {
   wanted.api = running.api;
   if (mode == ReloadMode::apply) config_ = wanted;
   GODWIT_CO_TRY(const auto shards, co_await local_.reload(wanted, mode));
+  GODWIT_CO_CHECK(accepted);
   ReloadReport report = combine(std::move(own), shards);
   if (mode == ReloadMode::apply) finish_reload(report);
   co_return report;
