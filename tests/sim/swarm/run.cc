@@ -160,9 +160,7 @@ class Run {
     client_.begin_final_reads();
     co_await workload_.read_everything();
     if (plan_.has(Ingredient::events)) {
-      // Events are exact unless a former primary's writes have joined a later epoch.
-      const bool is_exact = (plan_.mode != Mode::async || !cluster_.has_failed_over()) &&
-                            !world_.marks().contains("a write of unknown outcome is adopted");
+      const bool is_exact = plan_.mode != Mode::async || !cluster_.has_failed_over();
       std::ranges::move(subscriber_.check(client_, is_exact), std::back_inserter(violations_));
     }
     co_await workload_.write_everywhere();
