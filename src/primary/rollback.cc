@@ -50,8 +50,12 @@ Task<bool> is_replaced_null(const Context& context, const Member& primary,
   const catalog::Version& version = row.record.versions.back();
   const bool is_seen = catalog::kind_of(row.key).is_user_data || !version.label().empty();
   if (!is_seen || !replica::Label::of(version).is_null) co_return false;
-  const std::string key =
-      replica::version_key(catalog::client_key_of(row.key), replica::kAnyNullVersion);
+  // Without versioning, that epoch's row of the key decides. If the row has not arrived yet, a
+  // rollback would defeat it too, although it may hold an acknowledged put.
+  const std::string client_key(catalog::client_key_of(row.key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(client_key));
+  if (!is_versioned) co_return false;
+  const std::string key = replica::version_key(client_key, replica::kAnyNullVersion);
   GODWIT_CO_TRY(const catalog::Entry tombstone, co_await primary.replica->entry_of(context, key));
   co_return epoch_of(tombstone.record) > epoch_of_write(row);
 }

@@ -66,6 +66,35 @@ TEST_P(InterruptedReturn, the_next_primary_makes_a_version_current_that_joined_t
   settle();
 }
 
+class TwoFormerPrimaries : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, TwoFormerPrimaries,
+                         testing::Values(Variant{.mode = Mode::async},
+                                         Variant{.mode = Mode::async, .versioning = "Suspended"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(TwoFormerPrimaries, the_return_of_the_first_does_not_defeat_a_put_of_the_second) {
+  isolate_targets();
+  put("first");
+  isolate_only_a();
+  force_failover("b");
+  // "c" learns that the null version was deleted, but never gets the row of the key itself.
+  cluster_.set_rejected("c", "docs/k");
+  cluster_.network().block("c", "b", true);
+  cluster_.network().block("b", "c", true);
+  must({Verb::remove, "docs", "k"});
+  put("second");
+  cluster_.network().block("c", "b", false);
+  cluster_.network().block("b", "c", false);
+  wait(40s);
+  set_reachable("b", false);
+  force_failover("c");
+  cluster_.set_rejected("c", "");
+  set_reachable("a", true);
+  wait(40s);
+  bring_back();
+  EXPECT_EQ(read(), "second");
+}
+
 class InterruptedForcedReturn : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, InterruptedForcedReturn,
                          testing::Values(Variant{
