@@ -105,6 +105,7 @@ void ReplicationQueue::finish(const Attempt& attempt) {
   dequeue(item);
   if (const auto& failure = item->second.failure) {
     --failing_;
+    lacking_space_ -= failure->lacks_space ? 1 : 0;
     dead_ -= failure->dead_since ? 1 : 0;
   }
   const catalog::FeedPosition next = item->second.next;
@@ -143,6 +144,10 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
     ++failing_;
   }
   ++failure->tries;
+  lacking_space_ -= failure->lacks_space ? 1 : 0;
+  failure->lacks_space =
+      error.code() == Code::no_space || (failure->lacks_space && fault == Fault::store);
+  lacking_space_ += failure->lacks_space ? 1 : 0;
   if (fault != Fault::store || !failure->dead_since) failure->error = error;
   if (fault != Fault::store) ++failure->key_failures;
   if (fault == Fault::rejected)
@@ -220,7 +225,7 @@ void ReplicationQueue::clear() {
   small_.waiting.clear();
   large_.waiting.clear();
   deletes_.waiting.clear();
-  failing_ = dead_ = 0;
+  failing_ = dead_ = lacking_space_ = 0;
 }
 
 std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {

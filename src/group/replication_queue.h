@@ -65,6 +65,8 @@ class ReplicationQueue {
     const bool runs_out = !small_.is_due(now) || small_.waiting.size() < read_ahead;
     return items_.size() < limits_.max_queued && (has_failures() || runs_out);
   }
+  /// Returns true if a key is waiting for space in the store.
+  [[nodiscard]] bool is_store_full() const { return lacking_space_ > 0; }
   /// Returns true if the queue has no room, and its keys are waiting for space in the store.
   [[nodiscard]] bool is_blocked_by_full_store() const {
     return is_store_full_ && items_.size() >= limits_.max_queued;
@@ -97,6 +99,7 @@ class ReplicationQueue {
     std::uint32_t tries = 0;
     std::uint32_t key_failures = 0;  ///< failed attempts, excluding store outages
     std::optional<MonoTime> dead_since = {};
+    bool lacks_space = false;  ///< only outages have followed the key's last `no_space`
   };
   struct DeadLetter {
     const catalog::FeedEntry& offer;
@@ -167,11 +170,12 @@ class ReplicationQueue {
   std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< index into `items_`
   Lane small_;
   Lane large_;
-  std::uint64_t generation_ = 0;  ///< the number of calls of `clear`
-  Lane deletes_;                  ///< a second index of the waiting deletes; `active` is unused
-  bool is_store_full_ = false;    ///< no copy has succeeded since the last `no_space`
-  std::size_t failing_ = 0;       ///< keys whose last attempt failed
-  std::size_t dead_ = 0;          ///< failing keys that have used up all their attempts
+  std::uint64_t generation_ = 0;   ///< the number of calls of `clear`
+  Lane deletes_;                   ///< a second index of the waiting deletes; `active` is unused
+  bool is_store_full_ = false;     ///< no copy has succeeded since the last `no_space`
+  std::size_t failing_ = 0;        ///< keys whose last attempt failed
+  std::size_t dead_ = 0;           ///< failing keys that have used up all their attempts
+  std::size_t lacking_space_ = 0;  ///< see Failure::lacks_space
   std::size_t consecutive_failures_ = 0;  ///< failures since the last success
   MonoTime pause_until_{};
   std::string last_throttled_;  ///< the key of the latest throttled attempt

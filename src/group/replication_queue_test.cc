@@ -77,6 +77,22 @@ TEST_F(ReplicationQueueTest, deletes_go_first_only_while_the_store_is_full) {
   EXPECT_EQ(begin(), Keys{"delete"});
 }
 
+TEST_F(ReplicationQueueTest, the_store_is_full_until_the_key_that_lacked_space_is_finished) {
+  add("a", 1);
+  add("b", 2);
+  begin();
+  queue_.fail(attempts_.at("a"), Error(Code::no_space, "full"), Fault::store, now_);
+  end("b");
+  now_ += std::chrono::minutes(1);
+  ASSERT_EQ(begin(), Keys{"a"});
+  queue_.fail(attempts_.at("a"), Error(Code::unavailable, "no source"), Fault::store, now_);
+  EXPECT_TRUE(queue_.is_store_full());
+  now_ += std::chrono::minutes(1);
+  ASSERT_EQ(begin(), Keys{"a"});
+  end("a");
+  EXPECT_FALSE(queue_.is_store_full());
+}
+
 TEST_F(ReplicationQueueTest, small_objects_overtake_large_ones_however_many_there_are) {
   for (catalog::FeedPosition i = 1; i <= 100; ++i) add("large" + std::to_string(i), i, kLarge + 1);
   EXPECT_EQ(begin().size(), ReplicationQueue::kMaxLargeCopies);

@@ -81,4 +81,7 @@ def test_a_full_target_is_not_promoted_automatically(daemon):
         eventually(lambda: "full" in attention_kinds(daemon.status()))
         a.rules.append(lambda _request: refuse(500, "InternalError"))
         eventually(lambda: daemon.status()["epoch"] > 1 or "b is out of space" in daemon.log())
-        assert daemon.status()["primary"] == "a"
+        # The copy now fails at its source, which must not make the target seem usable.
+        eventually(lambda: "QuotaExceeded" not in daemon.status()["targets"][0]["last_error"])
+        status = daemon.status()
+        assert status["primary"] == "a" and "full" in attention_kinds(status)
