@@ -26,6 +26,8 @@ constexpr Duration kSilenceUntilDead = 3 * kHeartbeatInterval;
 /// The interval between heartbeats while the primary appears to have just died. Their responses
 /// tell whether the other nodes agree.
 constexpr Duration kUrgentHeartbeatInterval = std::chrono::milliseconds(50);
+/// How long a manual change of the primary waits for heartbeats to confirm that a store is back.
+constexpr Duration kHeartbeatPatience = std::chrono::seconds(2);
 /// How long a failover leaves to another node of the primary's region.
 constexpr Duration kTakeoverPatience = std::chrono::seconds(8);
 /// How long a failover waits for other nodes to report which keys they hold.
@@ -67,6 +69,7 @@ struct Neighbour {
                                          : HybridTime::at(response.time.wall() + (now - responded));
   }
   [[nodiscard]] const std::string& store() const { return node->replica().name(); }
+  [[nodiscard]] bool reports_store() const { return !failure && response.store_is_reachable; }
 };
 
 /// The lease for groups with one node per store. `make_multi_node_lease` describes the protocol.
@@ -253,10 +256,22 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
   asio::awaitable<StoreNames> unreachable_targets(const Context& context,
-                                                  const MoveOptions& /*options*/) override {
+                                                  const MoveOptions& options) override {
+    // An operator acts on `status`, which can show a store as healthy before the heartbeats do.
+    const auto is_returning = [&](const Neighbour& other) {
+      const replica::RemoteReplica& store = other.node->replica();
+      const bool is_candidate =
+          options.to.empty() ? other.store() != role_.primary() : other.store() == options.to;
+      return is_candidate && !other.reports_store() && store.last_error().empty() &&
+             store.report().health == Health::healthy;
+    };
+    const Context patience = context.with_timeout(kHeartbeatPatience);
+    while (!options.automatic && std::ranges::any_of(others_, is_returning)) {
+      if (!co_await patience.sleep(kUrgentHeartbeatInterval)) break;
+    }
     StoreNames unreachable = co_await node_.ping_targets(context);
     for (const Neighbour& other : others_) {
-      if (other.failure || !other.response.store_is_reachable) unreachable.insert(other.store());
+      if (!other.reports_store()) unreachable.insert(other.store());
     }
     unreachable.erase(role_.primary());
     co_return unreachable;

@@ -397,7 +397,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
 /// Returns true if the store `peer` passed its last health check, and also responds now.
 asio::awaitable<bool> Takeover::is_working(const Context& context, const replica::Peer& peer) {
   if (replicas_.is_unavailable(peer)) co_return false;
-  const MoveOptions only_peer{.to = peer.name()};
+  const MoveOptions only_peer{.to = peer.name(), .automatic = true};
   const StoreNames unreachable = co_await lease_.unreachable_targets(context, only_peer);
   co_return !unreachable.contains(peer.name());
 }

@@ -55,6 +55,23 @@ INSTANTIATE_TEST_SUITE_P(
            Variant{.stores = 2, .degrades = true}),
     PrintToStringParamName());
 
+TEST_P(TwoSites, switch_over_as_soon_as_status_shows_a_healthy_target) {
+  const auto is_ready = [this] {
+    const TargetStatus target = status_at("a").targets.front();
+    return target.health == Health::healthy && target.caught_up;
+  };
+  const MoveOptions plan{.to = "b", .dry_run = true};
+  for (Duration downtime = 0ms; downtime < 1s; downtime += 100ms) {
+    kill("b", Crash::process);
+    ASSERT_TRUE(until([&] { return !is_ready(); }));
+    wait(downtime);
+    restart("b");
+    ASSERT_TRUE(until(is_ready));
+    const auto planned = result_of(node("a").group->move_primary(context_, plan));
+    ASSERT_TRUE(planned) << planned.error().to_string();
+  }
+}
+
 TEST_P(TwoSites, survive_the_loss_of_each_site_in_turn) {
   for (const Crash how : {Crash::process, Crash::power}) {
     for (const bool loses_primary : {false, true}) {
