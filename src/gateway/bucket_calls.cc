@@ -131,7 +131,7 @@ Reply list_buckets(const Call& call) {
   co_return call.xml_response(xml.finish());
 }
 
-Reply create_bucket(const Call& call) {
+S3Task<bool> ensure_bucket(const Call& call) {
   const auto lock_header = call.request.headers.find("x-amz-bucket-object-lock-enabled");
   const bool wants_lock = equals_ignoring_case(lock_header.value_or(""), "true");
   if (wants_lock) {
@@ -152,9 +152,7 @@ Reply create_bucket(const Call& call) {
   }
   if (!created && created.error().code != kBucketExists) co_return std::unexpected(created.error());
   if (wants_lock) GODWIT_CO_CHECK(created);  // success would claim that an existing bucket has lock
-  http::ServerResponse response = call.response();
-  response.headers.add("Location", "/" + call.request.bucket);
-  co_return response;
+  co_return created.has_value();
 }
 
 Reply head_bucket(const Call& call) {

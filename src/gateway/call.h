@@ -165,7 +165,8 @@ template <const BucketSetting& Setting>
 
 // bucket_calls.cc
 [[nodiscard]] Reply list_buckets(const Call& call);
-[[nodiscard]] Reply create_bucket(const Call& call);
+/// Creates the bucket of a CreateBucket request. Returns false if the bucket exists already.
+[[nodiscard]] S3Task<bool> ensure_bucket(const Call& call);
 [[nodiscard]] Reply head_bucket(const Call& call);
 [[nodiscard]] Reply delete_bucket(const Call& call);
 [[nodiscard]] Reply get_location(const Call& call);

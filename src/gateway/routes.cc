@@ -36,7 +36,7 @@ constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature
 constexpr std::array kRoutes = std::to_array<Route>({
     {"ListBuckets", "GET", Level::service, "", iam("ListAllMyBuckets"), list_buckets,
      "prefix max-buckets continuation-token bucket-region"},
-    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket_with_access},
+    {"CreateBucket", "PUT", Level::bucket, "", iam("CreateBucket"), create_bucket},
     {"HeadBucket", "HEAD", Level::bucket, "", {"ListBucket", Right::any}, head_bucket},
     {"DeleteBucket", "DELETE", Level::bucket, "", iam("DeleteBucket"), delete_bucket},
     {"PutBucketCors", "PUT", Level::bucket, "cors", iam("PutBucketCORS"),

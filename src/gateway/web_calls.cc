@@ -127,12 +127,11 @@ Reply get_object_acl(const Call& call) {
   co_return call.xml_response(acl_document(acl));
 }
 
-Reply create_bucket_with_access(const Call& call) {
+Reply create_bucket(const Call& call) {
   const std::string& name = call.request.bucket;
   GODWIT_CO_TRY(const Acl acl, acl_in_header(call));
   const bool is_public = acl != Acl::owner_only;
   const auto ownership = call.request.headers.find("x-amz-object-ownership");
-  if (!is_public && !ownership) co_return co_await create_bucket(call);
   const bool disables_acls = ownership == kOwnerEnforced;
   std::string controls;
   if (ownership) {
@@ -145,22 +144,26 @@ Reply create_bucket_with_access(const Call& call) {
     if (disables_acls)
       co_return refuse(kAclConflictsWithOwnership, "BucketOwnerEnforced needs a private ACL");
   }
+  GODWIT_CO_TRY(const bool is_new, co_await ensure_bucket(call));
   // Some clients create the bucket before each upload, which must not change an existing bucket.
-  const S3Result<Bucket> existing = co_await call.bucket();
-  if (!existing && existing.error().code != kNoSuchBucket)
-    co_return std::unexpected(existing.error());
-  if (existing && is_public && existing->state->settings->acl != acl) {
-    co_return refuse(kBucketExists, "the bucket already exists with another ACL: see PutBucketAcl");
+  if (is_new) {
+    if (ownership)
+      GODWIT_CO_CHECK(co_await call.buckets.set(name, call.id, kOwnershipSetting, controls));
+    if (is_public) GODWIT_CO_CHECK(co_await set_bucket_acl(call, acl));
+  } else if (is_public || disables_acls) {
+    GODWIT_CO_TRY(const Bucket existing, co_await call.bucket());
+    if (is_public && existing.state->settings->acl != acl) {
+      co_return refuse(kBucketExists,
+                       "the bucket already exists with another ACL: see PutBucketAcl");
+    }
+    if (disables_acls && !existing.state->settings->limits.disables_acls) {
+      co_return refuse(
+          kBucketExists,
+          "the bucket already exists with ACLs enabled: see PutBucketOwnershipControls");
+    }
   }
-  if (existing && disables_acls && !existing->state->settings->limits.disables_acls) {
-    co_return refuse(kBucketExists,
-                     "the bucket already exists with ACLs enabled: see PutBucketOwnershipControls");
-  }
-  GODWIT_CO_TRY(http::ServerResponse response, co_await create_bucket(call));
-  if (existing) co_return response;
-  if (ownership)
-    GODWIT_CO_CHECK(co_await call.buckets.set(name, call.id, kOwnershipSetting, controls));
-  if (is_public) GODWIT_CO_CHECK(co_await set_bucket_acl(call, acl));
+  http::ServerResponse response = call.response();
+  response.headers.add("Location", "/" + name);
   co_return response;
 }
 

@@ -20,7 +20,7 @@ bool add_cors_headers(const BucketSettings* settings, const Request& request,
 [[nodiscard]] Reply put_object_acl(const Call& call);
 [[nodiscard]] Reply get_object_acl(const Call& call);
 /// Serves CreateBucket, and applies its `x-amz-acl` and `x-amz-object-ownership`.
-[[nodiscard]] Reply create_bucket_with_access(const Call& call);
+[[nodiscard]] Reply create_bucket(const Call& call);
 
 /// Authorizes the `x-amz-acl` of a write, and replaces the ACL in the new object's `metadata`.
 [[nodiscard]] S3Task<void> apply_requested_acl(const Call& call, const Object& object,

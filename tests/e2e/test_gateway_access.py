@@ -155,6 +155,19 @@ def test_a_signed_header_keeps_its_meaning_if_it_is_split_at_a_comma(gateway):
     assert gateway.get("copy") == b"a,b"
 
 
+def test_a_delayed_creation_does_not_publish_a_bucket_that_was_created_meanwhile(gateway):
+    s3 = gateway.start(s3='new_buckets_in = "g"\n', node=f'cluster_secret = "{"5e" * 32}"\n').s3
+    document = b"<CreateBucketConfiguration/>"
+    headers = {"Content-Length": str(len(document)), "Expect": "100-continue", "x-amz-acl": "public-read"}
+    with contextlib.closing(gateway.connect()) as connection:
+        connection.request("PUT", "/bucket", None, gateway.sign("PUT", "/bucket", headers))
+        assert b" 100 " in connection.sock.recv(100)
+        s3.create_bucket(Bucket="bucket")
+        connection.send(document)
+        assert connection.getresponse().status == 409
+    assert "AllUsers" not in str(s3.get_bucket_acl(Bucket="bucket"))
+
+
 def test_a_document_that_arrives_after_a_revocation_is_refused(gateway):
     daemon = gateway.start().daemon
     gateway.put("k", b"1")
