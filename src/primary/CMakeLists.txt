@@ -4,7 +4,7 @@ godwit_add_library(primary
           primary_mover.cc primary_replica.cc primary_role.cc read_router.cc
           rejected_guard.cc request_forwarder.cc rollback.cc saved_epoch.cc single_node_lease.cc takeover.cc
           write_fence.cc write_forwarder.cc write_router.cc
-          local_reads.cc outbox_records.cc primary_outbox.cc
+          local_reads.cc outbox_record.cc outbox_table.cc primary_outbox.cc
   DEPS coordination group
   TESTS catalog_failure_test.cc catalog_reads_test.cc cost_test.cc
         commit_gate_test.cc failover_wait_test.cc initial_sync_test.cc partial_failure_test.cc

@@ -8,6 +8,7 @@
 
 #include "base/checksum.h"
 #include "base/described.h"
+#include "base/integer.h"
 #include "base/text.h"
 
 namespace godwit::primary {
@@ -20,6 +21,8 @@ constexpr Duration kMaxOutboxBackoff = std::chrono::seconds(8);
 constexpr Duration kDeliveryTimeout = std::chrono::seconds(30);
 constexpr std::size_t kKeysPerRound = 1024;
 constexpr int kNoticesPerTurn = 16;
+/// Lets a test fill the backlog. Not a setting.
+constexpr const char* kTestBacklogVariable = "GODWIT_TEST_MAX_EVENTS";
 
 /// Returns the prefix that a record's name shares with the other records of its key.
 std::string stem_of(const std::string& name) { return name.substr(0, name.rfind('-') + 1); }
@@ -42,22 +45,13 @@ std::string new_name(const std::set<std::string>& names, const std::string& pref
   }
 }
 
-/// Describes the effect of the write of `record`, given the version that it concerns as of `after`.
-std::optional<group::Notice> notice_of(const OutboxRecord& record,
-                                       const std::optional<SeenVersion>& after) {
-  const std::optional<SeenVersion>& before = record.doomed ? record.doomed : record.latest;
-  const std::optional<SeenVersion>& subject = after ? after : before;
-  if (!subject || (before && after && before->id() == after->id())) return std::nullopt;
-  return group::Notice{.subscription = record.subscription,
-                       .version = {.key = record.key,
-                                   .size = subject->size,
-                                   .etag = subject->etag,
-                                   .label = subject->label},
-                       .is_removal = !after,
-                       .time = record.time};
-}
-
 }  // namespace
+
+PrimaryOutbox::PrimaryOutbox(const OutboxTable& records, Executor& executor)
+    : records_(records), executor_(executor) {
+  if (const auto text = node_.world.environment(kTestBacklogVariable))
+    max_backlog_ = parse_integer<std::size_t>(*text).value_or(max_backlog_);
+}
 
 Task<Receipt> PrimaryOutbox::execute(const Context& context, Member& primary,
                                      group::ClientWrite& write) {
@@ -79,12 +73,15 @@ Task<Receipt> PrimaryOutbox::execute(const Context& context, Member& primary,
 
 Task<OutboxRecord> PrimaryOutbox::prepare(const Context& context, Member& primary,
                                           const group::ClientWrite& write) const {
-  OutboxRecord record{
-      .key = write.key, .time = node_.world.wall_now(), .epoch = node_.role.epoch()};
-  GODWIT_CO_TRY(record.latest, co_await records_.observe(context, primary, write.key));
+  OutboxRecord record{.key = write.key, .time = node_.world.wall_now()};
+  GODWIT_CO_TRY(record.before, co_await records_.observe(context, primary, write.key));
   if (const auto* const removal = std::get_if<replica::DeleteVersion>(&write.operation)) {
-    GODWIT_CO_TRY(record.doomed,
-                  co_await records_.observe(context, primary, write.key, removal->version));
+    const std::string& id = removal->version;
+    GODWIT_CO_TRY(const Observation named,
+                  co_await records_.observe(context, primary, write.key, id));
+    record.is_unseen = !named.version && named.horizon && replica::is_version_id(id);
+    record.doomed =
+        record.is_unseen ? SeenVersion{replica::Label{.id = id}.to_text()} : named.version;
   }
   co_return record;
 }
@@ -113,7 +110,7 @@ Task<PrimaryOutbox::Added> PrimaryOutbox::add_records(const Context& context, Me
       // The record of the rejected write announces this write instead.
       if (!next_name(queue.names, stem_of(name), stem_of(name)).empty()) continue;
       kept = std::unexpected(record.error());
-    } else if (queue.names.size() < kMaxBacklog) {
+    } else if (queue.names.size() < max_backlog_) {
       record->subscription = std::move(subscription);
       kept = co_await records_.write(context, primary, name, &*record, write.options.mode);
       queue.names.insert(name);
@@ -148,7 +145,8 @@ PrimaryOutbox::Queue& PrimaryOutbox::queue_of(const std::string& destination) {
 
 std::map<std::string, group::Backlog> PrimaryOutbox::backlogs() const {
   std::map<std::string, group::Backlog> all;
-  for (const auto& [name, queue] : queues_) all[name] = {queue.names.size(), queue.dropped};
+  for (const auto& [name, queue] : queues_)
+    all[name] = {queue.names.size() + queue.kept.size(), queue.dropped};
   return all;
 }
 
@@ -175,7 +173,7 @@ asio::awaitable<void> PrimaryOutbox::run(Context context, Send send) {
       loaded = co_await load(context, *primary);
     node_.group.replicas().failures().record({"read the undelivered events", ""}, loaded);
     for (auto& [destination, queue] : queues_) {
-      if (!node_.group.local_view().is_writer()) queue.names.clear();
+      if (!node_.group.local_view().is_writer()) queue.names = queue.kept = {};
       if (!std::exchange(queue.has_task, true)) tasks.spawn(drain(context, queue));
     }
   } while (co_await written_.wait(context, node_.world.mono_now() + kOutboxTick));
@@ -203,6 +201,7 @@ Task<void> PrimaryOutbox::load(const Context& context, const Member& primary) {
     }
     after = rows.back().key;
   }
+  for (auto& [destination, queue] : queues_) queue.names.merge(std::exchange(queue.kept, {}));
   loaded_ = term;
   co_return Result<void>();
 }
@@ -230,12 +229,12 @@ asio::awaitable<void> PrimaryOutbox::drain(Context context, Queue& queue) {
 
 /// Makes `status` show a destination that fails or falls far behind.
 void PrimaryOutbox::report(const Queue& queue, Result<void> result) const {
-  if (result && queue.names.size() >= kMaxBacklog / 10)
+  if (result && queue.names.size() >= max_backlog_ / 10)
     result = fail(Code::throttled, "the destination is too slow");
   if (!result) {
     result = fail(result.error().code(), fmt::format("{} (waiting: {} of at most {}; dropped: {})",
                                                      result.error().message(), queue.names.size(),
-                                                     kMaxBacklog, queue.dropped));
+                                                     max_backlog_, queue.dropped));
   }
   node_.group.replicas().failures().record(
       {fmt::format("deliver events to '{}'", queue.destination), ""}, result);
@@ -268,8 +267,9 @@ Task<void> PrimaryOutbox::deliver_key(const Context& context, Member& primary, Q
     const std::string name = next_name(queue.names, stem, stem);
     if (name.empty()) break;
     const Context limited = context.with_timeout(kDeliveryTimeout);
-    GODWIT_CO_TRY(const bool is_done, co_await deliver(limited, primary, queue, name));
-    if (!is_done) break;
+    GODWIT_CO_TRY(const Turn turn, co_await deliver(limited, primary, queue, name));
+    if (turn == Turn::postponed) break;
+    if (turn == Turn::kept) queue.kept.insert(name);
     queue.names.erase(name);
     queue.refused.erase(name);
     ++queue.delivered;
@@ -277,44 +277,85 @@ Task<void> PrimaryOutbox::deliver_key(const Context& context, Member& primary, Q
   co_return Result<void>();
 }
 
-/// Delivers and deletes a key's first record. Returns false if its write may yet take effect.
-Task<bool> PrimaryOutbox::deliver(const Context& context, Member& primary, Queue& queue,
-                                  std::string name) {
-  const std::uint32_t epoch = std::get<0>(loaded_);
-  const bool may_get_leftovers = !node_.group.local_view().check_complete();
+/// Returns the key's next record after `name`, if any, and advances `name` to that record.
+Task<std::optional<OutboxRecord>> PrimaryOutbox::next_record(const Context& context,
+                                                             Member& primary, const Queue& queue,
+                                                             std::string& name) const {
+  while (true) {
+    name = next_name(queue.names, stem_of(name), name);
+    if (name.empty()) co_return std::nullopt;
+    GODWIT_CO_TRY(auto record, co_await records_.read(context, primary, name));
+    if (record) co_return record;
+  }
+}
+
+/// Describes the effect of a record's write. Searches the key's history if another primary's write
+/// may hide the record's version in `after`.
+Task<std::optional<group::Notice>> PrimaryOutbox::notice_of(const Context& context, Member& primary,
+                                                            const Queue& queue, std::string name,
+                                                            const OutboxRecord& record,
+                                                            const Observation& after) const {
+  const std::optional<group::Notice> notice = record.notice(after);
+  const bool is_unchanged = after.epoch == record.epoch() && after.id() == record.before.id();
+  const bool shows_own = record.may_have_created(after.id());
+  const bool is_own_delete = after.epoch == record.epoch() && !after.version;
+  if (record.doomed || is_unchanged || is_own_delete || (shows_own && notice)) co_return notice;
+  std::optional<SeenVersion> created = after.version;
+  if (!shows_own) {
+    GODWIT_CO_TRY(created, co_await records_.find_creation(context, primary, record));
+  }
+  while (created) {
+    GODWIT_CO_TRY(const auto later, co_await next_record(context, primary, queue, name));
+    if (!later) {
+      node_.world.mark("an event is found behind another primary's write");
+      co_return record.creation_of(*created);
+    }
+    if (later->may_have_created(created->id())) break;
+  }
+  co_return notice;
+}
+
+/// Delivers a key's first record.
+Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& context, Member& primary,
+                                                 Queue& queue, std::string name) {
+  const Term term = loaded_;
+  const std::uint32_t epoch = std::get<0>(term);
   GODWIT_CO_TRY(const auto record, co_await records_.read(context, primary, name));
   GODWIT_CO_CHECK(records_.check_serving(primary, epoch));
-  if (!record) co_return true;
-  const std::string stem = stem_of(name);
-  std::optional<OutboxRecord> next;
-  for (std::string later = next_name(queue.names, stem, name); !next && !later.empty();
-       later = next_name(queue.names, stem, later)) {
-    GODWIT_CO_TRY(next, co_await records_.read(context, primary, later));
-  }
+  if (!record) co_return Turn::finished;
+  std::string later = name;
+  GODWIT_CO_TRY(const auto next, co_await next_record(context, primary, queue, later));
 
-  std::optional<SeenVersion> after = next ? next->latest : std::nullopt;
+  Observation after = next ? next->before : Observation();
   const std::string id = record->doomed ? record->doomed->id() : "";
-  if (queue.refused.contains(name)) {
-    after = record->doomed ? record->doomed : record->latest;
-  } else if (!next) {
-    if (writing_.held(record->key)) co_return false;
+  if (!next) {
+    if (writing_.held(record->key)) co_return Turn::postponed;
     GODWIT_CO_TRY(const KeyLocks::Held held, co_await writing_.acquire(context, record->key));
     GODWIT_CO_TRY(after, co_await records_.observe(context, primary, record->key, id));
-  } else if (record->doomed) {
-    GODWIT_CO_TRY(after, co_await records_.observe(context, primary, record->key, id));
+  } else if (record->doomed || (after.horizon && after.epoch > record->epoch())) {
+    // A successor may have observed the key before the record's write arrived.
+    GODWIT_CO_TRY(Observation now, co_await records_.observe(context, primary, record->key, id));
+    if (record->doomed || now.changed_in <= record->epoch()) after = std::move(now);
   }
+  GODWIT_CO_TRY(auto notice, co_await notice_of(context, primary, queue, name, *record, after));
   GODWIT_CO_CHECK(records_.check_serving(primary, epoch));
 
-  if (std::optional<group::Notice> notice = notice_of(*record, after)) {
-    if (record->epoch < epoch) node_.world.mark("an event of an earlier epoch is delivered");
+  if (notice && !queue.refused.contains(name)) {
+    if (record->epoch() < epoch) node_.world.mark("an event of an earlier epoch is delivered");
     notice->destination = queue.destination;
-    notice->sequence = name.substr(stem.size());
+    notice->sequence = name.substr(stem_of(name).size());
     GODWIT_CO_CHECK(co_await send_(context, *notice));
-  } else if (!next && record->epoch < epoch && may_get_leftovers) {
-    co_return false;
+  }
+  if (record->epoch() < epoch) {
+    if (term != term_of(primary)) co_return Turn::postponed;
+    // Even if no acknowledged write is missing, a write of unknown outcome can be adopted.
+    const bool is_proven =
+        after.epoch == record->epoch() || (notice && after.changed_in <= record->epoch());
+    const bool is_open = !is_proven && records_.may_adopt_writes();
+    if (is_open || records_.may_miss_writes()) co_return Turn::kept;
   }
   GODWIT_CO_CHECK(co_await records_.write(context, primary, name, nullptr));
-  co_return true;
+  co_return Turn::finished;
 }
 
 }  // namespace godwit::primary

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "primary/executor.h"
-#include "primary/outbox_records.h"
+#include "primary/outbox_table.h"
 #include "world/window.h"
 
 namespace godwit::primary {
@@ -24,19 +24,18 @@ namespace godwit::primary {
 ///   record 3: v1       delete commits    notice: v1 is removed
 ///   the key:  absent
 ///
+/// While a former primary may return with writes, the records of its epoch are kept, and delay no
+/// later record. They are delivered again when that store has rejoined or has been removed.
+///
 /// A record is named `events/DESTINATION/HASH_OF_KEY-SEQUENCE`, and is deleted after its delivery.
 /// See docs/decisions/0072-event-notifications.md. Thread safety: engine executor only.
 class PrimaryOutbox final : public group::Outbox {
  public:
-  /// Further writes get no record while this many wait for the same destination.
-  static constexpr std::size_t kMaxBacklog = 100'000;
-
   /// All references must outlive this object.
-  PrimaryOutbox(const OutboxRecords& records, Executor& executor)
-      : records_(records), executor_(executor) {}
+  PrimaryOutbox(const OutboxTable& records, Executor& executor);
 
   /// Executes a write that has subscriptions. Such writes of one key run one at a time.
-  /// Errors: those of OutboxRecords and of the Executor.
+  /// Errors: those of OutboxTable and of the Executor.
   [[nodiscard]] Task<Receipt> execute(const Context& context, Member& primary,
                                       group::ClientWrite& write);
 
@@ -50,6 +49,7 @@ class PrimaryOutbox final : public group::Outbox {
     std::string cursor = {};             ///< the keys take turns, starting after this name
     std::set<std::string> fresh = {};    ///< the stems that were written since their last turn
     std::set<std::string> refused = {};  ///< the records of deletes by version that had no effect
+    std::set<std::string> kept = {};     ///< the records that have left `names` until the next Term
     std::uint64_t delivered = 0;
     std::uint64_t dropped = 0;
     bool has_task = false;
@@ -60,6 +60,12 @@ class PrimaryOutbox final : public group::Outbox {
   using Added = std::vector<std::pair<Queue*, std::string>>;  ///< the records of one write
   /// Changes whenever records may have reached the primary from another store or from a scan.
   using Term = std::tuple<std::uint32_t, catalog::ReplicaId, std::size_t, bool>;
+
+  enum class Turn : std::uint8_t {
+    finished,  ///< the record is deleted
+    kept,      ///< a former primary may return with the record's write
+    postponed  ///< the key is being written, or the Term has changed
+  };
 
   [[nodiscard]] Queue& queue_of(const std::string& destination);
   [[nodiscard]] Task<OutboxRecord> prepare(const Context& context, Member& primary,
@@ -74,13 +80,23 @@ class PrimaryOutbox final : public group::Outbox {
                                         bool is_sweep);
   [[nodiscard]] Task<void> deliver_key(const Context& context, Member& primary, Queue& queue,
                                        std::string stem);
-  [[nodiscard]] Task<bool> deliver(const Context& context, Member& primary, Queue& queue,
+  [[nodiscard]] Task<Turn> deliver(const Context& context, Member& primary, Queue& queue,
                                    std::string name);
+  [[nodiscard]] Task<std::optional<OutboxRecord>> next_record(const Context& context,
+                                                              Member& primary, const Queue& queue,
+                                                              std::string& name) const;
+  [[nodiscard]] Task<std::optional<group::Notice>> notice_of(const Context& context,
+                                                             Member& primary, const Queue& queue,
+                                                             std::string name,
+                                                             const OutboxRecord& record,
+                                                             const Observation& after) const;
   void report(const Queue& queue, Result<void> result) const;
 
-  const OutboxRecords records_;
+  const OutboxTable records_;
   const LocalNode& node_ = records_.node;
   Executor& executor_;
+  /// Further writes get no record while this many wait for the same destination.
+  std::size_t max_backlog_ = 100'000;
   Send send_;
   KeyLocks writing_{node_.world};
   std::map<std::string, Queue> queues_;  ///< by destination; never erased

@@ -71,6 +71,20 @@ def test_a_backlog_is_shown_and_survives_a_crash_and_its_bucket(gateway, hook, m
     eventually(lambda: "deliver events" not in str(gateway.daemon.status()))
 
 
+def test_a_full_backlog_drops_events_and_blocks_no_write(gateway, hook, monkeypatch):
+    monkeypatch.setenv("GODWIT_TEST_MAX_EVENTS", "10")
+    hook.accepts = lambda record: False
+    subscribe(gateway.start(extra=hook.section).s3, "bucket", rule())
+    for size in range(1, 13):
+        gateway.put("k", b"x" * size)
+    eventually(lambda: "waiting: 10 of at most 10; dropped: 2" in str(gateway.daemon.status()))
+    hook.accepts = lambda record: True
+    eventually(lambda: has_backlog(gateway, 0))
+    gateway.put("k", b"x" * 13)
+    # The last waiting event describes the key's state at the delivery.
+    assert summary(hook.wait_for("k", 11), "size") == [("Put", n) for n in (*range(1, 10), 12, 13)]
+
+
 def test_rejected_events_delay_no_other_key_or_webhook(gateway, hook):
     dead = '[s3.webhooks.dead]\nurl = "http://127.0.0.1:1"\n'
     hook.accepts = lambda record: "bad" not in key_of(record)

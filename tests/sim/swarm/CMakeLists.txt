@@ -6,19 +6,19 @@ target_precompile_headers(godwit_s3_model REUSE_FROM godwit_base)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc DEPS s3_model)
 
-add_library(godwit_swarm_client STATIC client.cc story.cc)
+add_library(godwit_swarm_client STATIC client.cc story.cc subscriber.cc)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 target_precompile_headers(godwit_swarm_client REUSE_FROM godwit_base)
 
 godwit_add_test(scripted_test
-  SOURCES deposed_primary_test.cc epochs_test.cc forwarding_test.cc interrupted_return_test.cc
-          members_test.cc script_fixture.cc
+  SOURCES deposed_primary_test.cc epochs_test.cc events_test.cc forwarding_test.cc
+          interrupted_return_test.cc members_test.cc script_fixture.cc
   DEPS swarm_client)
 godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc script_fixture.cc
                 DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
-  SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc subscriber.cc workload.cc
+  SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc workload.cc
   DEPS swarm_client allocator)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.

@@ -89,6 +89,7 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   [[nodiscard]] bool holds(const std::string& store, const std::string& path,
                            const std::string& content);
   [[nodiscard]] sim::Cluster::Node& primary_node() { return cluster_.node_of(cluster_.primary()); }
+  [[nodiscard]] const Client& client() const { return client_; }
   void run(asio::awaitable<void> work) { EXPECT_TRUE(world_.run(std::move(work))); }
   template <class T>
   Result<T> result_of(Task<T> task) {

@@ -15,9 +15,18 @@ using Received = Subscriber::Event;
 
 bool is_creation(const Received& event) { return event.name.starts_with("ObjectCreated"); }
 
+bool is_plain(const Subscriber::Events& events) {
+  return std::ranges::all_of(events, &std::string::empty, &Received::version);
+}
+
 std::string line_of(const Received& event) {
   return fmt::format("{} {} {} {}", event.sequencer, event.name, short_id(event.version),
                      event.etag);
+}
+
+/// Returns the event that a subscriber takes for the key's state. REQUIRES: `events` is not empty.
+const Received& newest_of(const Subscriber::Events& events) {
+  return *std::ranges::max_element(events, {}, &Received::sequencer);
 }
 
 /// Returns the versions and markers that a subscriber believes to exist, except null versions.
@@ -40,10 +49,9 @@ std::string check_final_read(const Operation& read, const Subscriber::Events& ev
     listed.erase(kNullId);
     if (listed != announced_versions(events)) return "the events add up to other versions";
   }
-  const bool is_plain = std::ranges::all_of(events, &std::string::empty, &Received::version);
-  if (read.request.verb != Verb::get || !is_plain) return "";
-  const bool exists = !events.empty() && is_creation(events.back());
-  const std::string announced = exists ? client.content_of(events.back().etag) : "";
+  if (read.request.verb != Verb::get || !is_plain(events)) return "";
+  const bool exists = !events.empty() && is_creation(newest_of(events));
+  const std::string announced = exists ? client.content_of(newest_of(events).etag) : "";
   return announced == (shown.empty() ? "" : shown.front().content)
              ? ""
              : "the last event is not the key's final state";
@@ -54,29 +62,49 @@ std::string check_request(const Operation& operation, const Subscriber::Events& 
                           const Client& client, bool is_exact) {
   const Verb verb = operation.request.verb;
   const Status status = operation.response.status;
-  const auto is_announced = [&](const std::string& content) {
+  const auto is_announced = [&](const std::string& content, bool may_be_late) {
     return std::ranges::any_of(events, [&](const Received& event) {
-      return is_creation(event) && client.content_of(event.etag) == content;
+      return is_creation(event) && client.content_of(event.etag) == content &&
+             (may_be_late || !event.is_late);
     });
   };
   const bool is_rejected = status == Status::refused || status == Status::declined;
-  if (verb == Verb::put && is_rejected && is_announced(operation.request.value))
+  if (verb == Verb::put && is_rejected &&
+      is_announced(operation.request.value, /*may_be_late=*/true))
     return "a put without effect is announced";
-  if (!is_exact || !operation.is_decided()) return "";
-  if (verb == Verb::put && operation.is_ok() && !is_announced(operation.request.value))
+  if ((!is_exact && !operation.is_final) || !operation.is_decided()) return "";
+  if (verb == Verb::put && operation.is_ok() &&
+      !is_announced(operation.request.value, /*may_be_late=*/false))
     return "an acknowledged put is not announced";
   for (const ShownVersion& version : operation.response.versions) {
-    if (!operation.is_write() && !version.content.empty() && !is_announced(version.content))
+    if (!operation.is_write() && !version.content.empty() &&
+        !is_announced(version.content, /*may_be_late=*/true))
       return "a version that was read is not announced";
   }
   return operation.is_final ? check_final_read(operation, events, client) : "";
+}
+
+/// Drops the late events. Spares those of an earlier epoch if a write of `key` has an unknown
+/// outcome, because that write can return with a former primary after newer writes.
+Subscriber::Events in_order(const Subscriber::Events& events, const std::string& key,
+                            const Client& client) {
+  const bool has_open_write = std::ranges::any_of(client.history(), [&key](const Operation& each) {
+    return each.request.key == key && each.is_write() && !each.is_decided();
+  });
+  const auto epoch_of = [](const Received& event) { return event.sequencer.substr(0, 8); };
+  Subscriber::Events kept;
+  for (const Received& event : events) {
+    if (!event.is_late || (has_open_write && epoch_of(event) < epoch_of(newest_of(kept))))
+      kept.push_back(event);
+  }
+  return kept;
 }
 
 }  // namespace
 
 std::unique_ptr<http::Transport> Subscriber::connect(World& world) {
   const auto respond = [this, &world](const test::Asked& asked) {
-    const std::uint64_t luck = world.random() % 10;
+    const std::uint64_t luck = is_down_ ? 0 : world.random() % 10;
     if (luck > 0) receive(asked.body);
     return test::ScriptedResponse{.status = luck > 1 ? 200U : 503U};
   };
@@ -96,9 +124,8 @@ void Subscriber::receive(const std::string& json) {
   if (story_.tells_everything())
     story_.add(fmt::format("event    {} {}", field("key"), line_of(event)));
   Events& events = events_[field("key")];
-  // A subscriber ignores an event unless its sequencer is the key's highest so far.
-  if (events.empty() || event.sequencer > events.back().sequencer)
-    events.push_back(std::move(event));
+  event.is_late = !events.empty() && event.sequencer <= newest_of(events).sequencer;
+  events.push_back(std::move(event));
 }
 
 asio::awaitable<bool> Subscriber::subscribe(sim::Cluster::Node& node) {
@@ -115,7 +142,8 @@ asio::awaitable<bool> Subscriber::subscribe(sim::Cluster::Node& node) {
 std::vector<Violation> Subscriber::check(const Client& client, bool is_exact) {
   for (const Operation& operation : client.history()) {
     if (operation.request.bucket != "docs" || operation.request.key.empty()) continue;
-    const Events& events = events_[operation.request.key];
+    const std::string& key = operation.request.key;
+    const Events events = is_exact ? in_order(events_[key], key, client) : events_[key];
     const std::string rule = check_request(operation, events, client, is_exact);
     if (rule.empty()) continue;
     std::string details = operation.to_string();

@@ -20,6 +20,7 @@ class Subscriber {
     std::string version;
     std::string etag;
     std::string sequencer;
+    bool is_late = false;  ///< an earlier event of the key had the same or a higher sequencer
   };
   using Events = std::vector<Event>;
 
@@ -30,15 +31,20 @@ class Subscriber {
   [[nodiscard]] std::unique_ptr<http::Transport> connect(World& world);
   /// Sets the bucket's rule. Returns false if that fails.
   [[nodiscard]] static asio::awaitable<bool> subscribe(sim::Cluster::Node& node);
-  /// Checks that the events tell the story that the clients have seen. Unless `is_exact`, only
-  /// checks that no rejected put is announced. REQUIRES: no write follows the final reads.
+  /// Checks that the events tell the story that the clients have seen. Unless `is_exact`, a write
+  /// that no final read shows needs no event. REQUIRES: no write follows the final reads.
   [[nodiscard]] std::vector<Violation> check(const Client& client, bool is_exact);
+
+  [[nodiscard]] const Events& events_of(const std::string& key) { return events_[key]; }
+  /// Makes the webhook reject all events.
+  void set_down(bool is_down) { is_down_ = is_down; }
 
  private:
   void receive(const std::string& json);
 
   Story& story_;
-  std::map<std::string, Events> events_;  ///< by key, in the order of their first arrival
+  bool is_down_ = false;
+  std::map<std::string, Events> events_;  ///< by key, in the order of their arrival
 };
 
 }  // namespace godwit::swarm

@@ -1,16 +1,19 @@
-#include "primary/outbox_records.h"
+#include "primary/outbox_table.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/described.h"
+#include "catalog/packed_clock.h"
 #include "primary/write_fence.h"
 #include "replica/envelope.h"
 
 namespace godwit::primary {
 
 BOOST_DESCRIBE_STRUCT(SeenVersion, (), (label, size, etag))
-BOOST_DESCRIBE_STRUCT(OutboxRecord, (), (key, subscription, time, epoch, latest, doomed))
+BOOST_DESCRIBE_STRUCT(Observation, (), (version, epoch, changed_in, horizon))
+BOOST_DESCRIBE_STRUCT(OutboxRecord, (), (key, subscription, time, before, doomed, is_unseen))
 
 namespace {
 
@@ -47,37 +50,76 @@ Task<std::optional<SeenVersion>> find_in_history(const Context& context, replica
 
 }  // namespace
 
-Task<std::optional<SeenVersion>> OutboxRecords::observe(const Context& context, Member& primary,
-                                                        const std::string& key,
-                                                        std::string id) const {
-  const std::uint32_t epoch = node.role.epoch();
+Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
+                                       const std::string& key, std::string id) const {
+  Observation seen{.epoch = node.role.epoch()};
+  if (may_miss_writes()) seen.horizon = primary.replica->self().clock;
   GODWIT_CO_CHECK(co_await takeover.ensure_key(context, primary, key));
   GODWIT_CO_CHECK(co_await inherited.secure(context, primary, key));
   GODWIT_CO_TRY(const auto entry, co_await resolved_entry(context, *primary.replica, key));
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
   const catalog::Version* const current =
       chosen(node.group.options().policy, entry.record.versions);
-  std::optional<SeenVersion> seen;
+  seen.changed_in = epoch_of(entry.record);
+  if (seen.horizon && replica::is_version_id(id)) {
+    const std::string row = replica::version_key(key, id);
+    GODWIT_CO_TRY(const auto older, co_await primary.replica->entry_of(context, row));
+    seen.changed_in = epoch_of(older.record);
+  }
   if (id.empty() && current != nullptr) {
     ListEntry listed{.size = entry.stored.size, .etag = entry.stored.etag};
     replica::set_listed_attributes(listed, *current);
-    seen = {replica::Label::of(*current).to_text(), listed.size, std::move(listed.etag)};
+    seen.version = {replica::Label::of(*current).to_text(), listed.size, std::move(listed.etag)};
   } else if (is_versioned || !id.empty()) {
-    GODWIT_CO_TRY(seen, co_await find_in_history(context, *primary.replica, key, id));
+    GODWIT_CO_TRY(seen.version, co_await find_in_history(context, *primary.replica, key, id));
   }
   if (gate.is_enabled() || !id.empty())
     GODWIT_CO_CHECK(co_await gate.confirm_key(context, primary, key));
-  GODWIT_CO_CHECK(check_serving(primary, epoch));
+  GODWIT_CO_CHECK(check_serving(primary, seen.epoch));
   co_return seen;
 }
 
-Task<std::optional<OutboxRecord>> OutboxRecords::read(const Context& context, Member& primary,
-                                                      const std::string& name) const {
+Task<std::optional<SeenVersion>> OutboxTable::find_creation(const Context& context, Member& primary,
+                                                            const OutboxRecord& record) const {
+  const auto listing = primary.replica->list(
+      {.prefix = std::string(replica::kHistoryKeys) + catalog::history_name(record.key, "")});
+  std::string oldest;
+  for (bool has_newer = true; has_newer;) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+    has_newer = false;
+    for (const ListEntry& entry : page) {
+      const replica::Label label = replica::Label::parse(entry.label);
+      if (record.may_have_created(label.id)) oldest = label.id;
+      has_newer = label.written() > record.own.time;
+    }
+  }
+  if (oldest.empty()) co_return std::nullopt;
+  GODWIT_CO_TRY(Observation committed, co_await observe(context, primary, record.key, oldest));
+  co_return std::move(committed.version);
+}
+
+bool OutboxTable::may_adopt_writes() const {
+  // After a second failover, the first primary only counts as behind.
+  const auto is_behind = [this](const replica::Peer* peer) {
+    return node.role.state().member(peer->name()).is_behind();
+  };
+  const GroupState& state = node.role.state();
+  const bool has_failed_over = state.failovers.last != WallTime() || state.is_forced;
+  return !node.group.local_view().check_complete() ||
+         (has_failed_over && std::ranges::any_of(takeover.unmerged(), is_behind));
+}
+
+bool OutboxTable::may_miss_writes() const {
+  return (takeover.may_miss_writes() || takeover.is_forced()) && may_adopt_writes();
+}
+
+Task<std::optional<OutboxRecord>> OutboxTable::read(const Context& context, Member& primary,
+                                                    const std::string& name) const {
   GODWIT_CO_TRY(const auto entry, co_await resolved_entry(context, *primary.replica, name));
   const catalog::Version* const version =
       chosen(node.group.options().policy, entry.record.versions);
   if (version == nullptr) co_return std::nullopt;
-  OutboxRecord record;
+  OutboxRecord record{.own = *version};
   if (version->content && unpack(version->content->value, record)) co_return record;
   node.group.replicas().failures().report(
       {"read an event", primary.name()}, Result<void>(fail(Code::corrupted, name + " is damaged")));
@@ -85,8 +127,8 @@ Task<std::optional<OutboxRecord>> OutboxRecords::read(const Context& context, Me
   co_return std::nullopt;
 }
 
-Task<void> OutboxRecords::write(const Context& context, Member& primary, const std::string& name,
-                                const OutboxRecord* record, std::optional<Mode> mode) const {
+Task<void> OutboxTable::write(const Context& context, Member& primary, const std::string& name,
+                              const OutboxRecord* record, std::optional<Mode> mode) const {
   const WriteOptions options{.mode = mode};
   group::ClientWrite change{.key = name, .operation = replica::Delete(), .options = options};
   const std::string value = record != nullptr ? pack(*record) : "";
@@ -96,14 +138,14 @@ Task<void> OutboxRecords::write(const Context& context, Member& primary, const s
   if (record != nullptr) change.operation = replica::Put{&body};
   // A switchover waits for the client's write to which a new record belongs.
   if (record == nullptr && node.role.blocks_writes()) co_return fail(primary_changed());
-  GODWIT_CO_CHECK(check_serving(primary, record != nullptr ? record->epoch : node.role.epoch()));
+  GODWIT_CO_CHECK(check_serving(primary, record != nullptr ? record->epoch() : node.role.epoch()));
   const WriteFence fence(node, lease, change, kNoDeadline);
   const PrimaryRole::WriteInFlight in_flight(node.role, change);
   GODWIT_CO_CHECK(co_await committer.write(context, primary, change));
   co_return Result<void>();
 }
 
-Result<void> OutboxRecords::check_serving(const Member& primary, std::uint32_t epoch) const {
+Result<void> OutboxTable::check_serving(const Member& primary, std::uint32_t epoch) const {
   if (epoch != node.role.epoch() || primary.replica->is_target()) return fail(primary_changed());
   return lease.check_serving();
 }

@@ -3,34 +3,15 @@
 #include <optional>
 #include <string>
 
-#include "group/outbox.h"
 #include "primary/inherited_versions.h"
+#include "primary/outbox_record.h"
 
 namespace godwit::primary {
-
-/// A version or a delete marker, as a listing shows it.
-struct SeenVersion {
-  std::string label;
-  Bytes size = 0;
-  std::string etag = {};
-
-  [[nodiscard]] std::string id() const { return replica::Label::parse(label).id; }
-};
-
-/// States that a write of `key` may follow. A record is never changed.
-struct OutboxRecord {
-  std::string key;
-  std::string subscription = {};
-  WallTime time{};
-  std::uint32_t epoch = 0;
-  std::optional<SeenVersion> latest = {};  ///< of the key, before the write
-  std::optional<SeenVersion> doomed = {};  ///< the version that a DeleteVersion names
-};
 
 /// Reads and writes the records of the PrimaryOutbox, and observes their keys, at the local
 /// primary. Errors of all calls: those of the store, the catalog and the CommitGate; unavailable if
 /// `primary` no longer serves. Thread safety: engine executor only.
-struct OutboxRecords {
+struct OutboxTable {
   const LocalNode& node;
   const PrimaryLease& lease;
   Takeover& takeover;
@@ -40,9 +21,16 @@ struct OutboxRecords {
 
   /// Returns the committed version `id` of `key`, or the latest version if `id` is empty. First
   /// decides the outcome of a write in doubt.
-  [[nodiscard]] Task<std::optional<SeenVersion>> observe(const Context& context, Member& primary,
-                                                         const std::string& key,
-                                                         std::string id = {}) const;
+  [[nodiscard]] Task<Observation> observe(const Context& context, Member& primary,
+                                          const std::string& key, std::string id = {}) const;
+  /// Returns the oldest committed version that the write of `record` may have created.
+  [[nodiscard]] Task<std::optional<SeenVersion>> find_creation(const Context& context,
+                                                               Member& primary,
+                                                               const OutboxRecord& record) const;
+  /// Returns true if a former primary may still return with writes that then take effect.
+  [[nodiscard]] bool may_adopt_writes() const;
+  /// Returns true if such writes may have been acknowledged, and their records may be missing too.
+  [[nodiscard]] bool may_miss_writes() const;
   /// Returns the record at `name`, unless that record is absent or damaged.
   [[nodiscard]] Task<std::optional<OutboxRecord>> read(const Context& context, Member& primary,
                                                        const std::string& name) const;
