@@ -66,13 +66,13 @@ class Cluster:
         self.wait_for(REGIONS)
         self.cli("nyc3", "bucket", "create", "docs")
 
-    def launch(self, *names):
+    def launch(self, *names, until="/readyz"):
         for name in names:
             self[name].trust(self.home / "ca.pem")
             self[name].token = self.secret("api_token")
             self[name].launch("--node", name, env={"no_proxy": "*"})
         for name in names:
-            self[name].wait_ready()
+            self[name].wait_ready(until)
 
     def secret(self, name):
         return (self.home / "secrets" / name).read_text().strip()
@@ -303,7 +303,7 @@ def test_the_first_primary_is_retired_while_the_primary_settings_differ(cluster)
     cluster.edit('{ store = "nyc3" }', '{ store = "sgp1" }')
     assert "godwit switchover nyc3" in cluster.cli("fra1", "config", "reload", expect=3)
     cluster["fra1"].kill()
-    cluster.launch("fra1")
+    cluster.launch("fra1", until="/healthz")  # A node that its peers refuse is not ready.
     eventually(lambda: "primary is 'nyc3' here" in cluster.cli("fra1", "status", expect=1))
 
     cluster.cli("sgp1", "switchover", "nyc3", "--yes")

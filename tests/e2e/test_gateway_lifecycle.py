@@ -84,7 +84,7 @@ def test_rules_expire_objects_and_uploads_and_leave_no_tag_records(gateway, topo
     for series in ('kind="current"} 2', 'kind="upload"} 1'):
         line = f'godwit_s3_expired_total{{bucket="bucket",{series}'.encode()
         eventually(lambda line=line: line in gateway.daemon.request("GET", "/metrics")[-1])
-    eventually(lambda: not list(records.glob("*")))
+    eventually(lambda: not list(records.glob("*")), ignoring=(FileNotFoundError,))
     assert keys(s3) == list(gateway.list_store("rocks")) == ["kept"]
     assert len(s3.list_multipart_uploads(Bucket="bucket")["Uploads"]) == 2
 

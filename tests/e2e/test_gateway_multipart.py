@@ -156,7 +156,7 @@ def test_staged_parts_are_encrypted_durable_and_removed_by_abort(gateway, encryp
 
     start_with_options(gateway, f"compression=zstd&{encryption}")
     check_staged_uploads(gateway)
-    eventually(lambda: staged_files() == [])
+    eventually(lambda: staged_files() == [], ignoring=(FileNotFoundError,))
     body = noise(MIB)
     uploads = {key: gateway.create_upload(key) for key in ("kept", "aborted", "forgotten")}
     for upload in uploads.values():

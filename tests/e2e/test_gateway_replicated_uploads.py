@@ -63,7 +63,7 @@ def test_an_upload_survives_a_restart_and_a_switchover(gateway, mode):
     etags[2] = gateway.upload_part(upload, 2, PARTS[1])
     assert gateway.complete_upload(upload, etags) == ETAG
     gateway.assert_replicated("k", BODY, ETAG)
-    eventually(lambda: not leftovers(gateway.home))
+    eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
     assert not list(gateway.home.glob("*/.godwit/versions/*"))
 
 
@@ -126,10 +126,11 @@ def test_a_target_that_missed_parts_gets_the_object(gateway):
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir2/pause")[0] == 204
     etags[2] = gateway.upload_part(upload, 2, PARTS[1])
     gateway.complete_upload(upload, etags)
-    eventually(lambda: not list(gateway.home.glob("dir/.godwit/parts/*")))
+    eventually(lambda: not list(gateway.home.glob("dir/.godwit/parts/*")),
+               ignoring=(FileNotFoundError,))
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir2/resume")[0] == 204
     gateway.assert_replicated("k", BODY, ETAG)
-    eventually(lambda: not leftovers(gateway.home))
+    eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
 
 
 def test_a_completion_replaces_a_draft_that_gc_has_aborted(gateway, godwit):
@@ -176,11 +177,11 @@ def test_abort_and_expiry_free_all_stores_and_spare_other_uploads(gateway, bucke
     aborted, expired = gateway.start().create_upload("k"), gateway.create_upload("k")
     gateway.upload_part(aborted, 1, b"1")
     gateway.s3.abort_multipart_upload(**aborted)
-    eventually(lambda: not leftovers(gateway.home))
+    eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
     gateway.upload_part(expired, 1, b"1")
     gateway.daemon.kill()
     gateway.start(s3='upload_expiry = "1s"\n')
-    eventually(lambda: not leftovers(gateway.home))
+    eventually(lambda: not leftovers(gateway.home), ignoring=(FileNotFoundError,))
     eventually(lambda: "Contents" not in direct.list_objects_v2(Bucket="bucket",
                                                                 Prefix=".godwit/parts/"))
     with raises_s3_error(404, "NoSuchUpload"):

@@ -305,6 +305,9 @@ def test_credentials_work_in_every_region_and_shard_and_after_a_failover(build, 
         nyc.s3().put_object(Bucket=first, Key="hidden")
         only_k = policy(statement("s3:*", "*/k"))
         for issuer, node in zip(group.nodes[1:] + group.nodes, group.nodes):
+            # A session never gains rights, so the issuer must know those of the key first.
+            eventually(lambda: client(issuer, APP).head_object(Bucket=first, Key="hidden"),
+                       ignoring=S3_ERRORS)
             session = eventually(lambda: assume(issuer, oidc.token(), Policy=only_k),
                                  ignoring=S3_ERRORS)
             s3 = client(node, session)

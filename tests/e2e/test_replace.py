@@ -63,6 +63,7 @@ def test_one_of_two_disks_is_replaced(pair):
 
 def test_the_disk_of_a_lost_primary_is_replaced_after_a_failover(pair):
     put_eventually(pair, "before")
+    eventually(lambda: pair.cli("failover", "b"))  # A heartbeat must report b's store first.
     swap_disk(pair.home / "a")
     pair.cli("failover", "b", "--yes")
     eventually(lambda: pair.cli("targets", "replace", "a", "--yes"))

@@ -48,7 +48,8 @@ def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(r
         plan = json.loads(regions.cli("sgp1", "failover", "nyc3", "--json"))
         return [write["key"] for write in plan["at_risk"]]
 
-    assert eventually(keys_at_risk) == [key]
+    # The command prints an error until a heartbeat has reported nyc3's store.
+    assert eventually(keys_at_risk, ignoring=(KeyError, ValueError)) == [key]
 
     def targets_with_dead_letters():
         status = json.loads(regions.request("sgp1", "GET", "")[1])

@@ -27,7 +27,7 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
     with daemon.frozen():
         old.rename(away)
     new.unlink()
-    new.mkdir()
+    new.mkdir(exist_ok=True)  # The daemon creates the directory too.
 
     eventually(lambda: "new is still syncing" in daemon.status().get("failover_hold", {}).get("why", ""))
     assert "syncing" in [problem["kind"] for problem in daemon.status()["attention"]]

@@ -221,6 +221,8 @@ class TestSeveralNodes:
         write_everywhere(group.others[0].s3(), b"written in nyc")
         group.fra[1].launch()
         group.wait_settled()
+        # The plan fails until heartbeats have reported fra's store in every shard.
+        eventually(lambda: group.fra[1].run("switchover", "--back"))
         group.fra[1].run("switchover", "--back", "--yes")
         assert {shard["primary"] for shard in group.fra[1].status()["shards"]} == {"fra"}
         assert read(group.fra[1].s3(), BUCKETS[3]) == b"written in nyc"
