@@ -8,6 +8,7 @@
 #include "gateway/forwarded_exchange.h"
 #include "gateway/web_calls.h"
 #include "http/stream.h"
+#include "objects/bucket_locations.h"
 
 namespace godwit::gateway {
 namespace {
@@ -59,6 +60,22 @@ S3Result<void> authenticate_again(Authenticator& authenticator, const Call& call
       return refuse(kUnavailable, "the rights of the access key have changed during the request");
   }
   return {};
+}
+
+/// Returns true if `reply` states that a bucket, an object or all listed objects are absent.
+bool is_miss(const Route& route, const S3Result<http::ServerResponse>& reply) {
+  if (reply) return route.name.starts_with("List") && !reply->body.contains("<Key>");
+  const S3Code code = reply.error().code;
+  return code == kNoSuchBucket || (route.level == Route::Level::object && code.status == 404);
+}
+
+/// Runs an operation in a config with locations, where a miss needs `confirm_miss`.
+Reply with_confirmed_miss(const Call& call, const Route& route, Reply operation) {
+  const S3Result<Bucket> bucket = co_await call.bucket();
+  S3Result<http::ServerResponse> reply = co_await std::move(operation);
+  if (bucket && is_miss(route, reply))
+    GODWIT_CO_CHECK(co_await confirm_miss(call.buckets, *bucket, call.id));
+  co_return reply;
 }
 
 }  // namespace
@@ -365,6 +382,8 @@ Reply Gateway::execute(Call& call, const Route& route, const Visitor& visitor) {
   if (call.authorized_version) call.may_be_local = false;
   Reply operation = visitor.upload ? post_object(call, *visitor.upload, visitor.upload_sizes)
                                    : route.handler(call);
+  if (!call.config.locations.empty() && call.settings != nullptr)
+    operation = with_confirmed_miss(call, route, std::move(operation));
   S3Result<http::ServerResponse> reply = co_await std::move(operation);
   call.record.bytes_received = call.payload.bytes_read();
   // If the request body was rejected, report why: the store's error only says that a read failed.

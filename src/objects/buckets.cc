@@ -148,8 +148,14 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
   const bool is_outdated = known != states_.end() && known->second->is_outdated;
   const bool is_folder = known != states_.end() && world_.mono_now() < known->second->exists_until;
   if (!is_outdated && (is_folder || records.values().contains(name))) co_return S3Result<void>();
+  // With locations, a known name without a record may be that of a bucket in another group.
+  const auto was_found_here = [&] {
+    return states_.contains(name) &&
+           (config_.locations.empty() || records.values().contains(name) ||
+            state_of(name)->exists_until != MonoTime());
+  };
   const Result<void> reloaded = co_await records.reload(name);
-  if (!reloaded && states_.contains(name)) co_return S3Result<void>();
+  if (!reloaded && was_found_here()) co_return S3Result<void>();
   GODWIT_CO_CHECK(reloaded);
   if (states_.contains(name)) state_of(name)->is_outdated = false;
   if (records.values().contains(name)) co_return S3Result<void>();
@@ -159,7 +165,7 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
                                           groups_.at(config_.new_buckets_in).latest_reads());
   const Result<std::vector<ListEntry>> first = co_await listing->next(context);
   // A group that cannot list, as during a rebuild, may still serve the objects of a known bucket.
-  if (!first && states_.contains(name)) co_return S3Result<void>();
+  if (!first && was_found_here()) co_return S3Result<void>();
   GODWIT_CO_CHECK(first);
   if (first->empty()) {
     states_.erase(name);
