@@ -20,16 +20,88 @@ using namespace std::chrono_literals;
 
 namespace {
 
-std::string data_dir_of(const Cluster::Node& node) { return "/data-" + node.name; }
+constexpr int kHomePort = 81;
+
+std::string data_dir_of(const Cluster::Node& node, const std::string& group) {
+  return (group == Cluster::kHomeGroup ? "/home-" : "/data-") + node.name;
+}
+
+const std::string& first_primary(const Cluster::Options& cluster, const std::string& group) {
+  return cluster.stores.at(group == Cluster::kHomeGroup ? 1 : 0);
+}
+
+group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster::Node& node,
+                                  const Cluster::GroupRunner& runner) {
+  group::GroupOptions options{
+      .group = runner.group_name,
+      .region = node.name,
+      .data_dir = data_dir_of(node, runner.group_name),
+      .is_shared = cluster.is_shared,
+      .topology = cluster.topology,
+      .mode = cluster.mode,
+      .on_insufficient_acks = cluster.on_insufficient_acks,
+      .late_write_window = cluster.timeouts.late_write_window,
+      .health_check_interval = cluster.timeouts.health_check_interval,
+      .keep_versions = cluster.keep_versions,
+      .scrub_interval = cluster.scrub_interval,
+      .detection = cluster.detection,
+      .remote = runner.links->peers(),
+      .log = &cluster.log(runner.is_home() ? node.name + " (home)" : node.name)};
+  options.max_kept_bytes = 16 * kKiB;  // a few small bodies, so that some copies still download
+  if (cluster.topology == Topology::primary_replica) {
+    options.primary = options.configured_primary = first_primary(cluster, runner.group_name);
+  } else if (cluster.topology == Topology::leaderless) {
+    options.mode = Mode::semi_sync;
+    options.min_sync_replicas = node.config.size() / 2;
+    options.read_quorum = node.config.size() / 2 + 1;
+  }
+  return options;
+}
+
+/// Returns a config that lists those of `stores` that other nodes serve.
+ReplicationConfig remote_stores(const Cluster::Options& cluster, const Cluster::Node& node,
+                                const std::string& group, const Cluster::Names& stores) {
+  ReplicationConfig config{.name = group};
+  const std::string port = group == Cluster::kHomeGroup ? ":" + std::to_string(kHomePort) : "";
+  for (const std::string& name : stores) {
+    if (!cluster.nodes || name == node.name) continue;
+    config.replicas.push_back({.name = name, .region = name, .node = "http://" + name + port});
+  }
+  return config;
+}
+
+http::Handler handler_of(Cluster::GroupRunner& runner) {
+  return [&runner](http::Exchange& exchange) {
+    if (!runner.server) return http::refuse_call(exchange, 404);
+    // `Links` updates only a server that listens on a socket.
+    runner.server->set_known(runner.links->known_nodes());
+    return runner.server->answer(exchange);
+  };
+}
+
+asio::awaitable<void> close_group(Cluster::GroupRunner& runner) {
+  co_await runner.membership->stop();
+  runner.membership.reset();
+  (void)co_await runner.replicas().close();
+  if (runner.group) runner.last_primary = runner.group->primary();
+  co_await runner.links->stop();
+  if (runner.coordinator) (void)co_await runner.coordinator->close();
+  runner.server.reset();
+  runner.group.reset();
+  runner.without_primary.reset();
+  runner.links.reset();
+}
 
 }  // namespace
 
-group::GroupInterface& Cluster::Node::replicas() const {
+group::GroupInterface& Cluster::GroupRunner::replicas() const {
   if (group) return *group;
   return *without_primary;
 }
 
-group::Group& Cluster::Node::stores() const { return group ? group->stores() : *without_primary; }
+group::Group& Cluster::GroupRunner::stores() const {
+  return group ? group->stores() : *without_primary;
+}
 
 /// A node's connection to etcd or the witness, with latency and lost messages.
 class Cluster::Route {
@@ -152,16 +224,18 @@ Cluster::Cluster(SimWorld& world, Options options)
   registry_.add(memory_scheme());
   witness_ = registry_.open(world, {.scheme = "memory", .name = "witness"}).value();
   network_.set_round_trip(options_.round_trip);
+  const bool has_home = options_.s3 && options_.s3->locations.contains(kGroup);
+  if (has_home) groups_.emplace_back(kHomeGroup);
   const Names members(options_.stores.begin(), options_.stores.end());
   Names all = members;
   all.insert(options_.spares.begin(), options_.spares.end());
   for (const std::string& name : all) {
-    stores_[name] = registry_.open(world, {.scheme = "memory", .name = name}).value();
+    stores_[name] = open_store(name, kGroup);
+    if (has_home) home_stores_[name] = open_store(name, kHomeGroup);
     if (!options_.nodes && !nodes_.empty()) continue;
-    nodes_.push_back({.name = name,
-                      .engine = kv::SimEngine([&world] { return world.random(); }),
-                      .world = std::make_unique<NodeWorld>(world, options_.environment),
-                      .config = members.contains(name) ? members : Names()});
+    nodes_.push_back({GroupRunner(), name, kv::SimEngine([&world] { return world.random(); }),
+                      std::make_unique<NodeWorld>(world, options_.environment),
+                      members.contains(name) ? members : Names()});
     if (options_.clock_skew > 0s) nodes_.back().world->reboot();
   }
 }
@@ -170,9 +244,19 @@ Cluster::Node& Cluster::node_of(const std::string& store) {
   return options_.nodes ? *std::ranges::find(nodes_, store, &Node::name) : nodes_.front();
 }
 
-std::unique_ptr<Store> Cluster::view_of(const std::string& name) {
-  return with_shard_view(registry_.open(world_, {.scheme = "memory", .name = name}).value(),
-                         options_.shard, nullptr);
+Cluster::Names Cluster::members(const Node& node, const std::string& group) const {
+  // Every node needs a store in the home group, so only a single node can leave that group as it
+  // is.
+  return group == kHomeGroup && !options_.nodes ? Names{"a", "b"} : node.config;
+}
+
+std::unique_ptr<Store> Cluster::open_store(const std::string& name, const std::string& group) {
+  const std::string prefix = group == kHomeGroup ? "home-" : "";
+  return registry_.open(world_, {.scheme = "memory", .name = prefix + name}).value();
+}
+
+std::unique_ptr<Store> Cluster::view_of(const std::string& name, const std::string& group) {
+  return with_shard_view(open_store(name, group), options_.shard, nullptr);
 }
 
 std::vector<Store*> Cluster::stores() {
@@ -186,11 +270,12 @@ void Cluster::lose(double share) {
   network_.lose(share);
 }
 
-std::string Cluster::primary() const {
-  std::pair<std::uint32_t, std::string> latest{0, options_.stores.front()};
+std::string Cluster::primary(const std::string& group) const {
+  std::pair<std::uint32_t, std::string> latest{0, first_primary(options_, group)};
   for (const Node& node : nodes_) {
     if (!node.is_up || !node.group) continue;
-    latest = std::max(latest, {node.stores().replicas().roles().epoch, node.group->primary()});
+    const GroupRunner& runner = node.runner(group);
+    latest = std::max(latest, {runner.stores().replicas().roles().epoch, runner.group->primary()});
   }
   return latest.second;
 }
@@ -201,9 +286,9 @@ std::size_t Cluster::serving() {
 }
 
 asio::awaitable<void> Cluster::empty_etcd() {
-  if (options_.witness) {
-    const std::string key = std::string(kGroup) + ".state";
-    (co_await remove_one(context_, *witness_, key)).value();
+  for (const std::string& group : groups_) {
+    const std::string key = group + ".state";
+    if (options_.witness) (co_await remove_one(context_, *witness_, key)).value();
   }
   const std::string directory = "/etcd-" + std::to_string(etcd_.size());
   auto opened = co_await LocalCoordinator::open(context_, directory);
@@ -224,7 +309,12 @@ asio::awaitable<void> Cluster::close() {
   co_await landings_.join();
 }
 
-std::unique_ptr<Store> Cluster::reach(const std::string& store) {
+std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::string& group) {
+  const bool is_home = group == kHomeGroup;
+  const auto on_put = [this, store, is_home](const std::string& key, const Metadata& /*metadata*/) {
+    if (is_home) keys_written_at_home_.insert(key);
+    on_change_(store);
+  };
   const auto lateness = [this]() -> std::optional<Duration> {
     if (!happens(world_, options_.late)) return std::nullopt;
     return up_to(world_, options_.timeouts.late_write_window / 2);
@@ -232,58 +322,21 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
   Border border{.away = &away_[store],
                 .stalls = &stalled_[store],
                 .rejected_key = &rejected_keys_[store],
-                .on_put = [this, store](auto&&...) { on_change_(store); },
+                .on_put = on_put,
                 .on_remove = [this, store] { on_change_(store); },
                 .lateness = lateness,
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
-                .region = stores_.at(store).get(),
+                .region = (is_home ? home_stores_ : stores_).at(store).get(),
                 .world = &world_};
-  auto reached = with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
-                             std::move(border));
+  auto reached = with_border(open_store(store, group), std::move(border));
   if (options_.wrap) reached = options_.wrap(store, std::move(reached));
   if (options_.is_shared) reached = with_etag_fence(std::move(reached));
-  const replica::MarkerNames names{kGroup, store, options_.shard.count};
+  const replica::MarkerNames names{group, store, options_.shard.count};
   reached = with_shard_view(std::move(reached), options_.shard,
                             std::bind_front(replica::ensure_marker_names, names));
   if (options_.round_trip == 0s) return reached;
   const bool is_local = node_of(store).name == store;
   return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);
-}
-
-group::GroupOptions Cluster::group_options(const Node& node) const {
-  group::GroupOptions options{.group = kGroup,
-                              .region = node.name,
-                              .data_dir = data_dir_of(node),
-                              .is_shared = options_.is_shared,
-                              .topology = options_.topology,
-                              .mode = options_.mode,
-                              .on_insufficient_acks = options_.on_insufficient_acks,
-                              .late_write_window = options_.timeouts.late_write_window,
-                              .health_check_interval = options_.timeouts.health_check_interval,
-                              .keep_versions = options_.keep_versions,
-                              .scrub_interval = options_.scrub_interval,
-                              .detection = options_.detection,
-                              .remote = node.links->peers(),
-                              .log = &options_.log(node.name)};
-  options.max_kept_bytes = 16 * kKiB;  // a few small bodies, so that some copies still download
-  if (options_.topology == Topology::primary_replica) {
-    options.primary = options.configured_primary = options_.stores.front();
-  } else if (options_.topology == Topology::leaderless) {
-    options.mode = Mode::semi_sync;
-    options.min_sync_replicas = node.config.size() / 2;
-    options.read_quorum = node.config.size() / 2 + 1;
-  }
-  return options;
-}
-
-/// Returns a config that lists those of `stores` that other nodes serve.
-ReplicationConfig Cluster::remote_stores(const Node& node, const Names& stores) const {
-  ReplicationConfig config{.name = kGroup};
-  for (const std::string& name : stores) {
-    if (!options_.nodes || name == node.name) continue;
-    config.replicas.push_back({.name = name, .region = name, .node = "http://" + name});
-  }
-  return config;
 }
 
 asio::awaitable<void> Cluster::start(Node& node) {
@@ -297,58 +350,62 @@ asio::awaitable<void> Cluster::start(Node& node) {
   if (!options_.nodes && !node.last_primary.empty()) node.config.insert(node.last_primary);
   if (options_.is_shared && options_.etcd && !options_.witness) {
     // So does the owner of a shared replica.
-    const GroupSnapshot recorded = (co_await etcd_.back()->read(context_, kGroup)).value();
-    if (recorded.state.epoch > 0) node.config.insert(recorded.state.primary);
+    for (const std::string& group : groups_) {
+      const GroupSnapshot recorded = (co_await etcd_.back()->read(context_, group)).value();
+      if (recorded.state.epoch > 0) node.config.insert(recorded.state.primary);
+    }
   }
-  std::vector<group::ReplicaStore> own;
-  for (const std::string& name : node.config) {
-    if (&node_of(name) != &node) continue;
-    away_[name] = false;
-    own.push_back({name, name, reach(name)});
-  }
-  const auto answer = [&node](http::Exchange& exchange) {
-    if (!node.server) return http::refuse_call(exchange, 404);
-    // `Links` updates only a server that listens on a socket.
-    node.server->set_known(node.links->known_nodes());
-    return node.server->answer(exchange);
-  };
-  network_.connect(node.name, answer);
+  network_.connect(node.name, handler_of(node));
+  network_.listen(node.name, kHomePort, handler_of(node.home));
   network_.refuse(node.name, false);
-  const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
-  node.links = std::make_unique<peers::Links>(
-      world, ways, peers::NodeInfo{.store = node.name},
-      node::remote_replicas_of(remote_stores(node, node.config)).value());
-  const Context context(world);
-  auto stores =
-      co_await group::Group::open(context, node.engine, group_options(node), std::move(own));
-  if (options_.topology == Topology::primary_replica) {
-    co_await start_primary_role(node, std::move(stores).value());
-  } else {
-    node.without_primary = std::move(stores).value();
-  }
-  const peers::PeerServerOptions serving{.known = node.links->known_nodes()};
-  const peers::Served served{node.stores(), node.group.get()};
-  node.server = std::make_unique<peers::PeerServer>(world, serving, served);
-  node.membership = std::make_unique<node::Membership>(world, *node.links, served);
+  for (const std::string& group : groups_) co_await start_group(node, node.runner(group));
   if (options_.s3) start_gateway(node);
   node.is_up = true;
 }
 
-asio::awaitable<void> Cluster::start_primary_role(Node& node,
+asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
+  NodeWorld& world = *node.world;
+  std::vector<group::ReplicaStore> own;
+  for (const std::string& name : members(node, runner.group_name)) {
+    if (&node_of(name) != &node) continue;
+    away_[name] = false;
+    own.push_back({name, name, reach(name, runner.group_name)});
+  }
+  const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
+  runner.links = std::make_unique<peers::Links>(
+      world, ways, peers::NodeInfo{.store = node.name},
+      node::remote_replicas_of(remote_stores(options_, node, runner.group_name, node.config))
+          .value());
+  const Context context(world);
+  auto stores = co_await group::Group::open(context, node.engine,
+                                            group_options(options_, node, runner), std::move(own));
+  if (options_.topology == Topology::primary_replica) {
+    co_await start_primary_role(node, runner, std::move(stores).value());
+  } else {
+    runner.without_primary = std::move(stores).value();
+  }
+  const peers::PeerServerOptions serving{.known = runner.links->known_nodes()};
+  const peers::Served served{runner.stores(), runner.group.get()};
+  runner.server = std::make_unique<peers::PeerServer>(world, serving, served);
+  runner.membership = std::make_unique<node::Membership>(world, *runner.links, served);
+}
+
+asio::awaitable<void> Cluster::start_primary_role(Node& node, GroupRunner& runner,
                                                   std::unique_ptr<group::Group> stores) {
   const Context context(*node.world);
   const bool has_shared_coordinator = options_.nodes && options_.etcd;
-  node.coordinator = std::make_unique<WayToEtcd>(*this, node);
+  runner.coordinator = std::make_unique<WayToEtcd>(*this, node);
   if (options_.witness)
-    node.coordinator = make_witness(std::make_unique<WayToWitness>(*this, node), kGroup);
+    runner.coordinator =
+        make_witness(std::make_unique<WayToWitness>(*this, node), runner.group_name);
   if (!has_shared_coordinator) {
-    auto local = co_await LocalCoordinator::open(context, data_dir_of(node));
-    node.coordinator = std::move(local).value();
+    auto local = co_await LocalCoordinator::open(context, data_dir_of(node, runner.group_name));
+    runner.coordinator = std::move(local).value();
   }
-  primary::PrimaryReplicaOptions roles{.first = options_.stores.front(),
+  primary::PrimaryReplicaOptions roles{.first = first_primary(options_, runner.group_name),
                                        .max_staleness = options_.max_staleness,
                                        .failover = {.cooldown = 0s, .max_per_day = 1000},
-                                       .nodes = node.links->nodes(),
+                                       .nodes = runner.links->nodes(),
                                        .has_shared_coordinator = has_shared_coordinator};
   if (options_.s3) {
     // S3 requests cannot carry a read preference, so vary the node's default preference at random.
@@ -358,12 +415,12 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node,
   }
   if (options_.is_shared) roles.expects_takeover = [](const std::string&) { return true; };
   node.is_claiming = options_.is_shared;
-  auto group = co_await primary::PrimaryReplica::open(context, *node.coordinator, std::move(roles),
-                                                      std::move(stores));
+  auto group = co_await primary::PrimaryReplica::open(context, *runner.coordinator,
+                                                      std::move(roles), std::move(stores));
   node.is_claiming = false;
   if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
-  node.group = *std::move(group);
-  node.group->events().subscribe([this](const Event& event) {
+  runner.group = *std::move(group);
+  runner.group->events().subscribe([this](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
     if (event.type == EventType::failover_triggered) has_failed_over_ = true;
   });
@@ -374,14 +431,19 @@ void Cluster::start_gateway(Node& node) {
   objects::Config config = *options_.s3;
   config.keys.push_back(
       {credentials.access_key, credentials.secret_key, {"*"}, {"*"}, {"*"}, {"*"}});
-  const objects::Group group{.replicas = &node.replicas(),
-                             .context = Context(*node.world),
-                             .region = node.name,
-                             .timeout = options_.timeouts.call,
-                             .has_primary = node.group != nullptr,
-                             .failures = &node.stores().replicas().failures()};
-  node.gateway = std::make_unique<gateway::Gateway>(
-      *node.world, std::move(config), objects::Groups{{kGroup, group}}, options_.log(node.name));
+  objects::Groups groups;
+  for (const std::string& name : groups_) {
+    const GroupRunner& runner = node.runner(name);
+    const objects::Group group{.replicas = &runner.replicas(),
+                               .context = Context(*node.world),
+                               .region = node.name,
+                               .timeout = options_.timeouts.call,
+                               .has_primary = runner.group != nullptr,
+                               .failures = &runner.stores().replicas().failures()};
+    groups.emplace(name, group);
+  }
+  node.gateway = std::make_unique<gateway::Gateway>(*node.world, std::move(config),
+                                                    std::move(groups), options_.log(node.name));
   if (options_.reach_webhooks)
     node.gateway->notifier().set_transport(options_.reach_webhooks(*node.world));
   node.s3 = std::make_unique<test::GatewayClient>(*node.gateway, credentials);
@@ -389,7 +451,9 @@ void Cluster::start_gateway(Node& node) {
 
 Task<void> Cluster::reconfigure(Node& node, Names stores) {
   if (node.is_up && options_.nodes) {
-    GODWIT_CO_CHECK(node.membership->change_to(remote_stores(node, stores)));
+    for (const std::string& group : groups_)
+      GODWIT_CO_CHECK(
+          node.runner(group).membership->change_to(remote_stores(options_, node, group, stores)));
   } else if (node.is_up) {
     GODWIT_CO_CHECK(co_await change_targets(node, stores));
   }
@@ -405,7 +469,8 @@ Task<void> Cluster::change_targets(Node& node, const Names& stores) {
     if (node.config.contains(name)) continue;
     if (!node.membership->keep(name)) {
       away_[name] = false;
-      GODWIT_CO_CHECK(co_await node.group->add_target(context, {name, name, reach(name)}, role));
+      GODWIT_CO_CHECK(
+          co_await node.group->add_target(context, {name, name, reach(name, kGroup)}, role));
     }
     node.config.insert(name);
   }
@@ -419,8 +484,11 @@ Task<void> Cluster::change_targets(Node& node, const Names& stores) {
 
 asio::awaitable<void> Cluster::stop(Node& node) {
   const Context context(*node.world);
-  if (node.group) co_await node.group->hand_over(context);
-  co_await node.server->drain(context);
+  for (const std::string& group : groups_) {
+    const GroupRunner& runner = node.runner(group);
+    if (runner.group) co_await runner.group->hand_over(context);
+    co_await runner.server->drain(context);
+  }
   // Let responses in flight arrive, as a real socket would after the close.
   (void)co_await context_.sleep(50ms + options_.round_trip);
   network_.refuse(node.name, true);
@@ -434,10 +502,14 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   network_.refuse(node.name, how == Crash::process);
   for (const auto& [name, store] : stores_) away_[name] = away_[name] || &node_of(name) == &node;
   // Unlike a real crash, `end` updates the rollback-detection file, so save and restore the file.
-  const std::string path = data_dir_of(node) + "/markers-" + kGroup;
-  const auto markers = read_file(world_.disk(), path, kMiB);
+  std::map<std::string, std::string> saved;
+  for (const std::string& group : groups_) {
+    const std::string path = data_dir_of(node, group) + "/markers-" + group;
+    if (const auto markers = read_file(world_.disk(), path, kMiB)) saved[path] = *markers;
+  }
   co_await end(node);
-  if (markers) (void)replace_file(world_.disk(), path, as_bytes(*markers));
+  for (const auto& [path, markers] : saved)
+    (void)replace_file(world_.disk(), path, as_bytes(markers));
   if (how == Crash::power && options_.clock_skew > 0s) node.world->reboot();
 }
 
@@ -456,16 +528,7 @@ asio::awaitable<void> Cluster::end(Node& node) {
   while (node.calls > 0) (void)co_await context_.sleep(10ms);
   node.s3.reset();
   node.gateway.reset();
-  co_await node.membership->stop();
-  node.membership.reset();
-  (void)co_await node.replicas().close();
-  if (node.group) node.last_primary = node.group->primary();
-  co_await node.links->stop();
-  if (node.coordinator) (void)co_await node.coordinator->close();
-  node.server.reset();
-  node.group.reset();
-  node.without_primary.reset();
-  node.links.reset();
+  for (const std::string& group : groups_) co_await close_group(node.runner(group));
 }
 
 }  // namespace godwit::sim

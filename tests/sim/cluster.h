@@ -23,10 +23,15 @@ namespace godwit::sim {
 
 /// A simulated group and its etcd. One node serves all stores, or each store has its own node. The
 /// first store is the first primary. Await `close` before destroying the cluster.
+///
+/// If `Options::s3` lists that group as a location, the nodes also run the home group, which holds
+/// the names of the buckets. The home group has the same settings, and its first primary is "b".
+/// Its stores have the names and the faults of the first group's stores, but their own objects.
 class Cluster {
  public:
   static inline const std::vector<std::string> kStores = {"a", "b", "c"};
   static constexpr const char* kGroup = "g";
+  static constexpr const char* kHomeGroup = "home";
   using Names = std::set<std::string>;
   struct Timeouts {
     Duration call;  ///< for each client request
@@ -77,31 +82,45 @@ class Cluster {
     std::size_t writes = 0;
   };
 
-  /// A machine and its godwit process.
-  struct Node {
-    std::string name;
-    kv::SimEngine engine;
-    std::unique_ptr<NodeWorld> world;  ///< use this world for the context of every call to the node
-    Names config = {};   ///< the stores that the node's config file lists; empty on a spare node
-    bool is_up = false;  ///< the node serves clients
+  /// The part of a process that runs one group.
+  struct GroupRunner {
+    std::string group_name = kGroup;
     std::string last_primary = {};  ///< when the last process ended
-    bool takes_clients = true;      ///< false: the operator sends the clients to other nodes
-    bool reaches_etcd = true;
-    bool is_claiming = false;  ///< no message to etcd is lost, or another claim would follow
-    std::size_t calls = 0;     ///< client calls in flight, awaited before the process ends
-    CancelSource ended = {};   ///< cancels those calls
     std::unique_ptr<Coordinator> coordinator = {};
     std::unique_ptr<peers::Links> links = {};
     std::unique_ptr<primary::PrimaryReplica> group = {};  ///< null in other topologies
     std::unique_ptr<group::Group> without_primary = {};
     std::unique_ptr<node::Membership> membership = {};
     std::unique_ptr<peers::PeerServer> server = {};
-    std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::s3
-    std::unique_ptr<test::GatewayClient> s3 = {};    ///< sends requests to `gateway`
 
+    [[nodiscard]] bool is_home() const { return group_name == kHomeGroup; }
     // These two functions return the open group in any topology. REQUIRES: the process runs.
     [[nodiscard]] group::GroupInterface& replicas() const;
     [[nodiscard]] group::Group& stores() const;
+  };
+
+  /// A machine and its godwit process. The base class runs `kGroup`.
+  struct Node : GroupRunner {
+    std::string name;
+    kv::SimEngine engine;
+    std::unique_ptr<NodeWorld> world;  ///< use this world for the context of every call to the node
+    Names config = {};   ///< the stores that the node's config file lists; empty on a spare node
+    bool is_up = false;  ///< the node serves clients
+    bool takes_clients = true;  ///< false: the operator sends the clients to other nodes
+    bool reaches_etcd = true;
+    bool is_claiming = false;  ///< no message to etcd is lost, or another claim would follow
+    std::size_t calls = 0;     ///< client calls in flight, awaited before the process ends
+    CancelSource ended = {};   ///< cancels those calls
+    GroupRunner home = {kHomeGroup};
+    std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::s3
+    std::unique_ptr<test::GatewayClient> s3 = {};    ///< sends requests to `gateway`
+
+    [[nodiscard]] GroupRunner& runner(const std::string& of_group) {
+      return of_group == kHomeGroup ? home : *this;
+    }
+    [[nodiscard]] const GroupRunner& runner(const std::string& of_group) const {
+      return of_group == kHomeGroup ? home : *this;
+    }
   };
 
   Cluster(SimWorld& world, Options options);
@@ -137,35 +156,43 @@ class Cluster {
   }
 
   [[nodiscard]] Options& options() { return options_; }
+  /// Returns `kGroup`, and `kHomeGroup` if the nodes run that group.
+  [[nodiscard]] const std::vector<std::string>& groups() const { return groups_; }
+  /// Returns the stores that a node's config lists for `group`.
+  [[nodiscard]] Names members(const Node& node, const std::string& group) const;
+  /// Returns every key that was ever written to a store of the home group.
+  [[nodiscard]] const Names& keys_written_at_home() const { return keys_written_at_home_; }
   [[nodiscard]] Network& network() { return network_; }
   [[nodiscard]] std::vector<Node>& nodes() { return nodes_; }
   [[nodiscard]] Node& node_of(const std::string& store);
   /// Returns a store for direct access that bypasses its node.
   [[nodiscard]] Store& store(const std::string& name) { return *stores_.at(name); }
   /// Like `store`, but returns only the shard's part.
-  [[nodiscard]] std::unique_ptr<Store> view_of(const std::string& name);
+  [[nodiscard]] std::unique_ptr<Store> view_of(const std::string& name,
+                                               const std::string& group = kGroup);
   [[nodiscard]] std::vector<Store*> stores();
   /// Returns the primary of the latest epoch that any node knows, or else the first store.
-  [[nodiscard]] std::string primary() const;
+  [[nodiscard]] std::string primary(const std::string& group = kGroup) const;
   /// Returns the number of nodes that would currently accept a write as the primary.
   [[nodiscard]] std::size_t serving();
   /// Returns the messages in which nodes reported a failover or switchover, by time.
   [[nodiscard]] const std::multimap<MonoTime, std::string>& moves() const { return moves_; }
   /// Returns the number of requests that have reached the witness.
   [[nodiscard]] const WitnessRequests& witness_requests() const { return witness_requests_; }
-  /// Returns true if a node has reported a failover, as opposed to a switchover.
+  /// Returns true if a node has reported a failover of any group, as opposed to a switchover.
   [[nodiscard]] bool has_failed_over() const { return has_failed_over_; }
 
  private:
   class Route;
   class WayToEtcd;
   class WayToWitness;
-  [[nodiscard]] std::unique_ptr<Store> reach(const std::string& store);
-  [[nodiscard]] group::GroupOptions group_options(const Node& node) const;
-  [[nodiscard]] asio::awaitable<void> start_primary_role(Node& node,
+  [[nodiscard]] std::unique_ptr<Store> open_store(const std::string& name,
+                                                  const std::string& group);
+  [[nodiscard]] std::unique_ptr<Store> reach(const std::string& store, const std::string& group);
+  [[nodiscard]] asio::awaitable<void> start_group(Node& node, GroupRunner& runner);
+  [[nodiscard]] asio::awaitable<void> start_primary_role(Node& node, GroupRunner& runner,
                                                          std::unique_ptr<group::Group> stores);
   void start_gateway(Node& node);
-  [[nodiscard]] ReplicationConfig remote_stores(const Node& node, const Names& stores) const;
   [[nodiscard]] Task<void> change_targets(Node& node, const Names& stores);
   [[nodiscard]] asio::awaitable<void> end(Node& node);
 
@@ -178,6 +205,9 @@ class Cluster {
   double lost_ = 0;
   std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< one per restart; the last is live
   std::map<std::string, std::unique_ptr<Store>> stores_;
+  std::map<std::string, std::unique_ptr<Store>> home_stores_;
+  std::vector<std::string> groups_ = {kGroup};
+  Names keys_written_at_home_;
   std::map<std::string, bool> away_;
   std::map<std::string, bool> stalled_;
   std::map<std::string, std::string> rejected_keys_;

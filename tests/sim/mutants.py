@@ -252,7 +252,7 @@ MUTANTS = [
      "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
-SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption,events"
+SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption,events,buckets,locations"
 HISTORY, LOCKS = "src/replica/versioned_write.cc", "src/replica/versioning.cc"
 SWARM_MUTANTS = [
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
@@ -272,6 +272,8 @@ SWARM_MUTANTS = [
      "if (BUG || !value) co_return stored;"),
     ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same || !requests_.empty()) set(",
      "if (!BUG && (!is_same || !requests_.empty())) set("),
+    ("located_bucket_served_at_home", "src/objects/buckets.cc", "if (!pointer_of(name).empty()) co_return",
+     "if (!BUG && !pointer_of(name).empty()) co_return"),
     ("spare_holds_read_lease", "src/primary/members.cc", "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
     ("leased_read_is_uncommitted", "src/primary/local_reads.cc", "if (state.position > committed)",
      "if (!BUG && state.position > committed)"),

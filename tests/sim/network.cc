@@ -19,6 +19,7 @@ std::unexpected<Error> broken() {
 
 /// A request and its response, which may outlive the caller.
 struct Asked {
+  int port = 0;
   http::RequestHead head;
   std::string body;
   CancelToken stopping;
@@ -80,6 +81,7 @@ struct Network::Host {
       : handler(std::move(how)), answers(world.executor()), context(world) {}
 
   http::Handler handler;
+  std::map<int, http::Handler> ports;  ///< `handler` serves all other ports
   TaskGroup answers;
   Context context;
   CancelSource stopping = {};
@@ -90,7 +92,8 @@ struct Network::Host {
   asio::awaitable<void> answer(std::shared_ptr<Asked> call, Duration one_way) const {
     if (co_await delay(one_way) && co_await delay(remaining_stall())) {
       AskedExchange exchange(*call);
-      co_await handler(exchange);
+      const http::Handler& serve = ports.contains(call->port) ? ports.at(call->port) : handler;
+      co_await serve(exchange);
       call->is_whole = co_await delay(one_way) && call->is_whole;
     }
     call->over.cancel();
@@ -117,6 +120,7 @@ class Network::Way final : public http::Transport {
   Task<http::Response> send(const Context& context, http::Request& request) override {
     const std::string& to = request.endpoint.host;
     const auto call = std::make_shared<Asked>();
+    call->port = request.endpoint.port;
     call->head = {.method = request.method, .target = request.target, .headers = request.headers};
     GODWIT_CO_TRY(call->body, co_await read_all(*request.body, request.body_size));
     network_.traffic_ += call->body.size();
@@ -163,6 +167,10 @@ Network::~Network() = default;
 
 void Network::connect(const std::string& host, http::Handler handler) {
   hosts_[host] = std::make_unique<Host>(world_, std::move(handler));
+}
+
+void Network::listen(const std::string& host, int port, http::Handler handler) {
+  hosts_.at(host)->ports[port] = std::move(handler);
 }
 
 void Network::cut(const std::string& host, bool is_cut) {

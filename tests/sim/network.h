@@ -20,6 +20,8 @@ class Network {
 
   /// Attaches `host` to the network, with `handler` serving its requests.
   void connect(const std::string& host, http::Handler handler);
+  /// Makes `handler` serve one port of a connected host.
+  void listen(const std::string& host, int port, http::Handler handler);
   /// Partitions `host` from all other hosts, or heals the partition. Messages in flight are lost.
   void cut(const std::string& host, bool is_cut);
   /// Sets whether a firewall drops the calls from `from` to `to`. Calls from `to` still work.

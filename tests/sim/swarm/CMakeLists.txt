@@ -16,6 +16,7 @@ godwit_add_test(scripted_test
   DEPS swarm_client)
 godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc script_fixture.cc
                 DEPS swarm_client)
+godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
   SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc workload.cc

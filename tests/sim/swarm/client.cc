@@ -94,13 +94,16 @@ S3Request encode_bucket_request(const Request& request) {
       "<Rule><Filter><ObjectSizeGreaterThan>1000000000</ObjectSizeGreaterThan></Filter>"
       "<Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>"
       "</LifecycleConfiguration>";
+  constexpr const char* kLocation =
+      "<CreateBucketConfiguration><LocationConstraint>{}</LocationConstraint>"
+      "</CreateBucketConfiguration>";
   const std::string path = "/" + request.bucket;
   const std::string& value = request.value;
   switch (request.verb) {
     case Verb::create_bucket:
       return {"PUT",
               path,
-              "",
+              request.location.empty() ? "" : fmt::format(kLocation, request.location),
               {{"x-amz-bucket-object-lock-enabled", value.empty() ? "false" : "true"}}};
     case Verb::delete_bucket: return {"DELETE", path};
     case Verb::set_versioning:
@@ -289,6 +292,10 @@ Response Client::decode(const Request& request, const S3Response& received) cons
     case Verb::list_versions: response.versions = decode_listing(request, received.body); break;
     case Verb::get_tags: response.value = received.element("Value"); break;
     case Verb::get_versioning: response.value = received.element("Status"); break;
+    case Verb::head_bucket:
+      response.value = between(between(received.body, "<LocationConstraint", "<"), ">", "\n");
+      if (!response.value.empty()) world_.mark("a bucket has a location");
+      break;
     case Verb::get_policy:
       response.value = between(received.body, request.bucket + "/", "\"");
       break;

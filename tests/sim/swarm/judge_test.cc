@@ -72,6 +72,19 @@ TEST_F(JudgeTest, DeletingTheCurrentVersionUncoversThePrevious) {
   EXPECT_THAT(rules(), ElementsAre("a version returns after its deletion by ID"));
 }
 
+TEST_F(JudgeTest, OnlyABucketInAnotherLocationTakesAName) {
+  on_bucket(Verb::create_bucket, "", refused("BucketAlreadyExists")).request.location = "eu";
+  on_bucket(Verb::delete_bucket, "", kOk);
+  EXPECT_THAT(rules(), IsEmpty());
+  on_bucket(Verb::create_bucket, "", refused("BucketAlreadyExists")).request.location = "eu";
+  EXPECT_THAT(rules(), ElementsAre("a name is taken, but by no bucket in another location"));
+}
+
+TEST_F(JudgeTest, ABucketKeepsItsLocation) {
+  on_bucket(Verb::head_bucket, "", {.status = Status::ok, .value = "eu"});
+  EXPECT_THAT(rules(), ElementsAre("the location is wrong"));
+}
+
 TEST_F(JudgeTest, AFailedDeleteMayLeaveAMarkerIfVersioningWasOnlySuspended) {
   add({Verb::create_bucket, "plain"}, kOk);
   add({.verb = Verb::set_versioning, .bucket = "plain", .value = "Suspended"}, kOk);

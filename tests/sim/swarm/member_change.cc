@@ -21,8 +21,8 @@ MemberChange::MemberChange(World& world, const Plan& plan, sim::Cluster& cluster
   Dice dice{plan.seed, 0};
   is_complete_ = false;
   start_ = dice.between(Plan::kStart, (Plan::kStart + plan.end) / 2);
-  // The first store stays, because every config names that store as the first primary.
-  const std::string chosen = dice.chance(50) ? "b" : "c";
+  // The first primary of each group stays, because every config names that store.
+  const std::string chosen = dice.chance(50) && !plan.has(Ingredient::locations) ? "b" : "c";
   if (plan.has(Ingredient::leaving)) leaving_ = chosen;
   wanted_.erase(leaving_);
   if (plan.has(Ingredient::joining)) wanted_.insert(kJoiningStore);
@@ -45,9 +45,12 @@ std::vector<std::string> MemberChange::running_stores() const {
 asio::awaitable<void> MemberChange::advance() {
   const Duration now = world_.mono_now().time_since_epoch();
   if (is_complete_ || now < start_) co_return;
-  if (plan_.has_primary() && cluster_.primary() == leaving_) co_return co_await move_primary_away();
+  for (const std::string& group : cluster_.groups()) {
+    if (plan_.has_primary() && cluster_.primary(group) == leaving_)
+      co_return co_await move_primary_away(group);
+    if (holds_writes_at_risk(group)) co_return;
+  }
   if (!plan_.has_primary() && !move_clients()) co_return;
-  if (holds_writes_at_risk()) co_return;
   for (Node& node : cluster_.nodes()) {
     // A node that has needed the leaving store to start must be reloaded again.
     if (plan_.has_node_per_store && node.name != leaving_ && node.config.contains(leaving_))
@@ -64,7 +67,8 @@ asio::awaitable<void> MemberChange::advance() {
   }
   if (!leaving_.empty() && plan_.has_node_per_store) {
     Node& node = cluster_.node_of(leaving_);
-    if (!is_dropped_everywhere() || node.world->is_frozen()) co_return;
+    const auto is_dropped = std::bind_front(&MemberChange::is_dropped_everywhere, this);
+    if (!std::ranges::all_of(cluster_.groups(), is_dropped) || node.world->is_frozen()) co_return;
     story_.add("the operator retires the node " + node.name);
     if (node.is_up) co_await cluster_.stop(node);
     node.config.clear();
@@ -98,21 +102,21 @@ bool MemberChange::move_clients() {
 
 /// Returns true if the leaving store may be an earlier primary of an `async` group. Removing that
 /// store before it has returned declares its unreplicated writes lost.
-bool MemberChange::holds_writes_at_risk() const {
+bool MemberChange::holds_writes_at_risk(const std::string& group) const {
   if (!plan_.has_primary() || cluster_.options().mode != Mode::async) return false;
-  const Node& node = cluster_.node_of(cluster_.primary());
+  const Node& node = cluster_.node_of(cluster_.primary(group));
   if (!node.is_up) return false;
-  const group::Seat seat = node.stores().replicas().roster().of(leaving_);
+  const group::Seat seat = node.runner(group).stores().replicas().roster().of(leaving_);
   return seat.is_former || (seat.standing == Standing::behind && !seat.is_leaving);
 }
 
-asio::awaitable<void> MemberChange::move_primary_away() {
+asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) {
   Node& node = cluster_.node_of(leaving_);
   if (!node.is_up || node.world->is_frozen()) co_return;
   // A node that has restarted without the leaving store asks for that store in its config.
   for (Node& other : cluster_.nodes()) {
     if (!other.is_up || other.world->is_frozen() ||
-        other.stores().replicas().peer(leaving_) != nullptr)
+        other.runner(group).stores().replicas().peer(leaving_) != nullptr)
       continue;
     sim::Cluster::Names stores = other.config;
     stores.insert(leaving_);
@@ -120,7 +124,7 @@ asio::awaitable<void> MemberChange::move_primary_away() {
   }
   const Context context = Context(*node.world).with_timeout(3s);
   const MoveOptions options{.patience = 1s};
-  if (co_await node.group->move_primary(context, options))
+  if (co_await node.runner(group).group->move_primary(context, options))
     story_.add("the operator switches over from " + leaving_);
 }
 
@@ -140,11 +144,11 @@ asio::awaitable<void> MemberChange::reload(Node& node) {
   co_await cluster_.start(node);
 }
 
-bool MemberChange::is_dropped_everywhere() const {
-  return std::ranges::all_of(cluster_.nodes(), [this](const Node& node) {
+bool MemberChange::is_dropped_everywhere(const std::string& group) const {
+  return std::ranges::all_of(cluster_.nodes(), [&](const Node& node) {
     if (node.name == leaving_ || node.config.empty()) return true;
-    return node.is_up &&
-           std::ranges::count(node.links->peers(), leaving_, &replica::Peer::name) == 0;
+    return node.is_up && std::ranges::count(node.runner(group).links->peers(), leaving_,
+                                            &replica::Peer::name) == 0;
   });
 }
 

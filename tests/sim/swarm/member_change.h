@@ -32,10 +32,10 @@ class MemberChange {
   using Node = sim::Cluster::Node;
 
   [[nodiscard]] bool move_clients();
-  [[nodiscard]] asio::awaitable<void> move_primary_away();
+  [[nodiscard]] asio::awaitable<void> move_primary_away(const std::string& group);
   [[nodiscard]] asio::awaitable<void> reload(Node& node);
-  [[nodiscard]] bool holds_writes_at_risk() const;
-  [[nodiscard]] bool is_dropped_everywhere() const;
+  [[nodiscard]] bool holds_writes_at_risk(const std::string& group) const;
+  [[nodiscard]] bool is_dropped_everywhere(const std::string& group) const;
 
   World& world_;
   const Plan& plan_;

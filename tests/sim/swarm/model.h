@@ -78,6 +78,7 @@ struct BucketModel {
     std::string versioning = {};  ///< "", "Enabled" or "Suspended"
     bool has_lock = false;
     std::string hidden_key = {};  ///< the key that the policy denies; empty without a policy
+    std::string location = {};
     auto operator<=>(const State&) const = default;
   };
 

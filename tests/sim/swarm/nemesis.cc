@@ -48,11 +48,14 @@ asio::awaitable<bool> Nemesis::finish_member_change() {
 asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
   co_await wait_until(episode.start);
   first_fault_ = std::min(first_fault_, now());
-  const bool hits_primary =
-      (dice.chance(80) || episode.fault == Ingredient::forced_failover) && plan_.has_primary();
+  const bool is_forced = episode.fault == Ingredient::forced_failover;
+  const bool hits_home = plan_.drawn.contains(Ingredient::locations) && dice.chance(30) &&
+                         plan_.has(Ingredient::locations) && !is_forced;
+  const bool hits_primary = (dice.chance(80) || is_forced) && plan_.has_primary() && !hits_home;
   const std::vector<std::string> members = member_change_.running_stores();
-  const std::string& any_store = dice.any_of(members);
-  const std::string victim = hits_primary ? cluster_.primary() : any_store;
+  std::string victim = dice.any_of(members);
+  if (hits_primary) victim = cluster_.primary();
+  if (hits_home) victim = cluster_.primary(sim::Cluster::kHomeGroup);
   const std::size_t changes = 1 + dice.below(12);
   if (running_node_of(victim) == nullptr) co_return;
   if (plan_.has(Ingredient::mid_request)) co_await until_changed(victim, changes);

@@ -47,6 +47,7 @@ std::string request_text(const Request& request) {
   for (const std::string& word : {request.key, short_id(request.version), request.value}) {
     if (!word.empty()) text += " " + word;
   }
+  if (!request.location.empty()) text += " in " + request.location;
   if (request.expected) text += " if " + (request.expected->empty() ? "absent" : *request.expected);
   return text + lock_text(request.lock);
 }

@@ -70,6 +70,7 @@ struct Request {
   std::string value = {};
   std::optional<std::string> expected = {};  ///< a put's condition: a content, or "" for absent
   Lock lock = {};                            ///< of a put
+  std::string location = {};                 ///< of a new bucket; empty for the default
   bool operator==(const Request&) const = default;
 };
 

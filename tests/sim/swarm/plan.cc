@@ -53,6 +53,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"shards", 20, kPrimary},
     {"encryption", 25},
     {"events", 20, kPrimary},
+    {"locations", 20, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
@@ -184,6 +185,10 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
     if (is_episode(each) && plan.drawn.insert(each).second) plan.episodes.back().fault = each;
   }
   if (plan.drawn.contains(Ingredient::takeover)) plan.drawn.erase(Ingredient::witness);
+  // A config with shards has only one group.
+  if (required.contains(Ingredient::locations) && !required.contains(Ingredient::shards))
+    plan.drawn.erase(Ingredient::shards);
+  if (plan.drawn.contains(Ingredient::shards)) plan.drawn.erase(Ingredient::locations);
   plan.enabled = plan.drawn;
   return plan;
 }

@@ -40,6 +40,7 @@ enum class Ingredient : std::uint8_t {
   shards,       ///< the group is one of two shards, and its stores hold objects of the other
   encryption,   ///< two of three puts and copies use SSE-S3
   events,       ///< a webhook receives the events of the bucket "docs"
+  locations,    ///< the group is a location, and a second group holds the names of the buckets
   // Faults that last for an episode.
   switchover,
   stop,

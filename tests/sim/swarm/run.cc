@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "replica/stamp.h"
@@ -37,6 +38,10 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::events)) {
     options.s3->webhooks = {{Subscriber::kWebhook, "http://subscriber/"}};
     options.reach_webhooks = std::bind_front(&Subscriber::connect, &subscriber);
+  }
+  if (plan.has(Ingredient::locations)) {
+    options.s3->new_buckets_in = options.s3->keys_in = Cluster::kHomeGroup;
+    options.s3->locations = {Cluster::kGroup};
   }
   if (!plan.has(Ingredient::short_timeouts)) options.timeouts = Cluster::default_timeouts();
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
@@ -94,12 +99,25 @@ bool is_replicated(const std::string& key) {
          key.starts_with(catalog::kVersionKeys);
 }
 
+/// Returns true for the keys that the home group may hold, and their safety copies. Any other key
+/// belongs to a bucket with a location, even if the key does not name its bucket, as with parts and
+/// events.
+bool may_be_at_home(const std::string& key) {
+  constexpr std::array kAllowed{".godwit/group", ".godwit/probes/", ".godwit/system/buckets/",
+                                ".godwit/system/data-keys/", ".godwit/system/keys/"};
+  return key.contains(Workload::kRoamingPrefix) ||
+         std::ranges::any_of(kAllowed, [&](const char* part) { return key.contains(part); });
+}
+
 class Run {
  public:
   Run(const Plan& plan, Detail detail) : plan_(plan), story_(world_, detail) {}
 
   Report run() {
     if (!world_.run(play())) violate("the run never ends");
+    for (const std::string& key : cluster_.keys_written_at_home()) {
+      if (!may_be_at_home(key)) violate("data leaves its location", key);
+    }
     Expectations expectations{.first_fault = nemesis_.first_fault(), .lifecycle_day = kShortDay};
     if (plan_.mode == Mode::async && cluster_.has_failed_over())
       expectations.promise = Promise::eventually_linearizable;
@@ -151,10 +169,11 @@ class Run {
     co_await sleep(Expectations::kMaxCacheAge);
     if (!co_await until_all_is_well()) co_return;
     story_.add("all is well");
-    if (std::string difference = co_await find_difference(); !difference.empty()) {
+    for (const std::string& group : cluster_.groups()) {
+      if ((co_await find_difference(group)).empty()) continue;
       // A node learns of another node's writes only after a delay.
       co_await sleep(2s);
-      difference = co_await find_difference();
+      const std::string difference = co_await find_difference(group);
       if (!difference.empty()) violate("all is well, but the stores differ", difference);
     }
     client_.begin_final_reads();
@@ -181,6 +200,10 @@ class Run {
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
         problem = problem_in(node.replicas().status(), cluster_.primary());
+        if (problem.empty() && node.home.group) {
+          problem = problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup));
+          if (!problem.empty()) problem.insert(0, "in the home group ");
+        }
         if (problem.empty() && node.gateway->metrics().events[Subscriber::kWebhook].waiting > 0)
           problem = "undelivered events";
         reporter = node.name;
@@ -200,14 +223,14 @@ class Run {
   }
 
   /// Reads the stores directly, and describes a key on which they differ. Returns "" if none does.
-  asio::awaitable<std::string> find_difference() {
-    const Cluster::Names members = cluster_.nodes().front().config;
+  asio::awaitable<std::string> find_difference(const std::string& group) {
+    const Cluster::Names members = cluster_.members(cluster_.nodes().front(), group);
     std::map<std::string, std::map<std::string, std::string>> digests;  // by key and store
     for (const std::string& name : members) {
       const auto neighbour = co_await test::read_object(context_, cluster_.store(name), kNeighbour);
       if (plan_.has(Ingredient::shards) && neighbour != cluster_.store(name).identity().url)
         co_return kNeighbour;
-      const std::unique_ptr<Store> view = cluster_.view_of(name);
+      const std::unique_ptr<Store> view = cluster_.view_of(name, group);
       Store& store = *view;
       const auto listing = store.list({.page_size = 1'000'000});
       const std::vector<ListEntry> entries = (co_await listing->next(context_)).value();

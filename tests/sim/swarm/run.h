@@ -24,7 +24,8 @@ struct Report {
 /// 1. within five minutes, every node reports a healthy group whose targets have caught up;
 /// 2. that status is true: all stores hold the same objects, versions and system records;
 /// 3. every node serves reads and writes;
-/// 4. the reference model explains all responses, including those of the final reads (judge.h).
+/// 4. the reference model explains all responses, including those of the final reads (judge.h);
+/// 5. no data of a bucket with a location was ever written to the home group.
 [[nodiscard]] Report run(const Plan& plan, Detail detail);
 
 }  // namespace godwit::swarm

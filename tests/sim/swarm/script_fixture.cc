@@ -28,6 +28,10 @@ Cluster::Options options_of(const Variant& variant, Story& story) {
   options.s3 = {.new_buckets_in = Cluster::kGroup,
                 .keys_in = Cluster::kGroup,
                 .cluster_secret = "the secret of the simulated cluster"};
+  if (variant.is_location) {
+    options.s3->new_buckets_in = options.s3->keys_in = Cluster::kHomeGroup;
+    options.s3->locations = {Cluster::kGroup};
+  }
   return options;
 }
 
@@ -64,7 +68,9 @@ ScriptedTest::ScriptedTest() : cluster_(world_, options_of(GetParam(), story_)) 
 void ScriptedTest::SetUp() {
   run(cluster_.open());
   settle();
-  must({Verb::create_bucket, "docs"});
+  must({.verb = Verb::create_bucket,
+        .bucket = "docs",
+        .location = GetParam().is_location ? Cluster::kGroup : ""});
   const std::string& versioning = GetParam().versioning;
   if (!versioning.empty()) must({Verb::set_versioning, "docs", "", "", versioning});
 }

@@ -24,7 +24,8 @@ struct Variant {
   std::string versioning = {};  ///< of the bucket "docs": "", "Enabled" or "Suspended"
   bool degrades = false;
   Coordination coordination = Coordination::etcd;
-  bool has_spare = false;  ///< the store "d" can join
+  bool has_spare = false;    ///< the store "d" can join
+  bool is_location = false;  ///< the home group holds the names of the buckets
 };
 
 /// Prints a name such as "semi_sync_3_nodes".

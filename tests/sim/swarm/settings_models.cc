@@ -12,6 +12,7 @@ using Bucket = BucketModel::State;
 using AccessKey = AccessKeyModel::State;
 
 constexpr const char* kWrongError = "the error is impossible";
+constexpr const char* kWrongLocation = "the location is wrong";
 
 /// Returns `state` if `is_possible`, and otherwise the reason.
 template <class State>
@@ -53,6 +54,11 @@ Step<Bucket> observe(const Bucket& bucket, const Operation& operation) {
 
 Step<Bucket> create_bucket(const Bucket& bucket, const Operation& operation) {
   const bool wants_lock = operation.request.value == kWithLock;
+  const std::string& location = operation.request.location;
+  const bool is_elsewhere = bucket.exists && !location.empty() && location != bucket.location;
+  if (operation.got("BucketAlreadyExists"))
+    return require(is_elsewhere, bucket, "a name is taken, but by no bucket in another location");
+  if (is_elsewhere) return std::unexpected(kWrongLocation);
   if (operation.got("BucketAlreadyOwnedByYou")) {
     return require(bucket.exists, bucket, "a deleted bucket exists");
   }
@@ -60,7 +66,7 @@ Step<Bucket> create_bucket(const Bucket& bucket, const Operation& operation) {
   // As in us-east-1, creating an existing bucket succeeds, unless that would claim a missing lock.
   if (bucket.exists)
     return require(!wants_lock || bucket.has_lock, bucket, "a bucket is created twice");
-  return std::vector{Bucket{true, wants_lock ? "Enabled" : "", wants_lock}};
+  return std::vector{Bucket{true, wants_lock ? "Enabled" : "", wants_lock, "", location}};
 }
 
 /// Returns true for a response that an empty bucket without settings gives too. Such a response
@@ -96,8 +102,10 @@ Step<Bucket> use_bucket(Bucket bucket, const Operation& operation) {
     case Verb::get_hidden:
       return require(operation.got("AccessDenied") == (sent == bucket.hidden_key), bucket,
                      "the wrong policy is enforced");
-    case Verb::set_lifecycle:
-    case Verb::head_bucket: break;
+    case Verb::head_bucket:
+      if (is_accepted) return require(received == bucket.location, bucket, kWrongLocation);
+      break;
+    case Verb::set_lifecycle: break;
     default: return observe(bucket, operation);
   }
   return require(is_accepted, bucket, kWrongError);
@@ -125,8 +133,9 @@ Step<Bucket> BucketModel::next(const State& state, const Operation& operation) {
 
 std::string BucketModel::describe(const State& state) {
   if (!state.exists) return "no bucket";
-  return fmt::format("versioning '{}', {}, policy '{}'", state.versioning,
-                     state.has_lock ? "object lock" : "no object lock", state.hidden_key);
+  return fmt::format("versioning '{}', {}, policy '{}'{}", state.versioning,
+                     state.has_lock ? "object lock" : "no object lock", state.hidden_key,
+                     state.location.empty() ? "" : ", in " + state.location);
 }
 
 Step<AccessKey> AccessKeyModel::next(const State& state, const Operation& operation) {

@@ -67,6 +67,10 @@ std::vector<const char*> buckets_with_rule(const Plan& plan) {
   return {kDocs, kVault};
 }
 
+std::string location_in(const Plan& plan) {
+  return plan.has(Ingredient::locations) ? sim::Cluster::kGroup : "";
+}
+
 bool names_version(Verb verb) {
   return (verb >= Verb::copy && verb <= Verb::set_hold && verb != Verb::remove) ||
          verb == Verb::get_version || verb == Verb::get_tags;
@@ -122,7 +126,10 @@ asio::awaitable<void> Workload::set_up() {
   for (const char* const bucket : buckets_with_rule(plan_)) {
     requests.push_back({.verb = Verb::set_lifecycle, .bucket = bucket, .value = kExpiringPrefix});
   }
-  for (const Request& request : requests) co_await client_.send(cluster_.nodes().front(), request);
+  for (Request& request : requests) {
+    if (request.verb == Verb::create_bucket) request.location = location_in(plan_);
+    co_await client_.send(cluster_.nodes().front(), request);
+  }
 }
 
 asio::awaitable<void> Workload::run() {
@@ -215,6 +222,8 @@ void Workload::renew(Slot& slot, Dice& dice) {
     subject.bucket += 'x';
   if (slot.kind == kAccessKey) subject.bucket.clear();
   subject.allows_races = dice.chance(35);
+  if (slot.kind == kBucket && plan_.has(Ingredient::locations) && dice.chance(40))
+    subject.bucket.insert(0, kRoamingPrefix);
   slot.subject = &subjects_.emplace_back(std::move(subject));
 }
 
@@ -285,6 +294,8 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
     case Verb::set_hold: request.value = dice.chance(60) ? "ON" : "OFF"; break;
     case Verb::create_bucket:
       request.value = sometimes(Ingredient::locks, 70) ? kWithLock : "";
+      if (!subject.bucket.starts_with(kRoamingPrefix) || dice.chance(50))
+        request.location = location_in(plan_);
       break;
     case Verb::set_versioning: request.value = dice.chance(60) ? "Enabled" : "Suspended"; break;
     case Verb::set_policy:
@@ -310,7 +321,7 @@ void Workload::learn(Subject& subject, const Request& request, const Response& r
   }
   if (response.error == "NoSuchKey" && request.verb == Verb::get) subject.content.clear();
   if (response.error == "NoSuchBucket") subject.seems_to_exist = false;
-  if (response.error == "BucketAlreadyOwnedByYou") subject.seems_to_exist = true;
+  if (response.error.starts_with("BucketAlready")) subject.seems_to_exist = true;
   if (response.status != Status::ok) return;
   if (is_write && subject.writes_left > 0) --subject.writes_left;
   if (is_write) subject.seems_to_exist = request.verb != Verb::delete_bucket;

@@ -19,6 +19,10 @@ namespace godwit::swarm {
 /// leave the subject alone, because a later overwrite would hide the damage.
 class Workload {
  public:
+  /// With `Ingredient::locations`, each creation of a bucket with this prefix chooses either group.
+  /// All other buckets are in the location.
+  static constexpr const char* kRoamingPrefix = "roaming-";
+
   /// All arguments must outlive this object.
   Workload(World& world, const Plan& plan, sim::Cluster& cluster, Client& client);
 
