@@ -150,8 +150,13 @@ void Follower::wake() {
 
 /// Wakes the main loop, `run`, whenever the peer's state changes.
 asio::awaitable<void> Follower::listen(Context context) {
+  bool was_reachable = true;
   while (context.check()) {
     co_await peer_.changed();
+    // The peer may have restarted, and does not store the reported position durably.
+    const bool is_reachable = peer_.last_error().empty();
+    if (is_reachable && !was_reachable) acknowledged_position_ = {};
+    was_reachable = is_reachable;
     wake();
   }
 }

@@ -44,6 +44,7 @@ asio::awaitable<void> RemotePeer::run(Context context) {
     if (report) {
       record_report(*std::move(report));
     } else {
+      changed_.notify_all();
       std::ignore = co_await context.sleep(kPollRetryDelay);
     }
   }

@@ -1,4 +1,6 @@
 // Buckets whose names are in the home group, and whose data is in a location (decision 73).
+#include <algorithm>
+
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -78,6 +80,23 @@ TEST_P(Locations, a_name_that_has_moved_does_not_look_empty) {
 
 TEST_P(Locations, a_name_that_has_moved_does_not_look_deleted) {
   EXPECT_EQ(send_after_move(kLocation, "", {Verb::delete_bucket, "new"}), Status::failed);
+}
+
+// The home group is often idle, so no later write makes its nodes report their positions again.
+TEST_P(Locations, an_idle_group_reports_no_lag_after_a_power_loss) {
+  sim::Cluster::Node& node = cluster_.node_of("c");
+  const auto has_no_lag = [&] {
+    const GroupStatus status = node.home.group->status();
+    return std::ranges::all_of(status.targets, &TargetStatus::caught_up);
+  };
+  for (int round = 0; round < 4; ++round) {
+    must(creation(kLocation));
+    must({Verb::delete_bucket, "new"});
+    wait(1s);
+    run(cluster_.kill(node, Crash::power));
+    run(cluster_.start(node));
+    ASSERT_TRUE(until(has_no_lag, 30s));
+  }
 }
 
 }  // namespace
