@@ -7,8 +7,11 @@ from chaos.guarantees import SIZES
 from support.linearizability import Kind, Outcome
 
 
-def check_events(records, history):
-    """Yields the problems in `records`. The last operation of `history` is the final read."""
+def check_events(records, history, may_lose_writes):
+    """Yields the problems in `records`. The last operation of `history` is the final read.
+
+    With `may_lose_writes`, only the final value needs an event.
+    """
     puts = {each.value: each for each in history if each.kind is Kind.PUT}
     values = {}  # by ETag
     for value, size in itertools.product(puts, set(SIZES)):
@@ -22,7 +25,7 @@ def check_events(records, history):
     # Each successful operation must find its state no earlier than the operations before it.
     placed = []
     for operation in sorted(history, key=lambda each: each.start):
-        if operation.outcome is not Outcome.OK:
+        if may_lose_writes or operation.outcome is not Outcome.OK:
             continue
         earliest = max((index for end, index in placed if end < operation.start), default=0)
         if operation.value in states[earliest:]:

@@ -274,10 +274,11 @@ class TakeoverCluster(ShardedGroup):
             self.log("the group has recovered")
             after = self.epochs()
             self.check_final_values(load)
-            if self.has_events and (self.mode != "async" or after == before):
+            if self.has_events:
                 wait(self.has_delivered_events)
                 for key, history in load.history.items():
-                    for problem in check_events(self.webhook.events_of(*key.split("/")), history):
+                    records = self.webhook.events_of(*key.split("/"))
+                    for problem in check_events(records, history, self.mode == "async" and after != before):
                         self.violation(f"events: {problem}", history)
             self.check_logs()
         except AssertionError as error:

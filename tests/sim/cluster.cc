@@ -420,9 +420,9 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node, GroupRunner& runne
   node.is_claiming = false;
   if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
   runner.group = *std::move(group);
-  runner.group->events().subscribe([this](const Event& event) {
+  runner.group->events().subscribe([this, name = runner.group_name](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
-    if (event.type == EventType::failover_triggered) has_failed_over_ = true;
+    if (event.type == EventType::failover_triggered) failed_over_.insert(name);
   });
 }
 

@@ -180,7 +180,9 @@ class Cluster {
   /// Returns the number of requests that have reached the witness.
   [[nodiscard]] const WitnessRequests& witness_requests() const { return witness_requests_; }
   /// Returns true if a node has reported a failover of any group, as opposed to a switchover.
-  [[nodiscard]] bool has_failed_over() const { return has_failed_over_; }
+  [[nodiscard]] bool has_failed_over(const std::string& group = kGroup) const {
+    return failed_over_.contains(group);
+  }
 
  private:
   class Route;
@@ -213,7 +215,7 @@ class Cluster {
   std::map<std::string, std::string> rejected_keys_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
-  bool has_failed_over_ = false;
+  Names failed_over_;  ///< groups
   std::unique_ptr<Store> witness_;
   WitnessRequests witness_requests_;
   std::function<void(const std::string&)> on_change_ = [](const std::string&) {};

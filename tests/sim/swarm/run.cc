@@ -119,7 +119,11 @@ class Run {
       if (!may_be_at_home(key)) violate("data leaves its location", key);
     }
     Expectations expectations{.first_fault = nemesis_.first_fault(), .lifecycle_day = kShortDay};
-    if (plan_.mode == Mode::async && cluster_.has_failed_over())
+    // Only the roaming buckets can have objects in the home group.
+    const bool has_failed_over =
+        cluster_.has_failed_over() ||
+        (plan_.has(Ingredient::buckets) && cluster_.has_failed_over(Cluster::kHomeGroup));
+    if (plan_.mode == Mode::async && has_failed_over)
       expectations.promise = Promise::eventually_linearizable;
     if (plan_.has(Ingredient::stale_reads)) expectations.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expectations.promise = Promise::last_write_wins;
