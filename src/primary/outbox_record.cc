@@ -5,6 +5,13 @@
 
 namespace godwit::primary {
 
+SeenVersion SeenVersion::unseen(std::string_view id) {
+  const bool is_null = id == replica::kNullVersion;
+  const replica::Label name{.id = std::string(is_null ? replica::kAnyNullVersion : id),
+                            .is_null = is_null};
+  return {name.to_text()};
+}
+
 group::Notice OutboxRecord::creation_of(const SeenVersion& version) const {
   return {
       .subscription = subscription,
@@ -35,8 +42,7 @@ std::optional<group::Notice> OutboxRecord::notice(const Observation& after) cons
   if (before.version) return removal_of(*before.version);
   if (!before.horizon || after.changed_in <= before.changed_in) return std::nullopt;
   // The delete of an absent key defeats an object that a former primary may have announced.
-  const replica::Label any{.id = std::string(replica::kAnyNullVersion), .is_null = true};
-  return removal_of({any.to_text()});
+  return removal_of(SeenVersion::unseen(replica::kNullVersion));
 }
 
 /// Mirrors VersionedWrite::begin_version: an ID has the store's time and name, unless the store's

@@ -16,6 +16,8 @@ struct SeenVersion {
   Bytes size = 0;
   std::string etag = {};
 
+  /// Returns a stand-in for a version that only a former primary may hold. `id` may be "null".
+  [[nodiscard]] static SeenVersion unseen(std::string_view id);
   [[nodiscard]] std::string id() const { return replica::Label::parse(label).id; }
 };
 

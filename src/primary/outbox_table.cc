@@ -8,6 +8,7 @@
 #include "catalog/packed_clock.h"
 #include "primary/write_fence.h"
 #include "replica/envelope.h"
+#include "replica/versioned_write.h"
 
 namespace godwit::primary {
 
@@ -61,11 +62,12 @@ Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
   const catalog::Version* const current =
       chosen(node.group.options().policy, entry.record.versions);
   seen.changed_in = epoch_of(entry.record);
-  if (seen.horizon && replica::is_version_id(id)) {
+  if (seen.horizon && is_versioned && replica::is_version_id(id)) {
     const std::string row = replica::version_key(key, id);
     GODWIT_CO_TRY(const auto older, co_await primary.replica->entry_of(context, row));
     seen.changed_in = epoch_of(older.record);
   }
+  if (id == replica::kAnyNullVersion) id = replica::kNullVersion;
   if (id.empty() && current != nullptr) {
     ListEntry listed{.size = entry.stored.size, .etag = entry.stored.etag};
     replica::set_listed_attributes(listed, *current);

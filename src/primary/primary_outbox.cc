@@ -79,9 +79,9 @@ Task<OutboxRecord> PrimaryOutbox::prepare(const Context& context, Member& primar
     const std::string& id = removal->version;
     GODWIT_CO_TRY(const Observation named,
                   co_await records_.observe(context, primary, write.key, id));
-    record.is_unseen = !named.version && named.horizon && replica::is_version_id(id);
-    record.doomed =
-        record.is_unseen ? SeenVersion{replica::Label{.id = id}.to_text()} : named.version;
+    const bool is_known_form = id == replica::kNullVersion || replica::is_version_id(id);
+    record.is_unseen = !named.version && named.horizon && is_known_form;
+    record.doomed = record.is_unseen ? SeenVersion::unseen(id) : named.version;
   }
   co_return record;
 }

@@ -60,6 +60,7 @@ INSTANTIATE_TEST_SUITE_P(
     , ReturningEvents,
     testing::Values(Variant{.mode = Mode::async},
                     Variant{.mode = Mode::async, .versioning = "Enabled"},
+                    Variant{.mode = Mode::async, .versioning = "Suspended"},
                     Variant{.stores = 2, .degrades = true},
                     Variant{.stores = 2, .versioning = "Enabled", .degrades = true}),
     testing::PrintToStringParamName());
