@@ -77,8 +77,6 @@ class Follower {
   [[nodiscard]] ConditionVariable& progressed() { return progressed_; }
   /// Returns the latest error while any key awaits a retry, and nullopt otherwise.
   [[nodiscard]] const std::optional<Error>& last_error() const { return last_error_; }
-  /// Returns true if the store is out of space, even if the last error came from the peer.
-  [[nodiscard]] bool is_store_full() const { return queue_.is_store_full(); }
 
  private:
   /// The local replica's ID and its position in the peer's change feed.

@@ -114,7 +114,7 @@ void StatusReporter::add_backlog(const Member& member, WallTime now, TargetStatu
     status.tasks = std::max(status.tasks, follower->backlog());
     const std::optional<Error>& error = follower->last_error();
     if (error && status.last_error.empty()) status.last_error = error->to_string();
-    if (follower->is_store_full()) status.is_full = true;
+    if (follower->queue().is_store_full()) status.is_full = true;
     status.lag = std::max(status.lag, follower->lag(now));
   }
   for (const Member* const other : replicas_.members()) {

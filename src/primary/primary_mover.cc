@@ -273,8 +273,10 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (!is_complete || !state.is_in_sync()) return "is still syncing";
   if (!lease_.check_quorum(unreachable, target.name()))
     return "cannot reach another target that may hold acknowledged writes";
-  if (member &&
-      std::ranges::any_of(replicas_.followers_of(**member), &group::Follower::is_store_full)) {
+  const auto is_out_of_space = [](const group::Follower* follower) {
+    return follower->queue().is_store_full();
+  };
+  if (member && std::ranges::any_of(replicas_.followers_of(**member), is_out_of_space)) {
     return "is out of space";
   }
   if (missing_span(target) <= max_lag_) return "";
