@@ -124,8 +124,7 @@ def test_idle_connections_and_an_anonymous_flood_do_not_affect_another_key(gatew
                 connection.sendall(request * 20)
                 connection.recv(1)
 
-    # On an overloaded machine, the flood leaves the daemon too little CPU for the targets' checks.
-    gateway.start(failover=True, extra=BOB, group='mode = "sync"\nhealth_check_timeout = "30s"\n')
+    gateway.start(failover=True, extra=BOB)
     for _ in range(2000):
         hold("HEAD", "/bucket").recv(1)
     done, address = threading.Event(), ("127.0.0.1", gateway.port)

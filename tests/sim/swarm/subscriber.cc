@@ -62,42 +62,22 @@ std::string check_request(const Operation& operation, const Subscriber::Events& 
                           const Client& client, bool is_exact) {
   const Verb verb = operation.request.verb;
   const Status status = operation.response.status;
-  const auto is_announced = [&](const std::string& content, bool may_be_late) {
+  const auto is_announced = [&](const std::string& content) {
     return std::ranges::any_of(events, [&](const Received& event) {
-      return is_creation(event) && client.content_of(event.etag) == content &&
-             (may_be_late || !event.is_late);
+      return is_creation(event) && client.content_of(event.etag) == content;
     });
   };
   const bool is_rejected = status == Status::refused || status == Status::declined;
-  if (verb == Verb::put && is_rejected &&
-      is_announced(operation.request.value, /*may_be_late=*/true))
+  if (verb == Verb::put && is_rejected && is_announced(operation.request.value))
     return "a put without effect is announced";
   if ((!is_exact && !operation.is_final) || !operation.is_decided()) return "";
-  if (verb == Verb::put && operation.is_ok() &&
-      !is_announced(operation.request.value, /*may_be_late=*/false))
+  if (verb == Verb::put && operation.is_ok() && !is_announced(operation.request.value))
     return "an acknowledged put is not announced";
   for (const ShownVersion& version : operation.response.versions) {
-    if (!operation.is_write() && !version.content.empty() &&
-        !is_announced(version.content, /*may_be_late=*/true))
+    if (!operation.is_write() && !version.content.empty() && !is_announced(version.content))
       return "a version that was read is not announced";
   }
   return operation.is_final ? check_final_read(operation, events, client) : "";
-}
-
-/// Drops the late events. Spares those of an earlier epoch if a write of `key` has an unknown
-/// outcome, because that write can return with a former primary after newer writes.
-Subscriber::Events in_order(const Subscriber::Events& events, const std::string& key,
-                            const Client& client) {
-  const bool has_open_write = std::ranges::any_of(client.history(), [&key](const Operation& each) {
-    return each.request.key == key && each.is_write() && !each.is_decided();
-  });
-  const auto epoch_of = [](const Received& event) { return event.sequencer.substr(0, 8); };
-  Subscriber::Events kept;
-  for (const Received& event : events) {
-    if (!event.is_late || (has_open_write && epoch_of(event) < epoch_of(newest_of(kept))))
-      kept.push_back(event);
-  }
-  return kept;
 }
 
 }  // namespace
@@ -142,8 +122,9 @@ asio::awaitable<bool> Subscriber::subscribe(sim::Cluster::Node& node) {
 std::vector<Violation> Subscriber::check(const Client& client, bool is_exact) {
   for (const Operation& operation : client.history()) {
     if (operation.request.bucket != "docs" || operation.request.key.empty()) continue;
-    const std::string& key = operation.request.key;
-    const Events events = is_exact ? in_order(events_[key], key, client) : events_[key];
+    Events events = events_[operation.request.key];
+    // A subscriber ignores an event unless its sequencer is the key's highest so far.
+    if (is_exact) std::erase_if(events, [](const Event& event) { return event.is_late; });
     const std::string rule = check_request(operation, events, client, is_exact);
     if (rule.empty()) continue;
     std::string details = operation.to_string();
