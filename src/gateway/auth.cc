@@ -287,6 +287,9 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_authorization_head
   if (header.substr(0, header.find(' ')) != kAlgorithm) {
     return refuse(kNotImplemented, "unsupported signature version: use AWS4-HMAC-SHA256");
   }
+  // The signature of a presigned URL is also valid in the header, where it would outlast the URL.
+  if (request.query.contains("X-Amz-Expires"))
+    return refuse(kInvalidArgument, "a presigned URL must not have an Authorization header");
   const auto amz_date = request.headers.find("x-amz-date");
   const auto time = amz_date ? parse_amz_date(*amz_date)
                              : s3::parse_http_date(request.headers.find("date").value_or(""));

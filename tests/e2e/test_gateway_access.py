@@ -3,6 +3,7 @@ import contextlib
 import datetime
 import socket
 import types
+import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 import botocore.auth
@@ -84,6 +85,20 @@ def test_a_presigned_url_allows_only_its_request_until_it_expires(gateway, signa
     assert send("PUT", presign("put_object"), b"", {"x-amz-copy-source": "bucket/x"})[0] == 403
     short_lived = presign("get_object", seconds=1)
     eventually(lambda: send("GET", short_lived) == (403, "AccessDenied"))
+
+
+def test_an_expired_url_is_refused_with_its_signature_in_the_header(gateway):
+    gateway.start().put("k")
+    signer = client_of(gateway.endpoint, signature_version="s3v4")
+    url = signer.generate_presigned_url("get_object", {"Bucket": "bucket", "Key": "k"}, 1)
+    target = url.removeprefix(gateway.endpoint)
+    eventually(lambda: gateway.send("GET", target) == (403, "AccessDenied"))
+    query = dict(urllib.parse.parse_qsl(url.partition("?")[2]))
+    headers = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD",
+               "Authorization": f"AWS4-HMAC-SHA256 Credential={query['X-Amz-Credential']}, "
+                                f"SignedHeaders=host, Signature={query['X-Amz-Signature']}"}
+    for variant in (target, target.partition("&X-Amz-Signature")[0]):
+        assert gateway.send("GET", variant, headers=headers) == (400, "InvalidArgument")
 
 
 def test_signatures_are_checked_against_the_host_that_the_client_used(gateway):
