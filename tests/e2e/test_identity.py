@@ -23,7 +23,7 @@ from support.identity import PACKAGE, SERVICE_ACCOUNT, OidcProvider, new_rsa_key
 from support.kubernetes import Kubernetes
 from support.programs import require
 from support.sharded import TOKEN, Node, ShardedGroup
-from support.wait import eventually
+from support.wait import DEFAULT_TIMEOUT, eventually
 
 APP = {"AccessKeyId": "app", "SecretAccessKey": "the-secret-of-the-app"}
 OWNER = {"AccessKeyId": KEY, "SecretAccessKey": SECRET}
@@ -444,6 +444,31 @@ def test_a_reload_that_shards_refuse_still_revokes(node):
     assert node.request("POST", "/api/v1/reload")[0] == 409
     assert read(node, session) != b"1"
     assert eventually(lambda: read(node, APP) == b"1")
+
+
+def test_a_reload_that_shards_refuse_still_removes_a_cluster_secret(node):
+    configure(node, shards=2).start().s3().create_bucket(Bucket="photos")
+    session = assume(node, OWNER, KEY)
+    assert read(node, session) == "NoSuchKey"
+    configure(node, shards=3, secret="7a" * 32)
+    assert node.request("POST", "/api/v1/reload")[0] == 409
+    assert read(node, session) == "InvalidToken"
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_a_call_whose_body_arrives_after_a_revocation_creates_no_key(node, shards):
+    configure(node, shards=shards).start()
+    body = b'{"name": "back-door"}'
+    headers = {"Authorization": f"Bearer {TOKEN}", "Content-Length": len(body), "Expect": "100-continue"}
+    with contextlib.closing(node.connect(DEFAULT_TIMEOUT)) as connection:
+        connection.request("POST", "/api/v1/keys", None, headers)
+        assert b" 100 " in connection.sock.recv(100)
+        node.write_config(node.config_path.read_text().replace(TOKEN, "another-operate-token"))
+        post(node, "reload")
+        connection.send(body)
+        assert connection.getresponse().status == 401
+    node.token = "another-operate-token"
+    assert "back-door" not in str(node.get_json("/api/v1/keys"))
 
 
 def test_a_copy_needs_the_right_to_read_the_tags_that_it_copies(node):

@@ -66,7 +66,9 @@ Reply no_token(const RouteInfo& route, const std::string& id) {
 }
 
 std::optional<Reply> check_access(const ApiService& service, const http::RequestHead& head,
-                                  const RouteInfo& route, const std::string& id) {
+                                  const RouteInfo& route, Hook hook, const std::string& id) {
+  if (hook == Hook::accepted) return std::nullopt;
+  if (hook == Hook::refused) return no_token(route, id);
   if (is_foreign_page(service, head)) {
     Error error(Code::permission_denied,
                 "requests from web pages of other hosts or ports are not allowed");
@@ -112,9 +114,7 @@ asio::awaitable<std::optional<Reply>> admit(ApiService& service, http::Exchange&
                                             gateway::AccessRecord& record) {
   const http::RequestHead& head = exchange.head();
   const std::string& id = record.request_id;
-  std::optional<Reply> denied;
-  if (hook == Hook::refused) denied = no_token(route, id);
-  if (hook == Hook::undecided) denied = check_access(service, head, route, id);
+  std::optional<Reply> denied = check_access(service, head, route, hook, id);
   if (route.access == Access::open) co_return denied;
   http::Login login = login_of(service, head, hook);
   record.key = login.client;
@@ -129,9 +129,14 @@ asio::awaitable<std::optional<Reply>> admit(ApiService& service, http::Exchange&
   co_return check_rate(service, route, login.client, id);
 }
 
-Task<Reply> run_route(ApiService& service, std::size_t route, ApiRequest request) {
-  GODWIT_CO_CHECK(co_await read_arguments(request, service.api_routes()[route]));
-  co_return co_await service.handle(route, std::move(request));
+Task<Reply> run_route(ApiService& service, std::size_t index, ApiRequest request) {
+  const RouteInfo& route = service.api_routes()[index];
+  GODWIT_CO_CHECK(co_await read_arguments(request, route));
+  // A client can withhold the body until after its token has been revoked.
+  const Hook hook = check_hook(service, route, request);
+  if (auto denied = check_access(service, request.exchange.head(), route, hook, request.id))
+    co_return *std::move(denied);
+  co_return co_await service.handle(index, std::move(request));
 }
 
 asio::awaitable<Reply> reply_to(ApiService& service, http::Exchange& exchange,

@@ -30,13 +30,17 @@ Result<void> check_reloadable(const config::Config& running, const config::Confi
                   .with_hint("restart the node, or undo that change"));
 }
 
-/// Returns `running` with the tokens and the providers of `wanted`, and without the access keys and
-/// rights that `wanted` lacks.
+/// Returns `running` with the tokens, cluster secret and providers of `wanted`, and without the
+/// access keys and rights that `wanted` lacks.
 config::Config with_revocations(config::Config running, const config::Config& wanted) {
   running.api.read_token = wanted.api.read_token;
   running.api.operate_token = wanted.api.operate_token;
   running.api.metrics_token = wanted.api.metrics_token;
-  if (!running.node.cluster_secret.empty()) running.providers = wanted.providers;
+  if (!running.node.cluster_secret.empty()) {
+    running.providers = wanted.providers;
+    if (!wanted.node.cluster_secret.empty())
+      running.node.cluster_secret = wanted.node.cluster_secret;
+  }
   if (running.s3) {
     std::vector<objects::AccessKey>& keys = running.s3->gateway.keys;
     keys = objects::without_new_rights(keys, wanted.s3.value_or(config::S3Config()).gateway.keys);
