@@ -139,8 +139,8 @@ const objects::Group* Forwarder::group_of(const Request& request) const {
   const auto found = registry_.groups().find(name);
   if (found == registry_.groups().end()) return nullptr;
   for (const std::string& bucket : buckets_in(request)) {
-    if (!registry_.buckets().is_current(bucket) ||
-        registry_.buckets().location_of(bucket).group != name)
+    if (!registry_.buckets().is_current(bucket)) return nullptr;
+    if (bucket != request.bucket && registry_.buckets().location_of(bucket).group != name)
       return nullptr;
   }
   return &found->second;
