@@ -257,12 +257,12 @@ class MultiNodeLease final : public PrimaryLease {
 
   asio::awaitable<StoreNames> unreachable_targets(const Context& context,
                                                   const MoveOptions& options) override {
-    // An operator acts on `status`, which can show a store as healthy before the heartbeats do.
+    // An operator acts on any node's `status`, which can show a return before the heartbeats do.
     const auto is_returning = [&](const Neighbour& other) {
+      if (other.reports_store()) return false;
+      if (!options.to.empty()) return other.store() == options.to;
       const replica::RemoteReplica& store = other.node->replica();
-      const bool is_candidate =
-          options.to.empty() ? other.store() != role_.primary() : other.store() == options.to;
-      return is_candidate && !other.reports_store() && store.last_error().empty() &&
+      return other.store() != role_.primary() && store.last_error().empty() &&
              store.report().health == Health::healthy;
     };
     const Context patience = context.with_timeout(kHeartbeatPatience);

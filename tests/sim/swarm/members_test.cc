@@ -72,6 +72,17 @@ TEST_P(TwoSites, switch_over_as_soon_as_status_shows_a_healthy_target) {
   }
 }
 
+TEST_P(TwoSites, switch_over_to_a_named_target_before_the_primary_has_noticed_its_restart) {
+  const MoveOptions plan{.to = "b", .dry_run = true};
+  for (Duration downtime = 5s; downtime < 6s; downtime += 100ms) {
+    kill("b", Crash::process);
+    wait(downtime);
+    restart("b");
+    const auto planned = result_of(node("a").group->move_primary(context_, plan));
+    ASSERT_TRUE(planned) << planned.error().to_string();
+  }
+}
+
 TEST_P(TwoSites, survive_the_loss_of_each_site_in_turn) {
   for (const Crash how : {Crash::process, Crash::power}) {
     for (const bool loses_primary : {false, true}) {
