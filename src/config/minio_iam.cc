@@ -222,7 +222,9 @@ void warn_of_ownership(MinioKey& found) {
   for (const std::string& pattern : found.key.list) {
     if (pattern.contains('/') || !found.key.may(Right::own, pattern, "")) continue;
     found.warnings.push_back(fmt::format(
-        "the key becomes an owner of '{}': it can also change settings and bypass governance locks",
+        "the key becomes an owner of '{}': it can also change settings, release legal holds and "
+        "bypass governance locks; to prevent that, remove one right with `godwit key deny`, and "
+        "grant that right in the bucket's policy",
         pattern));
   }
 }

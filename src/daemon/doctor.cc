@@ -86,7 +86,7 @@ void check_drill(const NodeFacts& node, const GroupFacts& group, CheckList& chec
                     .why = "only a drill proves that the copies can be read back",
                     .todo = "godwit doctor --drill " + checks.group()};
   if (group.last_drill.is_null()) {
-    check.what = "no drill has been run";
+    check.what = "no drill has been run on this node";
     return checks.flag(std::move(check));
   }
   const WallTime at(std::chrono::milliseconds(group.last_drill.value("at_ms", std::int64_t{0})));

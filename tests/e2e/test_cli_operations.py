@@ -110,7 +110,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     daemon.configure(failover=True, group=settings + SLOW_PRIMARY_TOLERANCE)
     cli = daemon.start().wait_settled().cli
     first = cli("doctor", expect=3).stdout
-    assert "WARNING   g: no drill has been run  [drill]\n" in first
+    assert "WARNING   g: no drill has been run on this node  [drill]\n" in first
     assert "          do:  godwit doctor --drill g\n" in first
     cli("doctor", "--drill")
     daemon.verify()
