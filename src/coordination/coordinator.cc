@@ -29,6 +29,7 @@ void GroupState::promote(const std::string& store, MoveKind kind) {
     is_forced = is_forced || !member(store).is_in_sync();
     settled_epoch = std::exchange(inherits_commits, true) ? 0 : epoch;
     edit(primary).standing = Standing::behind;
+    edit(primary).is_deposed = true;
     for (MemberState& each : members) each.is_former = each.name == primary;
   }
   edit(store) = {.name = store, .standing = Standing::in_sync};

@@ -31,6 +31,7 @@ struct MemberState {
   bool is_leaving = false;  ///< the primary's config no longer lists the store
   bool is_paused = false;   ///< by an operator, through another node than the store's own
   bool is_former = false;   ///< the primary that the last failover replaced, until it is in sync
+  bool is_deposed = false;  ///< a primary that any failover replaced, until it is in sync
 
   [[nodiscard]] bool is_in_sync() const { return standing == Standing::in_sync; }
   [[nodiscard]] bool is_behind() const { return standing == Standing::behind; }

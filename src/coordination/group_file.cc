@@ -15,7 +15,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr TextKind kKind{.name = "godwit-group", .format = 5};
+constexpr TextKind kKind{.name = "godwit-group", .format = 6};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
@@ -26,7 +26,8 @@ Json to_json(const GroupState& state) {
     members[member.name] = {{"standing", member.standing},
                             {"is_leaving", member.is_leaving},
                             {"is_paused", member.is_paused},
-                            {"is_former", member.is_former}};
+                            {"is_former", member.is_former},
+                            {"is_deposed", member.is_deposed}};
   }
   return {{"epoch", state.epoch},
           {"primary", state.primary},
@@ -55,6 +56,7 @@ GroupState to_state(const Json& json) {
     fields.at("is_leaving").get_to(member.is_leaving);
     fields.at("is_paused").get_to(member.is_paused);
     fields.at("is_former").get_to(member.is_former);
+    fields.at("is_deposed").get_to(member.is_deposed);
   }
   const Json& failovers = json.at("failovers");
   state.failovers = {.last = to_time(failovers.at("last_ns")),

@@ -15,7 +15,7 @@ GroupRecord full_record() {
       .primary = "sgp1",
       .members =
           {{.name = "ams3", .standing = Standing::behind, .is_paused = true, .is_former = true},
-           {.name = "nyc3", .is_leaving = true},
+           {.name = "nyc3", .is_leaving = true, .is_deposed = true},
            {.name = "sgp1", .standing = Standing::in_sync}},
       .failovers = {.last = WallTime(123ns), .day = WallTime(-24h), .that_day = 2},
       .failover_is_paused = true,
@@ -50,10 +50,10 @@ TEST(GroupFile, is_rejected_when_truncated_or_corrupted) {
 }
 
 TEST(GroupFile, another_format_is_reported_before_the_checksum_is_checked) {
-  const auto newer = decode_group("godwit-group 6 whatever comes here\n");
+  const auto newer = decode_group("godwit-group 7 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);
-  EXPECT_NE(newer.error().message().find("format 6"), std::string::npos);
+  EXPECT_NE(newer.error().message().find("format 7"), std::string::npos);
   EXPECT_EQ(decode_group("godwit-group 2 00000000\n").error().code(), Code::unsupported);
 }
 

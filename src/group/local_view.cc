@@ -156,7 +156,7 @@ Result<void> LocalView::check_complete() const {
     return fail(Code::unavailable, "store '" + member->name() + "' is still syncing");
   }
   for (const replica::Peer* const peer : replicas_.peers()) {
-    if (!replicas_.roster().of(peer->name()).is_former) continue;
+    if (!replicas_.roster().of(peer->name()).is_deposed) continue;
     return fail(Code::unavailable, "the former primary '" + peer->name() + "' has not rejoined");
   }
   return {};

@@ -14,7 +14,8 @@ using StoreNames = std::set<std::string>;
 struct Seat {
   Standing standing = Standing::in_sync;
   bool is_leaving = false;
-  bool is_former = false;  ///< see MemberState
+  bool is_former = false;   ///< see MemberState
+  bool is_deposed = false;  ///< see MemberState
   /// Commits in the group's mode count on the store. Differs from `standing` during a change.
   bool is_counted = true;
 };

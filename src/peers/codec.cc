@@ -65,7 +65,8 @@ GODWIT_MAP(ReplicaReport, ReplicaReport,
             uncommitted_writes, clock, node, duplicates, report, waited));
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
-GODWIT_MAP(MemberState, MemberState, (name, standing, is_leaving, is_paused, is_former));
+GODWIT_MAP(MemberState, MemberState,
+           (name, standing, is_leaving, is_paused, is_former, is_deposed));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
             is_forced, inherits_commits, settled_epoch));

@@ -202,7 +202,7 @@ Task<Receipt> BucketGuard::create(const Context& context, Member& primary,
                  .to_text();
   }
   // The tombstone defeats the policy of an earlier creation that only a former primary holds.
-  const bool may_return = std::ranges::any_of(node_.role.state().members, &MemberState::is_former);
+  const bool may_return = std::ranges::any_of(node_.role.state().members, &MemberState::is_deposed);
   if (policy || old_policy.exists || may_return) {
     auto written = co_await step(context, primary, write, policy_key, policy);
     if (!written) co_return with_outcome(std::move(written), Outcome::not_applied);

@@ -104,7 +104,7 @@ catalog::FeedPosition LocalReads::committed_position() const {
   const bool is_held_enough =
       node_.group.options().mode == Mode::async || node_.group.replicas().size() == 2;
   const bool is_settled = applied_ && applied_->primary.epoch == state.epoch &&
-                          std::ranges::none_of(state.members, &MemberState::is_former);
+                          std::ranges::none_of(state.members, &MemberState::is_deposed);
   return is_held_enough && is_settled ? catalog::kEndOfFeed : committed_;
 }
 

@@ -79,6 +79,7 @@ void Members::publish() {
     roster.seats[store] = {.standing = member.standing,
                            .is_leaving = member.is_leaving || !desired_.contains(store),
                            .is_former = member.is_former,
+                           .is_deposed = member.is_deposed,
                            .is_counted = is_counted};
     const auto old = before.find(store);
     if (old == before.end() || old->second.standing == member.standing || !state_.has(store))
@@ -465,6 +466,7 @@ void Members::add_entries(GroupState& state) const {
     MemberState& member = state.edit(store);
     member.standing = Standing::in_sync;
     member.is_former = false;
+    member.is_deposed = false;
   }
 }
 

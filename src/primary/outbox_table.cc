@@ -101,7 +101,7 @@ Task<std::optional<SeenVersion>> OutboxTable::find_creation(const Context& conte
 }
 
 bool OutboxTable::may_adopt_writes() const {
-  // After a second failover, the first primary only counts as behind.
+  // A target can hold such writes after their primary has left the group.
   const auto is_behind = [this](const replica::Peer* peer) {
     return node.role.state().member(peer->name()).is_behind();
   };

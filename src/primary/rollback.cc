@@ -193,7 +193,7 @@ asio::awaitable<void> Rollback::run(Context context) {
   // The previous process may have ended during `judge`.
   bool is_due = lease_.locate_primary().local != nullptr &&
                 (takeover_.may_miss_writes() ||
-                 std::ranges::any_of(node_.role.state().members, &MemberState::is_former));
+                 std::ranges::any_of(node_.role.state().members, &MemberState::is_deposed));
   while (context.check()) {
     const std::uint32_t epoch = node_.role.epoch();
     is_due = is_due || (epoch != settled_epoch && may_inherit_unsettled_keys());
@@ -395,7 +395,9 @@ Task<void> Rollback::undo(const Context& context, Member& primary, const catalog
   GODWIT_CO_TRY(const bool loses, co_await has_changed_since(context, primary, row));
   if (loses) co_return Result<void>();
   const auto older = replica::parse_version_key(row.key);
-  const replica::Rewrite rewrite{older ? older->id : ""};
+  replica::Rewrite rewrite{older ? older->id : ""};
+  // The primary of an epoch in between may hold an acknowledged put, which must not lose too.
+  if (takeover_.may_miss_writes()) rewrite.tombstone_epoch = epoch_of_write(row) + 1;
   co_return co_await write(context, primary, older ? older->key : row.key, rewrite,
                            catalog::Firmness::tentative);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <variant>
@@ -64,6 +65,8 @@ struct DeleteBucket {
 /// change.
 struct Rewrite {
   std::string version = {};  ///< empty: the key itself
+  /// The epoch of the tombstone, if the key itself is rewritten and absent. Default: this epoch.
+  std::optional<std::uint32_t> tombstone_epoch = {};
 };
 
 /// Deletes the rows that a committed operation has made invisible (versioned_write.h).

@@ -217,6 +217,7 @@ Task<Written> VersionedWrite::execute() {
     co_return co_await set_lock(*change, time);
   if (is_any<Delete>(operation)) co_return co_await delete_current(time);
   if (const auto* const again = std::get_if<Rewrite>(&operation)) {
+    write_.epoch = again->tombstone_epoch;
     GODWIT_CO_CHECK(co_await rewrite(again->version));
   } else if (const auto* const after = std::get_if<Tidy>(&operation)) {
     GODWIT_CO_CHECK(co_await tidy(after->deleted));

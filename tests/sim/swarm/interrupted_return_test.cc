@@ -95,6 +95,68 @@ TEST_P(TwoFormerPrimaries, the_return_of_the_first_does_not_defeat_a_put_of_the_
   EXPECT_EQ(read(), "second");
 }
 
+TEST_P(TwoFormerPrimaries, a_put_to_a_deleted_bucket_does_not_defeat_a_put_to_its_successor) {
+  isolate_targets();
+  put("first");
+  isolate_only_a();
+  force_failover("b");
+  must({Verb::delete_bucket, "docs"});
+  must({Verb::create_bucket, "docs"});
+  const std::string& versioning = GetParam().versioning;
+  if (!versioning.empty()) must({Verb::set_versioning, "docs", "", "", versioning});
+  wait(40s);
+  set_reachable("c", false);
+  put("second");
+  set_reachable("b", false);
+  set_reachable("c", true);
+  force_failover("c");
+  set_reachable("a", true);
+  wait(40s);
+  bring_back();
+  EXPECT_EQ(read(), "second");
+}
+
+class MissingFirstPrimary : public ScriptedTest {
+ protected:
+  /// Fails over to "b" and then to "c". Only "b" rejoins.
+  void fail_over_twice() {
+    isolate_only_a();
+    force_failover("b");
+    wait(40s);
+    set_reachable("b", false);
+    force_failover("c");
+    set_reachable("b", true);
+    wait(60s);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, MissingFirstPrimary,
+                         testing::Values(Variant{.mode = Mode::async, .lifecycle_day = "10m"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(MissingFirstPrimary, pauses_lifecycle_rules_until_it_returns) {
+  put("old");
+  wait(25min);
+  isolate_targets();
+  put("new");
+  fail_over_twice();
+  must({Verb::set_lifecycle, "docs", "", "", "k"});
+  wait(2min);
+  bring_back();
+  EXPECT_EQ(read(), "new");
+  wait(25min);
+  EXPECT_EQ(read(), "NoSuchKey");
+}
+
+TEST_P(MissingFirstPrimary, does_not_pass_the_object_lock_of_its_hidden_bucket_to_a_new_bucket) {
+  isolate_targets();
+  const test::S3Request locked{"PUT", "/vault", "", {{"x-amz-bucket-object-lock-enabled", "true"}}};
+  ASSERT_EQ(send_unjudged(locked).status, 200);
+  fail_over_twice();
+  ASSERT_EQ(send_unjudged({"PUT", "/vault"}).status, 200);
+  bring_back();
+  EXPECT_EQ(send_unjudged({"GET", "/vault?object-lock"}).status, 404);
+}
+
 class InterruptedForcedReturn : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, InterruptedForcedReturn,
                          testing::Values(Variant{

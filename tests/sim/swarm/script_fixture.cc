@@ -24,6 +24,8 @@ Cluster::Options options_of(const Variant& variant, Story& story) {
   options.witness = variant.coordination == Coordination::witness;
   if (variant.degrades) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (variant.has_spare) options.spares = {"d"};
+  if (!variant.lifecycle_day.empty())
+    options.environment = {{"GODWIT_TEST_LIFECYCLE_DAY", variant.lifecycle_day}};
   options.log = [&story](const std::string& node) -> LogSink& { return story.log_of(node); };
   options.s3 = {.new_buckets_in = Cluster::kGroup,
                 .keys_in = Cluster::kGroup,

@@ -24,8 +24,9 @@ struct Variant {
   std::string versioning = {};  ///< of the bucket "docs": "", "Enabled" or "Suspended"
   bool degrades = false;
   Coordination coordination = Coordination::etcd;
-  bool has_spare = false;    ///< the store "d" can join
-  bool is_location = false;  ///< the home group holds the names of the buckets
+  bool has_spare = false;          ///< the store "d" can join
+  bool is_location = false;        ///< the home group holds the names of the buckets
+  std::string lifecycle_day = {};  ///< a duration such as "10m"; empty for a real day
 };
 
 /// Prints a name such as "semi_sync_3_nodes".
