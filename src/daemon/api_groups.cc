@@ -6,6 +6,7 @@
 #include "daemon/api.h"
 #include "daemon/attention.h"
 #include "daemon/forwarding.h"
+#include "daemon/s3_endpoint.h"
 #include "daemon/service.h"
 #include "daemon/shapes.h"
 #include "godwit/replication_manager.h"
@@ -30,13 +31,23 @@ Task<Json> json_of(const ServedGroup& group, const NodeState& node) {
   co_return json;
 }
 
+/// Refreshes the imports, because operators start an import and then poll the status for its end.
+asio::awaitable<NodeState> current_node_state(Service& service) {
+  NodeState state = service.monitor().state();
+  if (service.is_ready() && service.s3() != nullptr) {
+    if (auto imports = co_await service.s3()->imports()) state.imports = *std::move(imports);
+  }
+  co_return state;
+}
+
 Task<Reply> list_groups(Call& call) {
+  const NodeState node = co_await current_node_state(call.service);
   Reply reply;
   reply.body["groups"] = Json::array();
   for (const auto& [name, group] : call.service.groups().all()) {
     Json json = shape_of_unopened(name, group.failure).json();
     if (group.host) {
-      GODWIT_CO_TRY(json, co_await json_of(group, call.service.monitor().state()));
+      GODWIT_CO_TRY(json, co_await json_of(group, node));
     }
     reply.body["groups"].push_back(std::move(json));
   }
@@ -44,8 +55,9 @@ Task<Reply> list_groups(Call& call) {
 }
 
 Task<Reply> group_status(Call& call) {
+  const NodeState node = co_await current_node_state(call.service);
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  GODWIT_CO_TRY(Json body, co_await json_of(*group, call.service.monitor().state()));
+  GODWIT_CO_TRY(Json body, co_await json_of(*group, node));
   co_return Reply{.body = std::move(body)};
 }
 

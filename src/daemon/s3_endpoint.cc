@@ -136,7 +136,10 @@ Task<Imports> S3Endpoint::imports() {
       imports_.unfinished.clear();
       for (const auto& [name, fields] : registry.buckets().records()) {
         if (objects::has_unaccepted_losses(fields)) imports_.incomplete.push_back(name);
-        if (objects::unfinished_import_source(fields)) imports_.unfinished.push_back(name);
+        const bool is_requested =
+            importer_ && objects::has_import(fields) && objects::wants_import(fields);
+        if (is_requested || objects::unfinished_import_source(fields))
+          imports_.unfinished.push_back(name);
       }
     }
     std::set<std::string> unfinished(imports_.unfinished.begin(), imports_.unfinished.end());

@@ -506,6 +506,12 @@ def test_a_bucket_waits_for_its_import_unless_the_service_refuses_for_good(daemo
         refusal[:] = [403, "AccessDenied"]
         when_served(s3.delete_object, Bucket=bucket, Key="k")
         assert "object-lock: cannot be read" in losses(daemon, bucket)
+
+        # The status shows another import as soon as the command has returned.
+        eventually(lambda: "importing" not in attention(daemon))
+        refusal[:] = [503, "ServiceUnavailable"]
+        daemon.cli("bucket", "import", bucket)
+        assert bucket in attention(daemon).get("importing", "")
         daemon.stop()
 
 
