@@ -146,8 +146,9 @@ asio::awaitable<void> Reload::apply_cluster_secret() {
   std::string& current = running_.config.node.cluster_secret;
   const std::string& wanted = new_config_.node.cluster_secret;
   // Enabling or disabling the run-time access keys needs a restart.
-  if (running_.s3 == nullptr || current.empty() || wanted.empty()) co_return;
-  const auto set = co_await perform(running_.s3->set_cluster_secret(wanted));
+  if (current.empty() || wanted.empty()) co_return;
+  Result<void> set;
+  if (running_.s3 != nullptr) set = co_await perform(running_.s3->set_cluster_secret(wanted));
   if (set) current = wanted;
   mark_result("node.cluster_secret", set);
 }

@@ -414,6 +414,20 @@ def test_people_log_in_to_the_console(node, oidc, page, shards, secret):
     assert statuses() == [401, 401, 401]
 
 
+@pytest.mark.browser
+@pytest.mark.xdist_group("browser")
+def test_a_new_cluster_secret_ends_the_logins_of_a_node_without_s3(node, oidc, page):
+    oidc.start({"client_id": "godwit", "redirect_uris": [f"{node.url}/"], "token_endpoint_auth_method": "none"})
+    configure(node, oidc.section("groups=ada -> console:operate"))
+    config = node.config_path.read_text().partition("[s3]")[0]
+    node.write_config(config).start()
+    page.load("keys")
+    headers = {"Authorization": "Bearer " + log_in(page, oidc, "ada", "ada@example.com Operator")}
+    node.write_config(config.replace(CLUSTER_SECRET, "7a" * 32))
+    assert node.request("POST", "/api/v1/reload", None, headers)[0] == 200
+    assert node.request("GET", GROUP, None, headers)[0] == 401
+
+
 def test_links_and_sessions_cannot_reach_settings_by_a_detour(node):
     start(node)
     owner = node.s3(signature_version="s3v4")
