@@ -273,7 +273,7 @@ void check_durability(const GroupFacts& group, CheckList& checks) {
   checks.flag({.id = "promises",
                .severity = Severity::advice,
                .what = "recent writes exist only on the primary for a short time (mode async)",
-               .why = "these writes are lost if the primary fails permanently",
+               .why = "a failover can lose these writes, and damage backups that depend on them",
                .todo = "set mode = \"semi_sync\" for critical data"});
 }
 
