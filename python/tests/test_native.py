@@ -192,7 +192,8 @@ def test_forked_child_can_exit(home):
     result = run_with_store(
         home,
         """
-        import os, sys
+        import os, sys, warnings
+        warnings.filterwarnings("ignore", "This process .* is multi-threaded")  # since Python 3.12
         if os.fork() == 0:
             sys.exit(7)
         print(os.waitstatus_to_exitcode(os.wait()[1]))

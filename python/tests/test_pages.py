@@ -16,15 +16,23 @@ BLOCK = re.compile(r"^```python\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.MUL
 END = "-- the end of a block --"
 # Turns off prompts and the echo of values, because the pages show only printed output.
 QUIET = "import sys; sys.ps1 = sys.ps2 = ''; sys.displayhook = lambda value: None"
+# Starts `python3 -m asyncio`. On a pipe, Python 3.13's prompt would end each statement after one line.
+PROMPT = """
+import code, runpy, sys
+if sys.version_info >= (3, 13):
+    from _pyrepl.console import InteractiveColoredConsole
+    InteractiveColoredConsole.runsource = code.InteractiveConsole.runsource
+runpy.run_module("asyncio", run_name="__main__")
+"""
 # Matches the prompt's report of a syntax error or an exception.
-TRACEBACK = re.compile(r'File "<(?:console|stdin)>"')
+TRACEBACK = re.compile(r'File "<(?:console|stdin)[-\d]*>"')
 
 
 def type_in(blocks, home):
     """Returns the stdout and stderr of each block."""
     end = f"\nprint({END!r}); print({END!r}, file=sys.stderr)\n"  # The empty line ends the block.
     console = subprocess.run(
-        [sys.executable, "-u", "-m", "asyncio"],
+        [sys.executable, "-u", "-c", PROMPT],
         input=end.join([QUIET, *blocks, ""]),
         capture_output=True,
         text=True,

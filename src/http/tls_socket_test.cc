@@ -12,6 +12,10 @@
 namespace godwit::http {
 namespace {
 
+void record_thread(int, int, int, const void*, std::size_t, SSL*, void* threads) {
+  static_cast<std::vector<std::thread::id>*>(threads)->push_back(std::this_thread::get_id());
+}
+
 /// Both ends of a TLS connection, on one event loop.
 class TlsSocketTest : public testing::Test {
  public:
@@ -26,6 +30,9 @@ class TlsSocketTest : public testing::Test {
     socket.set_option(tcp::socket::send_buffer_size(100'000));
     client.emplace(world, std::move(socket), client_tls);
     server.emplace(world, acceptor.accept(), server_tls);
+    // Since OpenSSL 3.2, only a callback that was set before the handshake sees the records.
+    SSL_set_msg_callback_arg(client->ssl(), &threads);
+    SSL_set_msg_callback(client->ssl(), record_thread);
     run_both(store_result(client->handshake(SSL_connect), write_error),
              store_result(server->handshake(SSL_accept), read_error));
     EXPECT_FALSE(write_error || read_error);
@@ -54,6 +61,7 @@ class TlsSocketTest : public testing::Test {
     co_return std::invoke(how, *client, ignored);
   }
 
+  std::vector<std::thread::id> threads;  ///< the thread that handled each of the client's records
   RealWorld world;
   asio::ssl::context client_tls{asio::ssl::context::tls_client};
   asio::ssl::context server_tls{test::server_tls(test::make_identity(nullptr, {})).release()};
@@ -73,11 +81,7 @@ TEST_F(TlsSocketTest, delivers_all_bytes_before_reporting_a_truncated_stream) {
 }
 
 TEST_F(TlsSocketTest, encrypts_large_writes_on_another_thread) {
-  std::vector<std::thread::id> threads;
-  SSL_set_msg_callback_arg(client->ssl(), &threads);
-  SSL_set_msg_callback(client->ssl(), [](int, int, int, const void*, std::size_t, SSL*, void* to) {
-    static_cast<std::vector<std::thread::id>*>(to)->push_back(std::this_thread::get_id());
-  });
+  threads.clear();
   text.resize(kMiB);
   run_both(send(), receive());
   EXPECT_FALSE(threads.empty());
