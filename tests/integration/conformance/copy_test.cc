@@ -4,18 +4,31 @@
 namespace godwit::conformance {
 namespace {
 
-class Copy : public Conformance {
+class NoCopy : public Conformance {
  protected:
-  /// Stores that compress or encrypt do not support server-side copies, and must reject the call.
-  void SetUp() override {
-    if (can().server_side_copy) return;
+  void expect_copies_to_be_rejected() {
     ASSERT_TRUE(put("from", "bytes"));
     ASSERT_EQ(copy("from", "to").error().code(), Code::unsupported);
     ASSERT_EQ(get("to").error().code(), Code::not_found);
-    GTEST_SKIP() << "the store has no server-side copy";
   }
 };
-GODWIT_CONFORMANCE(Copy);
+INSTANTIATE_TEST_SUITE_P(Local, NoCopy, testing::ValuesIn(local_kinds(is_coded)), name_of);
+
+TEST_P(NoCopy, a_store_that_compresses_or_encrypts_offers_no_copies_or_client_uploads) {
+  EXPECT_FALSE(can().server_side_copy);
+  EXPECT_FALSE(can().s3_uploads);
+  expect_copies_to_be_rejected();
+}
+
+class Copy : public NoCopy {
+ protected:
+  void SetUp() override {
+    if (can().server_side_copy) return;
+    expect_copies_to_be_rejected();
+    GTEST_SKIP() << "the server has no server-side copy";
+  }
+};
+GODWIT_CONFORMANCE_IF(Copy, std::not_fn(is_coded));
 
 TEST_P(Copy, keeps_or_replaces_metadata) {
   PutOptions options;

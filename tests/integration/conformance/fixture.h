@@ -105,16 +105,14 @@ class Conformance : public testing::TestWithParam<Kind> {
 
 }  // namespace godwit::conformance
 
-/// Declares a conformance suite and instantiates it for the stores under test.
-#define GODWIT_CONFORMANCE(theme)                                                                 \
-  INSTANTIATE_TEST_SUITE_P(                                                                       \
-      Local, theme,                                                                               \
-      testing::Values(Kind::memory, Kind::layers, Kind::file, Kind::escaping_file, Kind::rocksdb, \
-                      Kind::rocksdb_sim, Kind::coded_memory, Kind::coded_file, Kind::sealed_file, \
-                      Kind::sealed_layers),                                                       \
-      name_of);                                                                                   \
-  INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed),  \
-                           name_of);                                                              \
-  INSTANTIATE_TEST_SUITE_P(Azurite, theme, testing::Values(Kind::azure), name_of);                \
-  INSTANTIATE_TEST_SUITE_P(Service, theme, testing::Values(Kind::service), name_of);              \
+/// Instantiates a conformance suite for every store.
+#define GODWIT_CONFORMANCE(theme) GODWIT_CONFORMANCE_IF(theme, [](Kind) { return true; })
+
+/// Instantiates a suite for every server, and for the local stores that satisfy `applies`.
+#define GODWIT_CONFORMANCE_IF(theme, applies)                                                    \
+  INSTANTIATE_TEST_SUITE_P(Local, theme, testing::ValuesIn(local_kinds(applies)), name_of);      \
+  INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed), \
+                           name_of);                                                             \
+  INSTANTIATE_TEST_SUITE_P(Azurite, theme, testing::Values(Kind::azure), name_of);               \
+  INSTANTIATE_TEST_SUITE_P(Service, theme, testing::Values(Kind::service), name_of);             \
   INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres, Kind::redis), name_of)

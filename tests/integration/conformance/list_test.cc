@@ -21,8 +21,16 @@ TEST_P(List, keys_are_in_byte_order) {
   }
 }
 
-TEST_P(List, internal_keys_are_listed_only_on_request) {
-  if (store().identity().scheme == "memory") GTEST_SKIP() << "no command can access a memory store";
+/// No command can access a memory store, so such a store need not hide the internal keys.
+bool hides_internal_keys(Kind kind) {
+  return is_on_files(kind) || kind == Kind::escaping_file || kind == Kind::rocksdb ||
+         kind == Kind::rocksdb_sim;
+}
+
+class ListInternal : public Conformance {};
+GODWIT_CONFORMANCE_IF(ListInternal, hides_internal_keys);
+
+TEST_P(ListInternal, internal_keys_are_listed_only_on_request) {
   const Keys all = {"!", ".godwit/staged/1", ".godwit/staged/2", "a"};
   for (const std::string& key : all) ASSERT_TRUE(put(key, "x"));
   EXPECT_EQ(keys({.page_size = 1}), (Keys{"!", "a"}));

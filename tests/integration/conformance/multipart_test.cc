@@ -63,7 +63,10 @@ class Parts : public Conformance {
 };
 GODWIT_CONFORMANCE(Parts);
 
-TEST_P(Parts, client_uploads_need_no_offsets_and_keep_their_metadata) {
+class ClientParts : public Parts {};
+GODWIT_CONFORMANCE_IF(ClientParts, std::not_fn(is_coded));
+
+TEST_P(ClientParts, client_uploads_need_no_offsets_and_keep_their_metadata) {
   if (!can().s3_uploads) GTEST_SKIP() << "the store does not accept client uploads";
   PutOptions options{.s3_etag = true};
   options.metadata.user["of"] = "create";

@@ -184,6 +184,19 @@ std::string to_string(Kind kind) {
   return "none";
 }
 
+bool is_coded(Kind kind) {
+  return kind == Kind::coded_memory || kind == Kind::coded_file || kind == Kind::sealed_file ||
+         kind == Kind::sealed_layers;
+}
+
+std::vector<Kind> local_kinds(const std::function<bool(Kind)>& applies) {
+  std::vector kinds{Kind::memory,      Kind::layers,       Kind::file,         Kind::escaping_file,
+                    Kind::rocksdb,     Kind::rocksdb_sim,  Kind::coded_memory, Kind::coded_file,
+                    Kind::sealed_file, Kind::sealed_layers};
+  std::erase_if(kinds, std::not_fn(applies));
+  return kinds;
+}
+
 bool is_on_files(Kind kind) {
   return kind == Kind::file || kind == Kind::coded_file || kind == Kind::sealed_file;
 }

@@ -2,8 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "http/transport.h"
 #include "store/layers/chaos.h"
@@ -38,6 +40,10 @@ enum class Kind {
 [[nodiscard]] std::string to_string(Kind kind);
 /// Returns true if the store's keys are file names.
 [[nodiscard]] bool is_on_files(Kind kind);
+/// Returns true if the store compresses or encrypts.
+[[nodiscard]] bool is_coded(Kind kind);
+/// Returns the stores that need no server and that satisfy `applies`.
+[[nodiscard]] std::vector<Kind> local_kinds(const std::function<bool(Kind)>& applies);
 /// Returns the faults injected into the store Kind::layers. A failed call never takes effect, so
 /// the store must still pass every conformance test.
 [[nodiscard]] const Faults& transient_faults();
