@@ -8,6 +8,7 @@ project(godwit VERSION 0.1.0 LANGUAGES CXX
 godwit_check_compiler()
 
 include(GodwitSettings)
+include(GodwitPrecompiled)
 include(GodwitTargets)
 
 add_subdirectory(src)
@@ -15,8 +16,10 @@ add_subdirectory(pg)
 include(GodwitLibrary)
 add_executable(godwit src/cli/main.cc)
 target_link_libraries(godwit PRIVATE godwit_cli godwit_allocator)
+godwit_use_precompiled(godwit)
 add_executable(godwit-pg pg/src/pg_cli/main.cc)
 target_link_libraries(godwit-pg PRIVATE godwit_pg_cli godwit_allocator)
+godwit_use_precompiled(godwit-pg)
 if(GODWIT_TESTS)
   add_subdirectory(tests)
   add_subdirectory(bench EXCLUDE_FROM_ALL)

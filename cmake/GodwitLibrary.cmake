@@ -4,7 +4,9 @@ include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 set(objects)
 foreach(layer ${GODWIT_LIBRARY_LAYERS})
-  list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
+  get_property(inline_code TARGET godwit_${layer} PROPERTY GODWIT_INLINE_CODE)
+  set_source_files_properties(${inline_code} PROPERTIES GENERATED ON)
+  list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}> ${inline_code})
 endforeach()
 add_library(godwit_archive STATIC ${objects})
 add_library(godwit::godwit ALIAS godwit_archive)
@@ -12,6 +14,7 @@ set_target_properties(godwit_archive PROPERTIES OUTPUT_NAME godwit EXPORT_NAME g
                                                 LINKER_LANGUAGE CXX)
 target_include_directories(godwit_archive INTERFACE
   $<BUILD_INTERFACE:${CMAKE_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+target_link_options(godwit_archive INTERFACE ${GODWIT_PRECOMPILED_LINK_OPTIONS})
 target_compile_features(godwit_archive INTERFACE cxx_std_23)
 target_link_libraries(godwit_archive INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
                                                PkgConfig::ROCKSDB PkgConfig::ZSTD PkgConfig::ZLIB

@@ -43,7 +43,7 @@ endif()
 # Most of the compile time goes into headers and their templates, so a unity build compiles
 # several files of a target as one unit. A file whose private names collide with those of another
 # file is marked SKIP_UNITY_BUILD_INCLUSION.
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 32)
 # Asio and Beast are compiled once, in base/asio.cc.
 add_compile_definitions(BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED
                         BOOST_ASIO_DISABLE_BOOST_COROUTINE)
@@ -58,6 +58,9 @@ if(MOLD)
 endif()
 
 find_package(Threads REQUIRED)
+if(POLICY CMP0167)
+  cmake_policy(SET CMP0167 NEW)  # CMake 3.30 leaves the search to the package files of Boost.
+endif()
 find_package(Boost 1.81 REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 find_package(nlohmann_json REQUIRED)

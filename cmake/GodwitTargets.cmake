@@ -12,15 +12,29 @@ set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
   config_common daemon_common cli_common config daemon cli
   postgres patroni pg_config pg_daemon pg_cli)
 
+set(GODWIT_INCLUDE_DIRECTORIES
+  ${CMAKE_SOURCE_DIR}/include ${CMAKE_SOURCE_DIR}/src ${CMAKE_BINARY_DIR}/generated)
+
 # The tests that start no thread. `scripts/test races` builds the target threaded_tests, and runs
 # every test that lacks the label no_tsan (tests/README.md).
 set(GODWIT_SINGLE_THREADED_TESTS
   base_test store_layers_test store_escaping_test clock_test crdt_test catalog_test
   coordination_test group_test primary_test repair_test peers_test objects_test gateway_test
   kv_postgres_test postgres_test config_test pg_config_test)
+# The programs that take long to compile, or to run without optimisation.
+set(GODWIT_EXTENDED_TESTS daemon_test scripted_test local_reads_test locations_test fencing_test)
 if(GODWIT_TESTS)
   add_custom_target(threaded_tests)
+  add_custom_target(quick_programs)
+  add_custom_target(extended_programs)
 endif()
+
+# godwit_mark_extended(TEST PROGRAM)
+# Moves a CTest test from the stage `quick` to the stage `extended`, which uses the optimised build.
+function(godwit_mark_extended test program)
+  set_property(TEST ${test} APPEND PROPERTY LABELS extended)
+  add_dependencies(extended_programs ${program})
+endfunction()
 
 # godwit_add_library(NAME SOURCES file... DEPS layer... [LINK library...]
 #                    [TESTS file... [TEST_DEPS layer...]])
@@ -32,9 +46,7 @@ function(godwit_add_library name)
     message(FATAL_ERROR "layer '${name}' is not in GODWIT_LAYERS")
   endif()
   add_library(godwit_${name} STATIC ${ARG_SOURCES})
-  target_include_directories(godwit_${name} PUBLIC ${CMAKE_SOURCE_DIR}/include
-                                                   ${CMAKE_SOURCE_DIR}/src
-                                                   ${CMAKE_BINARY_DIR}/generated)
+  target_include_directories(godwit_${name} PUBLIC ${GODWIT_INCLUDE_DIRECTORIES})
   foreach(dep ${ARG_DEPS})
     list(FIND GODWIT_LAYERS ${dep} below)
     if(below EQUAL -1 OR NOT below LESS own)
@@ -43,9 +55,7 @@ function(godwit_add_library name)
     target_link_libraries(godwit_${name} PUBLIC godwit_${dep})
   endforeach()
   target_link_libraries(godwit_${name} PUBLIC ${ARG_LINK})
-  if(NOT name STREQUAL "base")
-    target_precompile_headers(godwit_${name} REUSE_FROM godwit_base)
-  endif()
+  godwit_use_precompiled(godwit_${name})
   if(GODWIT_TESTS AND ARG_TESTS)
     godwit_add_test(${name}_test SOURCES ${ARG_TESTS} DEPS ${name} ${ARG_TEST_DEPS})
   endif()
@@ -59,7 +69,7 @@ function(godwit_add_program name)
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE godwit_base ${ARG_DEPS} ${ARG_LINK})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-  target_precompile_headers(${name} REUSE_FROM godwit_base)
+  godwit_use_precompiled(${name})
 endfunction()
 
 # godwit_add_gtest(NAME SOURCES file... [DEPS layer...] [LINK library...])
@@ -83,6 +93,11 @@ function(godwit_add_test name)
   else()
     add_dependencies(threaded_tests ${name})
   endif()
+  if(name IN_LIST GODWIT_EXTENDED_TESTS)
+    godwit_mark_extended(${name} ${name})
+  else()
+    add_dependencies(quick_programs ${name})
+  endif()
 endfunction()
 
 # godwit_embed_console(VARIABLE file...)
@@ -97,6 +112,5 @@ function(godwit_embed_console variable)
     COMMAND ${CMAKE_COMMAND} "-DNAMES=${names}" "-DPATHS=${paths}" -DGZIP=${GZIP}
             -DOUT=${directory} -P ${CMAKE_SOURCE_DIR}/cmake/EmbedFiles.cmake
     DEPENDS ${paths} ${CMAKE_SOURCE_DIR}/cmake/EmbedFiles.cmake VERBATIM)
-  set_source_files_properties(${directory}/assets.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   set(${variable} ${directory}/assets.cc PARENT_SCOPE)
 endfunction()

@@ -3,7 +3,3 @@ godwit_add_library(base
   LINK Boost::headers OpenSSL::Crypto OpenSSL::SSL PkgConfig::FMT PkgConfig::XXHASH Threads::Threads
   TESTS base_test.cc)
 set_source_files_properties(asio.cc checksum.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-target_precompile_headers(godwit_base PRIVATE pch.h)
-if(TARGET godwit_pch_sum)
-  add_dependencies(godwit_base godwit_pch_sum)
-endif()

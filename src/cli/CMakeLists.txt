@@ -10,5 +10,3 @@ godwit_add_library(cli
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
        config daemon cli_common
   TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc review_view_test.cc service_view_test.cc)
-# Commands in larger batches would collide on private names such as `run_drill`.
-set_target_properties(godwit_cli PROPERTIES UNITY_BUILD_BATCH_SIZE 8)

@@ -17,15 +17,15 @@ struct Phase {
   std::size_t failed = 0;
 };
 
-enum class Operation : std::uint8_t { put, get };
+enum class BenchOperation : std::uint8_t { put, get };
 
 class Bench {
  public:
   Bench(Session& session, Store& store, std::string prefix, Bytes size)
       : session_(session), store_(store), prefix_(std::move(prefix)), body_(size, 'g') {}
 
-  asio::awaitable<Phase> run(Operation operation, const BenchArguments& a) {
-    Phase phase{operation == Operation::put ? "put" : "get", {}, {}, 0};
+  asio::awaitable<Phase> run(BenchOperation operation, const BenchArguments& a) {
+    Phase phase{operation == BenchOperation::put ? "put" : "get", {}, {}, 0};
     next_ = 0;
     const MonoTime start = session_.world().mono_now();
     TaskGroup group(session_.world().executor());
@@ -56,7 +56,7 @@ class Bench {
   }
 
  private:
-  asio::awaitable<void> work(Operation operation, std::size_t objects, Phase& phase) {
+  asio::awaitable<void> work(BenchOperation operation, std::size_t objects, Phase& phase) {
     while (next_ < objects && session_.context().check()) {
       const std::string key = prefix_ + std::to_string(next_++);
       const MonoTime start = session_.world().mono_now();
@@ -69,8 +69,8 @@ class Bench {
     }
   }
 
-  Task<void> perform(Operation operation, const std::string& key) {
-    if (operation == Operation::put) {
+  Task<void> perform(BenchOperation operation, const std::string& key) {
+    if (operation == BenchOperation::put) {
       ViewBody body(as_bytes(body_));
       const Upload upload{&body, body_.size()};
       const PutOptions options;
@@ -118,7 +118,7 @@ Task<int> run_bench(Session& session, const std::string& location, const BenchAr
   const std::string prefix = fmt::format("godwit-bench-{}/", session.world().random());
   Bench bench(session, *store, prefix, size);
   std::size_t failed = 0;
-  for (const Operation operation : {Operation::put, Operation::get}) {
+  for (const BenchOperation operation : {BenchOperation::put, BenchOperation::get}) {
     Phase phase = co_await bench.run(operation, a);
     session.output().line(report(phase, size));
     failed += phase.failed;

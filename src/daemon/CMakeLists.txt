@@ -24,8 +24,6 @@ godwit_add_library(daemon
         event_record_test.cc event_webhook_test.cc history_test.cc node_state_test.cc objects_test.cc
         rate_limit_test.cc request_test.cc review_test.cc routes_test.cc
         s3_events_test.cc service_test.cc versions_test.cc front/merge_test.cc)
-set_source_files_properties(history.cc jobs.cc metrics_text.cc s3_endpoint.cc s3_events.cc setup.cc sign_on.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GODWIT_TESTS)
   target_compile_definitions(daemon_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 endif()

@@ -11,18 +11,15 @@
 namespace godwit::daemon {
 namespace {
 
-using std::chrono::minutes;
-using std::chrono::seconds;
-
 /// Maximum number of keys checked for changes concurrently. High, to hide the store's latency.
 constexpr std::size_t kMaxConcurrentChecks = 64;
 /// Delay before retrying after a failure to check a key for changes or to watch a directory.
-constexpr Duration kRetryDelay = seconds(2);
+constexpr Duration kRetryDelay = std::chrono::seconds(2);
 constexpr Duration kScanTimeout = std::chrono::hours(1);
-constexpr Duration kDefaultScanInterval = minutes(15);
-constexpr Duration kUnwatchedScanInterval = minutes(1);
+constexpr Duration kDefaultScanInterval = std::chrono::minutes(15);
+constexpr Duration kUnwatchedScanInterval = std::chrono::minutes(1);
 /// Initial backoff after an incomplete scan. Doubles with each failure.
-constexpr Duration kInitialBackoff = seconds(1);
+constexpr Duration kInitialBackoff = std::chrono::seconds(1);
 
 /// Returns why a scan was incomplete, or "" if it was complete.
 std::string scan_error_of(const Result<ScanReport>& report) {

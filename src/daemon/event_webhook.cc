@@ -5,7 +5,7 @@
 namespace godwit::daemon {
 namespace {
 
-constexpr Duration kInitialBackoff = std::chrono::seconds(1);
+constexpr Duration kFirstRetryDelay = std::chrono::seconds(1);
 constexpr int kMaxAttempts = 6;  // 31 s of backoff in total
 constexpr Duration kIdleWait = std::chrono::seconds(15);
 
@@ -21,7 +21,7 @@ std::string describe_event(const Json& event) {
 
 Task<void> post_with_retries(const Context& context, http::Transport& transport,
                              const http::Url& url, const std::string& text) {
-  Duration backoff = kInitialBackoff;
+  Duration backoff = kFirstRetryDelay;
   for (int attempt = 1;; ++attempt) {
     auto posted = co_await http::post_to_webhook(context, transport, url, text);
     if (posted || attempt == kMaxAttempts) co_return posted;

@@ -15,7 +15,6 @@
 namespace godwit::daemon {
 namespace {
 
-using Json = nlohmann::json;
 using namespace std::string_view_literals;
 
 std::unexpected<Error> invalid_notification(const std::string& what) {
@@ -25,7 +24,7 @@ std::unexpected<Error> invalid_notification(const std::string& what) {
 }
 
 /// Returns a string member, or nullopt if it is missing or not a string.
-std::optional<std::string> string_member(const Json& json, const char* name) {
+std::optional<std::string> string_member(const nlohmann::json& json, const char* name) {
   const auto found = json.find(name);
   if (found == json.end() || !found->is_string()) return std::nullopt;
   return found->get<std::string>();
@@ -63,7 +62,7 @@ S3Event classify_event(std::string name) {
   return event;
 }
 
-Result<S3Event> read_record(const Json& record) {
+Result<S3Event> read_record(const nlohmann::json& record) {
   if (!record.is_object()) return invalid_notification("a record is not an object");
   auto name = string_member(record, "eventName");
   if (!name) return invalid_notification("a record has no 'eventName'");
@@ -86,32 +85,33 @@ Result<S3Event> read_record(const Json& record) {
   return event;
 }
 
-Result<S3Notification> read_records(const Json& records) {
+Result<S3Notification> read_records(const nlohmann::json& records) {
   if (!records.is_array()) return invalid_notification("'Records' is not an array");
   if (records.size() > kMaxS3Events) return invalid_notification("too many records");
   S3Notification notification;
-  for (const Json& record : records) {
+  for (const nlohmann::json& record : records) {
     GODWIT_TRY(notification.events.emplace_back(), read_record(record));
   }
   return notification;
 }
 
-Result<Json> read_json(std::string_view text) {
+Result<nlohmann::json> read_json(std::string_view text) {
   // Deeper than any real notification. Protects against stack overflow.
   constexpr int kMaxDepth = 32;
   bool is_too_deep = false;
-  const auto limit_depth = [&is_too_deep](int depth, Json::parse_event_t, Json&) {
+  const auto limit_depth = [&is_too_deep](int depth, nlohmann::json::parse_event_t,
+                                          nlohmann::json&) {
     is_too_deep = is_too_deep || depth > kMaxDepth;
     return !is_too_deep;
   };
-  Json json = Json::parse(text, limit_depth, false);
+  nlohmann::json json = nlohmann::json::parse(text, limit_depth, false);
   if (is_too_deep || !json.is_object())
     return invalid_notification("the message is not a JSON object");
   return json;
 }
 
 /// Reads the events from `Records`, or else from MinIO's top-level fields, whose key is unencoded.
-Result<S3Notification> read_message(const Json& json) {
+Result<S3Notification> read_message(const nlohmann::json& json) {
   if (const auto records = json.find("Records"); records != json.end()) {
     return read_records(*records);
   }
@@ -135,7 +135,7 @@ Result<S3Notification> read_message(const Json& json) {
 }  // namespace
 
 Result<S3Notification> parse_s3_notification(std::string_view text) {
-  GODWIT_TRY(const Json json, read_json(text));
+  GODWIT_TRY(const nlohmann::json json, read_json(text));
   const auto type = string_member(json, "Type");
   if (!type) return read_message(json);
   const std::string topic = string_member(json, "TopicArn").value_or("");
@@ -148,7 +148,7 @@ Result<S3Notification> parse_s3_notification(std::string_view text) {
     return invalid_notification(fmt::format("'{}' is not an SNS message type", *type));
   const auto message = string_member(json, "Message");
   if (!message) return invalid_notification("the SNS message has no 'Message'");
-  GODWIT_TRY(const Json inner, read_json(*message));
+  GODWIT_TRY(const nlohmann::json inner, read_json(*message));
   GODWIT_TRY(S3Notification notification, read_message(inner));
   notification.topic = topic;
   return notification;

@@ -191,7 +191,7 @@ Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& re
     const std::string path = config::cluster_secret_path(placement.data_dir);
     GODWIT_CHECK(make_private_directory(world.disk(), placement.data_dir, std::array{path}));
     GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(recovery.cluster_secret + "\n"),
-                              Access::owner_only));
+                              godwit::Access::owner_only));
   }
   Setup setup;
   GODWIT_TRY(setup.generated,

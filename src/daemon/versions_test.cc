@@ -106,9 +106,9 @@ TEST_F(VersionsTest, deleted_keys_and_folders_are_listed_once_at_any_page_size) 
   put("live/1", "one");
   put("live/1", "two");
   ASSERT_TRUE(settled());
-  using Names = std::multiset<std::string>;
+  using DeletedNames = std::multiset<std::string>;
   const auto deleted = [this](const std::string& query) {
-    Names names;
+    DeletedNames names;
     const std::string path = kGroup + "/deleted?" + query + "&start_after=";
     for (std::string next;;) {
       const Json page = ask("GET", path + next).json();
@@ -119,9 +119,10 @@ TEST_F(VersionsTest, deleted_keys_and_folders_are_listed_once_at_any_page_size) 
     }
   };
   for (const std::string limit : {"limit=1", "limit=2", "limit=100"}) {
-    EXPECT_EQ(deleted(limit), (Names{"a", "a/", "b/", "d", "d/"}));
-    EXPECT_EQ(deleted(limit + "&prefix=a/"), (Names{"a/1", "a/2"}));
-    EXPECT_EQ(deleted(limit + "&recursive=true"), (Names{"a", "a/1", "a/2", "b/c/1", "d", "d/~z"}));
+    EXPECT_EQ(deleted(limit), (DeletedNames{"a", "a/", "b/", "d", "d/"}));
+    EXPECT_EQ(deleted(limit + "&prefix=a/"), (DeletedNames{"a/1", "a/2"}));
+    EXPECT_EQ(deleted(limit + "&recursive=true"),
+              (DeletedNames{"a", "a/1", "a/2", "b/c/1", "d", "d/~z"}));
   }
 }
 

@@ -29,8 +29,8 @@ Task<std::string> hash_like(const Context& context, Store& store, const std::str
   co_return hashing.etag();
 }
 
-Task<Xxh128Digest> fingerprint(const Context& context, Store& store, const std::string& key,
-                               Bytes& bytes_read) {
+Task<Xxh128Digest> hash_body(const Context& context, Store& store, const std::string& key,
+                             Bytes& bytes_read) {
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
   Xxh128 hash;
@@ -48,9 +48,9 @@ Task<bool> same_bytes(const Context& context, const StorePair& stores, const std
                       Bytes& bytes_read) {
   TaskGroup other(context.world().executor());
   Result<Xxh128Digest> in_target;
-  other.spawn(store_result(fingerprint(context, stores.target, key, bytes_read), in_target));
+  other.spawn(store_result(hash_body(context, stores.target, key, bytes_read), in_target));
   const Result<Xxh128Digest> in_source =
-      co_await fingerprint(context, stores.source, key, bytes_read);
+      co_await hash_body(context, stores.source, key, bytes_read);
   co_await other.join();
   if (!in_source) co_return fail(Error(in_source.error()));
   if (!in_target) co_return fail(Error(in_target.error()));
@@ -144,10 +144,9 @@ Task<bool> same_content(const Context& context, Store& store, const ObjectInfo& 
     if (verdict != Verdict::unproven) co_return verdict == Verdict::same;
   }
   Bytes bytes_read = 0;
-  GODWIT_CO_TRY(const Xxh128Digest first,
-                co_await fingerprint(context, store, one.key, bytes_read));
+  GODWIT_CO_TRY(const Xxh128Digest first, co_await hash_body(context, store, one.key, bytes_read));
   GODWIT_CO_TRY(const Xxh128Digest second,
-                co_await fingerprint(context, store, other.key, bytes_read));
+                co_await hash_body(context, store, other.key, bytes_read));
   co_return first == second;
 }
 

@@ -1,4 +1,5 @@
-set_directory_properties(PROPERTIES LABELS no_tsan)  # The fuzz targets have one thread.
+# The fuzz targets have one thread. Their inputs run in the stage `sanitizers`.
+set_directory_properties(PROPERTIES LABELS "no_tsan;fuzz")
 add_custom_target(fuzz_targets)
 if(NOT GODWIT_FUZZ)
   add_library(godwit_run_corpus STATIC run_corpus.cc)

@@ -42,7 +42,7 @@ class Ear final : public Observer {
  public:
   Ear(const Process& process, Outcome& outcome) : process_(process), outcome_(outcome) {}
   void on_start(const Progress&) override {}
-  void on_event(const Event& event) override {
+  void on_event(const transfer::Event& event) override {
     if (named != nullptr && is_class(event.kind)) named->emplace(event.key, event.kind);
     if (event.kind == EventKind::resumed && !process_.dead) ++outcome_.resumed;
   }
@@ -386,7 +386,7 @@ class MoverRun {
   Task<RepairSummary> audit_once(const Context& context, Audit& audit) {
     const auto from = open(source_);
     const auto to = open(target_);
-    RepairOptions options;
+    transfer::RepairOptions options;
     options.extra = audit.extra;
     options.verify.level = audit.level;
     options.verify.transfer.listers = 1 + below(4);
@@ -396,7 +396,7 @@ class MoverRun {
     if (scenario_.call.keeps_state) options.verify.transfer.state_directory = "/state";
     Ear ear(process_, outcome_);
     ear.named = &audit.named;
-    if (audit.is_repair) co_return co_await repair(context, *from, *to, options, ear);
+    if (audit.is_repair) co_return co_await transfer::repair(context, *from, *to, options, ear);
     RepairSummary summary;
     GODWIT_CO_TRY(summary.found, co_await verify(context, *from, *to, options.verify, ear));
     co_return summary;
@@ -653,7 +653,7 @@ class MoverRun {
   }
 
   asio::awaitable<void> verify_all() {
-    VerifyOptions options;
+    transfer::VerifyOptions options;
     options.level = VerifyLevel::content;
     Ear ear(process_, outcome_);
     const Result<VerifySummary> verified =

@@ -22,7 +22,7 @@ constexpr std::uint64_t kCommits = 100;
 constexpr Duration kCrashTimeout = std::chrono::seconds(10);
 
 /// Delay before retrying a failed commit.
-constexpr Duration kRetryDelay = std::chrono::milliseconds(10);
+constexpr Duration kDrillPause = std::chrono::milliseconds(10);
 
 /// SQL that crashes the server with SIGQUIT (no flush, no wait for clients). The shell command runs
 /// in the data directory. `kWaitForEnd` must then fail with a broken connection.
@@ -87,11 +87,11 @@ Result<std::unique_ptr<Connection>> connect_to_primary(const std::vector<Address
                           {.deadline = real_mono_now() + kCrashTimeout}, reached);
 }
 
-/// Blocks for `kRetryDelay`.
+/// Blocks for `kDrillPause`.
 void sleep_before_retry() {
   std::mutex mutex;
   std::unique_lock lock(mutex);
-  std::condition_variable().wait_for(lock, kRetryDelay);
+  std::condition_variable().wait_for(lock, kDrillPause);
 }
 
 /// Checks the role's privileges. Call before creating the table.

@@ -2,13 +2,13 @@
 add_library(godwit_s3_model STATIC judge.cc key_model.cc operation.cc settings_models.cc)
 target_link_libraries(godwit_s3_model PUBLIC godwit_base)
 target_include_directories(godwit_s3_model PUBLIC ${CMAKE_SOURCE_DIR}/tests)
-target_precompile_headers(godwit_s3_model REUSE_FROM godwit_base)
+godwit_use_precompiled(godwit_s3_model)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc DEPS s3_model)
 
 add_library(godwit_swarm_client STATIC client.cc story.cc subscriber.cc)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
-target_precompile_headers(godwit_swarm_client REUSE_FROM godwit_base)
+godwit_use_precompiled(godwit_swarm_client)
 
 godwit_add_test(scripted_test
   SOURCES deposed_primary_test.cc epochs_test.cc events_test.cc forwarding_test.cc

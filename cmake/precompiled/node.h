@@ -1,0 +1,4 @@
+#pragma once
+
+#include "group.h"
+#include "node/session.h"
