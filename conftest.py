@@ -23,7 +23,7 @@ DAEMONS = pytest.StashKey()  # The daemons that a test has created.
 FAILED = pytest.StashKey()  # Whether a test has failed.
 MAX_LOG_CHARACTERS = 20_000  # Per daemon log in a failure report.
 
-# A test with one of these markers runs only in `scripts/test all`.
+# A test with one of these markers runs only in the stage `e2e`.
 MARKERS = {
     "ceph": "needs the two Ceph clusters that tests/support/with_rgw.sh starts",
     "etcd": "needs etcd",
@@ -41,8 +41,10 @@ def pytest_addoption(parser):
                      help="the build folder to test (default: build/quick)")
     parser.addoption("--console-objects", type=int, default=1000,
                      help="the size of the large bucket in the console's tests (default: 1000)")
-    parser.addoption("--quick", action="store_true",
+    parser.addoption("--no-servers", action="store_true",
                      help="run only the tests that need nothing but godwit and directories")
+    parser.addoption("--quick", action="store_true",
+                     help="like --no-servers, but run only the sample of tests/e2e")
 
 
 def pytest_configure(config):
@@ -50,6 +52,7 @@ def pytest_configure(config):
     os.environ["GODWIT_TEST_AMPLE_SPACE"] = "64MiB"
     for name, meaning in MARKERS.items():
         config.addinivalue_line("markers", f"{name}: {meaning}")
+    config.addinivalue_line("markers", "quick: belongs to the sample of tests/e2e that --quick runs")
 
 
 @pytest.hookimpl(tryfirst=True)  # Add the markers before `-m` selects by them.
@@ -59,10 +62,24 @@ def pytest_collection_modifyitems(config, items):
             item.add_marker(name)
         if {"tool", "azurite_program", "oidc"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker("tools")
+    selected = items
+    if config.getoption("no_servers") or config.getoption("quick"):
+        selected = [item for item in items if not any(map(item.get_closest_marker, MARKERS))]
     if config.getoption("quick"):
-        extended = [item for item in items if any(map(item.get_closest_marker, MARKERS))]
-        config.hook.pytest_deselected(items=extended)
-        items[:] = [item for item in items if item not in extended]
+        selected = sample(selected)
+    config.hook.pytest_deselected(items=list(set(items) - set(selected)))
+    items[:] = selected
+
+
+def sample(items):
+    """Reduces tests/e2e to the first variant of each test that has the marker `quick`."""
+    chosen = {}
+    for item in items:
+        if ROOT / "tests/e2e" not in item.path.parents:
+            chosen[item] = item
+        elif item.get_closest_marker("quick"):
+            chosen.setdefault(item.function, item)
+    return list(chosen.values())
 
 
 def skip_without_ceph():

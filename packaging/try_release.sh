@@ -9,7 +9,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 files=$(realpath "$1")
 cache=$(realpath -m "$2")
 root=$cache/mount
-PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=scripts/roots.sh
+. "$here/../scripts/roots.sh"
 
 # Debian 11 and 13 have the oldest and the newest Python that the wheels support.
 releases=(bullseye trixie)
@@ -17,16 +18,6 @@ releases=(bullseye trixie)
 declare -A extra_packages=([minimal]="" [server]="systemd,python3-venv")
 
 die() { echo "try_release: $*" >&2; exit 1; }
-
-# isolated OPTION... COMMAND...: runs the command in private mount and PID namespaces, which end
-# when the command or this script ends. The options are those of unshare.
-isolated() { setpriv --pdeathsig KILL unshare --mount --pid --fork --kill-child "$@"; }
-
-# Prints the Debian mirror that apt uses on this machine.
-find_mirror() {
-  apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' |
-    awk -v own="$(. /etc/os-release && echo "$VERSION_CODENAME")" '$1 == own && !seen++ { print $2 }'
-}
 
 # create_roots RELEASE: creates the missing roots. Returns 1 if the mirror has dropped the release.
 create_roots() {
@@ -37,11 +28,7 @@ create_roots() {
     mirror=$(find_mirror)
     [ -n "$mirror" ] || die "cannot find a Debian mirror in the configuration of apt"
     [ "$(curl -sLo /dev/null -w '%{http_code}' "${mirror%/}/dists/$1/Release")" != 404 ] || return 1
-    echo "Creating $target"
-    rm -rf "$target"
-    isolated --mount-proc debootstrap --variant=minbase ${extra_packages[$kind]:+"--include=${extra_packages[$kind]}"} \
-      "$1" "$target" "$mirror" >"$target.log" 2>&1 || die "debootstrap failed; see $target.log"
-    rm -f "$target"/var/cache/apt/archives/*.deb
+    bootstrap "$1" "$target" "${extra_packages[$kind]}"
     echo "${extra_packages[$kind]}" >"$target/.extra-packages"
   done
 }

@@ -2,7 +2,10 @@
 
 Each step leaves its exit code in STEP.exit, and a test runner also leaves a JUnit report in
 STEP.xml. Prints the skipped tests, the end of each failure's output, and the totals. Exits with 1 if
-any step failed.
+any step failed. A subfolder holds the results of a run in another root file system.
+
+In those roots, a skipped test counts as a failure: the README's command must install whatever its
+tests need.
 """
 import collections
 import dataclasses
@@ -40,9 +43,9 @@ class Summary:
         else:
             self.passed += 1
 
-    def add_step(self, exit_file):
+    def add_step(self, step, exit_file):
         """Adds the tests of a step. A step that failed without a failed test counts as a failure."""
-        step, report = exit_file.stem, exit_file.with_suffix(".xml")
+        report = exit_file.with_suffix(".xml")
         code = int(exit_file.read_text())
         failures_before = len(self.failed)
         if report.exists():
@@ -54,11 +57,20 @@ class Summary:
         if code != 0 and len(self.failed) == failures_before:
             self.failed.append((step, f"The step exited with {code}. Its output is above."))
 
+    def fail_skipped(self):
+        """Turns the tests that were skipped so far into failures."""
+        self.failed += [(name, f"The test was skipped: {reason}") for name, reason in self.skipped]
+        self.skipped.clear()
+
 
 def main():
     summary = Summary()
-    for exit_file in sorted(pathlib.Path(sys.argv[1]).glob("*.exit")):
-        summary.add_step(exit_file)
+    results = pathlib.Path(sys.argv[1])
+    for exit_file in sorted(results.glob("*/*.exit")):
+        summary.add_step(f"{exit_file.parent.name}/{exit_file.stem}", exit_file)
+    summary.fail_skipped()
+    for exit_file in sorted(results.glob("*.exit")):
+        summary.add_step(exit_file.stem, exit_file)
     for (name, reason), count in collections.Counter(summary.skipped).items():
         print(f"SKIPPED [{count}] {name}: {reason}")
     for name, output in summary.failed:

@@ -18,6 +18,15 @@ defaults:
     shell: bash
 
 jobs:
+  # The README's two commands on Ubuntu, as a user with sudo.
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: scripts/demo
+      - run: scripts/test
+
   test:
     runs-on: ubuntu-24.04
     container:

@@ -52,6 +52,7 @@ def assert_all_stores_hold(gateway, bodies):
 
 
 @pytest.mark.parametrize("primary", ["dir", "rocks"])
+@pytest.mark.quick
 def test_a_folder_marker_reaches_directories_and_needs_no_attention(gateway, primary):
     start(gateway, primary)
     gateway.put("folder/", b"")

@@ -56,6 +56,7 @@ def test_one_failed_store_request_fails_no_client_request(daemon, s3, fault):
     assert read(daemon) == b"third"
 
 
+@pytest.mark.quick
 def test_a_put_that_outlives_a_killed_daemon_neither_blocks_nor_replaces_the_next(daemon, s3):
     received, released, executed = threading.Event(), threading.Event(), threading.Event()
 

@@ -73,6 +73,7 @@ def test_hanging_requests_are_reported_although_the_probes_pass(daemon, method, 
         eventually(lambda: not daemon.status()["attention"])
 
 
+@pytest.mark.quick
 def test_a_full_target_is_not_promoted_automatically(daemon):
     with with_buckets(daemon) as (a, b):
         b.rules.append(lambda request: request.method == "PUT" and request.key == "new"

@@ -61,6 +61,7 @@ def test_existing_folders_are_buckets_and_outlive_their_last_object(gateway):
     assert gateway.s3.list_buckets()["Buckets"] == []
 
 
+@pytest.mark.quick
 def test_a_quota_refuses_growth_on_every_write_path(gateway, cli):
     cli("bucket quota bucket --max-size 10")
     cli("bucket quota bucket --max-objects 2")
@@ -93,6 +94,7 @@ def test_concurrent_writes_do_not_exceed_a_quota(gateway, cli):
     assert errors.count(None) == cli("bucket info bucket")[0]["objects"] <= 3
 
 
+@pytest.mark.quick
 def test_rights_on_a_prefix_cover_nothing_else(gateway, cli):
     [key] = cli("key create")
     app = client_of(gateway.endpoint, key["name"], key["secret"])

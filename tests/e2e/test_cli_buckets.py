@@ -9,6 +9,7 @@ from support.buckets import MIB, only_on_ceph
 from support.commands import assert_error, write_file
 
 
+@pytest.mark.quick
 def test_cp_cat_ls_rm(godwit, target, tmp_path):
     write_file(tmp_path / "f", b"hello")
     url = target.url("d/f")

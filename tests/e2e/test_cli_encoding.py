@@ -54,6 +54,7 @@ def test_aws_cli_downloads_the_ciphertext_unchanged(godwit, target, tmp_path):
     assert (tmp_path / "raw").read_bytes() == target.get("text")
 
 
+@pytest.mark.quick
 def test_error_names_the_missing_encryption_key(godwit, source, target):
     source.fill(1)
     key_file = write_key_file(godwit, "k1")

@@ -14,6 +14,7 @@ from support.commands import assert_error, summary, write_file
     ("ls s3://bucket?endpiont=http://127.0.0.1:1", "'endpoint'"),
     ("ls s4://b", "s3"),
 ], ids=["command", "option", "url_option", "scheme"])
+@pytest.mark.quick
 def test_misspelled_argument_gets_a_suggestion(godwit, arguments, suggestion):
     assert_error(godwit(*arguments.split(), expect=2), suggestion)
 
@@ -51,6 +52,7 @@ def test_source_and_target_must_not_overlap(godwit, source, tmp_path):
     assert_error(godwit("sync", "t", "t/sub", expect=2), "locations overlap")
 
 
+@pytest.mark.quick
 def test_missing_source_directory_deletes_nothing(godwit, target):
     target.fill(2)
     assert_error(godwit("sync", "--delete", "nowhere", target, expect=4), "nowhere")

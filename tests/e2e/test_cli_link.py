@@ -43,6 +43,7 @@ def test_link_expires(godwit, source):
     assert fetch(done.stdout.strip())[0] == 403
 
 
+@pytest.mark.quick
 def test_link_explains_why_it_cannot_create_a_url(godwit, source, tmp_path):
     source.put("k")
     assert_error(godwit("bucket", "link", source.url("k"), "--expires", "8d", expect=2), "seven days")

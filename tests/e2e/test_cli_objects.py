@@ -68,6 +68,7 @@ def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, t
     assert failed.stderr.endswith(f" [request {error['request_id']}]\n")
 
 
+@pytest.mark.quick
 def test_prune_removes_old_backups_from_the_targets_too(daemon, tmp_path):
     daemon.configure().start()
     for key in ("db/1", "db/2", "db/3", "db/more/1", "db2"):
@@ -111,6 +112,7 @@ def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
     assert "All is well." in cli("status").stdout
 
 
+@pytest.mark.quick
 def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
     def losers(*options):
         lines = cli("review", "--json", *options, expect=(0, 1)).stdout.splitlines()
@@ -140,6 +142,7 @@ def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
     assert "c of g is unreachable" in cli("review", expect=3).stderr
 
 
+@pytest.mark.quick
 def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
     cli = daemon.configure(group='keep_versions = "1h"\n').start().cli
     key = "db-12:30"  # The colon must not be taken for the separator after a group name.

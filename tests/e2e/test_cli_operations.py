@@ -33,6 +33,7 @@ def follow(daemon, *command):
         yield next_line_with
 
 
+@pytest.mark.quick
 def test_status_reports_problems_in_its_output_and_exit_code(daemon):
     cli = daemon.configure().start().wait_settled().cli
     assert "All is well." in cli("status").stdout
@@ -105,6 +106,7 @@ def test_drill_proves_each_store_or_names_the_one_that_fails(daemon, tmp_path):
     assert daemon.start().status()["last_drill"] == failed["report"]
 
 
+@pytest.mark.quick
 def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     settings = 'detect_changes = "scan"\nmode = "semi_sync"\nkeep_versions = "1d"\n'
     daemon.configure(failover=True, group=settings + SLOW_PRIMARY_TOLERANCE)
@@ -134,6 +136,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     assert "did you mean 'g'?" in cli("doctor", "h", expect=4).stderr
 
 
+@pytest.mark.quick
 def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     cli = daemon.configure().start().wait_settled().cli
     plan = cli("switchover", "b").stdout

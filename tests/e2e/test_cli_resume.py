@@ -83,6 +83,7 @@ def test_killed_encrypted_copy_repeats_few_parts(godwit, source, target, proxy, 
     assert uploaded_parts(target) == 0
 
 
+@pytest.mark.quick
 def test_sigint_stops_cleanly_and_the_next_run_resumes(godwit, source, target, proxy, stalled_sync):
     source.put_multipart("big", [PART_SIZE] * 6)
     url = target.url(via=proxy)

@@ -104,6 +104,7 @@ def test_throttled_requests_are_retried(godwit, source, target, make_fake_s3):
     assert result["retries"] > 0
 
 
+@pytest.mark.quick
 def test_truncated_and_corrupted_bodies_are_never_stored(godwit, source, target, make_fake_s3):
     source.fill(20)
     truncate, corrupt = fake_s3.truncate_body(3), fake_s3.flip_bit

@@ -4,6 +4,8 @@ import os
 import random
 import time
 
+import pytest
+
 from support.buckets import MIB, only_on_ceph
 from support.commands import assert_error, read_tree, summary, write_file
 
@@ -54,6 +56,7 @@ def test_empty_source_does_not_empty_the_target(godwit, source, target):
     assert len(target.keys()) == 3
 
 
+@pytest.mark.quick
 def test_directory_survives_a_round_trip_through_s3(godwit, target, tmp_path):
     tree, back = tmp_path / "tree", tmp_path / "back"
     for number in range(20):

@@ -11,6 +11,7 @@ from support.commands import run_tool, write_file
 
 @pytest.mark.parametrize("command", ["sync", "cp", "verify", "prune uploads", "ls", "cat", "rm",
                                      "doctor", "bucket link", "config certificate"])
+@pytest.mark.quick
 def test_help_has_examples(godwit, command):
     assert "Examples:" in godwit(*command.split(), "--help").stdout
 

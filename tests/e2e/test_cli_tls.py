@@ -17,12 +17,14 @@ class Authority:
     def __init__(self, home):
         self.home, self.path = home, home / "ca.pem"
         self.openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", self.path,
-                     "-days", "2", "-subj", "/CN=godwit test CA")
+                     "-days", "4", "-subj", "/CN=godwit test CA")
 
     def openssl(self, *arguments):
-        subprocess.run(["openssl", *arguments], check=True, capture_output=True, cwd=self.home)
+        """Runs OpenSSL two days in the past, so that it can issue an expired certificate."""
+        subprocess.run(["faketime", "-f", "-2d", "openssl", *arguments], check=True,
+                       capture_output=True, cwd=self.home)
 
-    def issue(self, name, alt_names="IP:127.0.0.1", days="2"):
+    def issue(self, name, alt_names="IP:127.0.0.1", days="4"):
         """Creates NAME.crt and NAME.key, and returns the path of NAME.pem, which holds both."""
         self.openssl("req", *NEW_KEY, "-keyout", f"{name}.key", "-out", "csr", "-subj", "/CN=x")
         (self.home / "extensions").write_text(f"subjectAltName={alt_names}")
@@ -67,6 +69,7 @@ def ls(godwit, ca, fake_credentials):
     return run
 
 
+@pytest.mark.quick
 def test_every_way_to_trust_a_ca_works(ca, serve, ls, tmp_path):
     server = serve()
     ls(server)
@@ -92,7 +95,7 @@ def test_certificate_for_another_host(serve, ls, host):
 
 
 def test_expired_certificate(serve, ls):
-    ls(serve(days="-1"), error=["expired", "renew the server's certificate"])
+    ls(serve(days="1"), error=["expired", "renew the server's certificate"])
 
 
 def test_server_without_tls(make_fake_s3, ls):

@@ -176,6 +176,7 @@ def s3_load(cluster):
                 worker.result()
 
 
+@pytest.mark.quick
 def test_run_needs_a_node_and_config_check_covers_all(cluster):
     godwit = cluster.init().godwit
     assert "--node NAME" in godwit("run", expect=2).stderr

@@ -3,6 +3,8 @@ import contextlib
 import json
 import socket
 
+import pytest
+
 from support.daemon import GROUP, write_private
 from support.wait import DEFAULT_TIMEOUT
 
@@ -18,6 +20,7 @@ def connect(daemon):
     return socket.create_connection(("127.0.0.1", daemon.port), timeout=DEFAULT_TIMEOUT)
 
 
+@pytest.mark.quick
 def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
     token_file = write_private(tmp_path / "token", "the-operate-token\n")
     daemon.configure(api=f'operate_token = "file:{token_file}"\nread_token = "the-reading-token"\n').start()

@@ -35,6 +35,7 @@ def test_a_port_or_data_dir_in_use_is_named_in_the_error(daemon, make_daemon):
     assert "data_dir" in second.log()
 
 
+@pytest.mark.quick
 def test_sighup_reloads_settings_and_names_those_that_need_a_restart(daemon):
     daemon.configure().start()
     daemon.configure(api='operate_token = "the-operate-token"\n', group='mode = "sync"\n')
@@ -44,6 +45,7 @@ def test_sighup_reloads_settings_and_names_those_that_need_a_restart(daemon):
     assert daemon.request("GET", GROUP)[0] == 401
 
 
+@pytest.mark.quick
 def test_a_renewed_certificate_is_served_without_a_restart(daemon, tmp_path):
     old, old_key = make_certificate(tmp_path, "old")
     new, new_key = make_certificate(tmp_path, "new")

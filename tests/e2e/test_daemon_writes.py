@@ -11,6 +11,7 @@ from support.wait import eventually
 from support.write_load import WriteLoad
 
 
+@pytest.mark.quick
 def test_a_sync_write_reaches_every_store(daemon, tmp_path):
     daemon.configure().start()
     daemon.put("x/y?mode=sync", b"hello")
@@ -21,6 +22,7 @@ def test_a_sync_write_reaches_every_store(daemon, tmp_path):
     assert "all targets are caught up" in daemon.log()
 
 
+@pytest.mark.quick
 def test_sigkill_under_load_loses_no_acknowledged_write(daemon, tmp_path):
     daemon.configure(group='late_write_window = "2s"\n')
     allowed = {}

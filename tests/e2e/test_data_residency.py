@@ -54,6 +54,7 @@ def holders(home, text):
     return found
 
 
+@pytest.mark.quick
 def test_a_bucket_stays_in_its_location(nodes, tmp_path):
     fra, ams, nyc = (node.s3() for node in nodes)
     create(ams, "eu", ObjectLockEnabledForBucket=True)

@@ -28,6 +28,7 @@ def contents(path):
         ("openapi", "openapi.json"),
     ],
 )
+@pytest.mark.quick
 def test_reference_is_current(godwit, tmp_path, form, name):
     godwit("reference", form, "--into", "reference")
     remedy = f"run: godwit reference {form} --into docs/reference"

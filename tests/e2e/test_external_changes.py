@@ -29,6 +29,7 @@ def wait_for_removal(path):
     eventually(lambda: not path.exists())
 
 
+@pytest.mark.quick
 def test_copies_renames_and_removals_are_replicated(daemon, tmp_path):
     daemon.configure(group=INOTIFY_WITH_REMOVALS).start().wait_settled()
     a, b, c = (tmp_path / store for store in "abc")

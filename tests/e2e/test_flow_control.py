@@ -154,6 +154,7 @@ def test_writes_share_the_few_connections_that_postgresql_allows(postgres_server
             list(writers.map(daemon.put, (f"key{number}" for number in range(200))))
 
 
+@pytest.mark.quick
 def test_a_reload_changes_the_bandwidth_limit_of_one_target(daemon):
     def configure(limit):
         text = daemon.configure().config_path.read_text()

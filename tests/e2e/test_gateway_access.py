@@ -70,6 +70,7 @@ def test_an_empty_put_gets_100_continue(gateway):
 
 
 @pytest.mark.parametrize("signature_version", ["s3", "s3v4"])
+@pytest.mark.quick
 def test_a_presigned_url_allows_only_its_request_until_it_expires(gateway, signature_version):
     def presign(operation, seconds=3600, **parameters):
         url = signer.generate_presigned_url(
@@ -110,6 +111,7 @@ def test_signatures_are_checked_against_the_host_that_the_client_used(gateway):
         assert gateway.send("GET", target, headers=headers)[0] == 403
 
 
+@pytest.mark.quick
 def test_access_keys_have_rights_per_bucket_and_a_reload_changes_them(gateway):
     def config(right):
         return ('[s3.buckets.part]\ngroup = "g"\nprefix = "p/"\n'

@@ -89,6 +89,7 @@ def test_a_version_keeps_its_checksum_in_the_history_and_when_it_is_promoted(gat
 @pytest.mark.parametrize("kind, whole", [
     ("COMPOSITE", b64(crc32(b"".join(map(crc32, PARTS)))) + "-2"),
     ("FULL_OBJECT", b64(crc32(b"".join(PARTS))))], ids=["composite", "full_object"])
+@pytest.mark.quick
 def test_an_upload_has_checksums_and_readable_parts(gateway, kind, whole):
     s3, location = gateway.start().s3, {"Bucket": "bucket", "Key": "k"}
     _, created = gateway.send_signed("POST", "/bucket/k?uploads=", headers={

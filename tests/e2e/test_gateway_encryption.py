@@ -118,6 +118,7 @@ def test_a_range_is_found_although_the_part_sizes_are_lost(gateway):
     assert gateway.get("k", Range=f"bytes={5 * MIB + 2}-{5 * MIB + 5}") == TEXT[1:5]
 
 
+@pytest.mark.quick
 def test_damaged_ciphertext_is_never_returned_and_is_repaired(gateway):
     start(gateway)
     body, path = noise(200_000), gateway.home / "dir/k"
@@ -133,6 +134,7 @@ def test_damaged_ciphertext_is_never_returned_and_is_repaired(gateway):
     eventually(lambda: gateway.get("k", **SSE_C) == body, ignoring=(gateway.s3.exceptions.ClientError,))
 
 
+@pytest.mark.quick
 def test_only_the_right_customer_key_reads_copies_or_continues_an_upload(gateway):
     s3 = start(gateway)
     etag = gateway.put("k", TEXT, **SSE_C, Metadata={"a": "b"})["ETag"]

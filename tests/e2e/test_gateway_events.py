@@ -23,6 +23,7 @@ def has_backlog(gateway, count, webhook="hook"):
     return line.encode() in gateway.daemon.request("GET", "/metrics")[1]
 
 
+@pytest.mark.quick
 def test_each_kind_of_write_is_announced_and_no_refused_write(gateway, hook):
     s3 = gateway.start(extra=hook.section, node=f'cluster_secret = "{"5e" * 32}"\n').s3
     subscribe(s3, "bucket", rule())

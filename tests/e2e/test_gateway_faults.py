@@ -60,6 +60,7 @@ def test_a_completion_whose_response_is_lost_is_recognized_by_its_write_id(gatew
     gateway.assert_replicated("parts", b"".join(parts), multipart_etag_of(parts))
 
 
+@pytest.mark.quick
 def test_each_client_request_causes_one_store_request(gateway, primary):
     assert gateway.daemon.request("POST", f"{GROUP}/targets/dir/pause")[0] == 204
     for size in (1, 20 * MIB):

@@ -69,6 +69,7 @@ def test_changed_tags_survive_the_loss_of_the_catalogs(gateway):
 
 
 @pytest.mark.parametrize("topology", [None, "multi_primary"])
+@pytest.mark.quick
 def test_rules_expire_objects_and_uploads_and_leave_no_tag_records(gateway, topology):
     s3 = gateway.start(topology=topology).s3
     for key in ("k", "kept", "logs/a"):

@@ -38,6 +38,7 @@ def test_a_target_does_not_list_an_unmanaged_object(gateway):
     assert list(attributes(gateway)) == ["k"]
 
 
+@pytest.mark.quick
 def test_every_primary_reports_the_same_attributes(gateway):
     add_existing_file(gateway)
     gateway.start().put("with-mtime", Metadata={"mtime": "1500000000"})

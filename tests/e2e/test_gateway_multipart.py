@@ -78,6 +78,7 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="bucket")
 
 
+@pytest.mark.quick
 def test_a_directory_completes_parts_of_equal_size_without_copying(gateway, tmp_path):
     upload = gateway.start().create_upload("k")
     etags = {number: gateway.upload_part(upload, number, noise(size))

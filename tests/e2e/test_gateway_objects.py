@@ -95,6 +95,7 @@ def test_an_interrupted_put_leaves_the_old_object(gateway):
     assert list(gateway.list_store(gateway.primary)) == ["k"]
 
 
+@pytest.mark.quick
 def test_metadata_and_tags_are_stored_and_validated(gateway):
     attributes = {"ContentType": "text/plain", "CacheControl": "no-store",
                   "ContentEncoding": "gzip", "Metadata": {"a": "b  c"}}
@@ -109,6 +110,7 @@ def test_metadata_and_tags_are_stored_and_validated(gateway):
         gateway.put("k", Metadata={"long": "x" * 2048})
 
 
+@pytest.mark.quick
 def test_ranged_and_conditional_reads(gateway):
     whole = b"0123456789"
     etag = gateway.start().put("k", whole)["ETag"]

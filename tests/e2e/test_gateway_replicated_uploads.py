@@ -67,6 +67,7 @@ def test_an_upload_survives_a_restart_and_a_switchover(gateway, mode):
     assert not list(gateway.home.glob("*/.godwit/versions/*"))
 
 
+@pytest.mark.quick
 def test_an_upload_survives_the_loss_of_the_primary_store(gateway):
     upload = gateway.start(group='mode = "semi_sync"\n', failover=True).create_upload("k")
     etags = send_parts(gateway, upload)

@@ -33,6 +33,7 @@ def start_gateways(regions):
     return gateways
 
 
+@pytest.mark.quick
 def test_terraform_reads_back_its_settings_after_a_restart_and_deletes_them(gateway):
     block = {"BlockPublicAcls": True, "IgnorePublicAcls": False, "BlockPublicPolicy": True,
              "RestrictPublicBuckets": False}

@@ -36,6 +36,7 @@ def assert_locked(gateway, version):
 
 
 @with_each_primary
+@pytest.mark.quick
 def test_a_version_keeps_its_identity_when_it_is_replaced_and_promoted(gateway):
     s3, parts = enable_lock(gateway.start()), [noise(5 * MIB), b"end"]
     gateway.upload("k", parts, Metadata={"color": "red"}, **COMPLIANCE)
@@ -126,6 +127,7 @@ def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gatewa
         assert_locked(gateway, version)
 
 
+@pytest.mark.quick
 def test_an_inner_bucket_inherits_the_default_retention(gateway):
     s3 = gateway.start(extra='[s3.buckets.inner]\ngroup = "g"\nprefix = "in/"\n').s3
     default = {"Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}

@@ -105,6 +105,7 @@ def test_grants_survive_the_loss_of_the_catalogs_but_not_another_cluster_secret(
     assert gateway.send("GET", "/bucket/by-acl") == DENIED
 
 
+@pytest.mark.quick
 def test_a_restore_does_not_bring_back_a_revoked_acl(gateway):
     daemon = gateway.start(node=CLUSTER_SECRET, group='keep_versions = "1d"\n').daemon
     gateway.put("k", ACL="public-read")
@@ -116,6 +117,7 @@ def test_a_restore_does_not_bring_back_a_revoked_acl(gateway):
     assert gateway.send("GET", "/bucket/k") == DENIED
 
 
+@pytest.mark.quick
 def test_related_operations_do_not_evade_a_deny(gateway):
     s3 = gateway.start(node=CLUSTER_SECRET, s3='new_buckets_in = "g"\n').s3
     s3.create_bucket(Bucket="bucket", ObjectLockEnabledForBucket=True)

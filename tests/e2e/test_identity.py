@@ -191,6 +191,7 @@ def test_forged_and_foreign_identity_tokens_are_refused(node, oidc):
     assume(node, oidc.token(email="a@example.com", email_verified=True), KEY)
 
 
+@pytest.mark.quick
 def test_a_session_policy_only_narrows(node):
     start(node)
     wide = assume(node, APP, Policy=policy(statement("s3:*", Resource="*")))

@@ -42,6 +42,9 @@ def client_at(node):
                         aws_secret_access_key=(node.home / "secrets/s3_secret").read_text().strip())
 
 
+@pytest.mark.databases
+@pytest.mark.etcd
+@pytest.mark.tools
 def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make_daemon):
     names = ("fra/fra-1", "fra/fra-2", "nyc", "sgp")
     nodes = [make_daemon(name.removeprefix("fra/")) for name in names]
@@ -86,6 +89,7 @@ def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make
 @pytest.mark.parametrize("nodes, members, mode", [
     ("fra/a=h1,fra/b=h2,nyc/c=h3,nyc/d=h4,sgp/e=h5", "ace", "semi_sync"),
     ("fra/a=h1,fra/b=h2,fra/c=h3,fra/d=h4", "abc", "async")])
+@pytest.mark.quick
 def test_each_region_gets_a_store_and_a_catalog_and_etcd_is_spread(godwit, nodes, members, mode):
     godwit("init", "--nodes", nodes, "--catalog", "postgres://1.{region},2.{region}/godwit",
            "s3://objects-{region}")

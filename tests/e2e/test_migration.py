@@ -490,6 +490,7 @@ def test_a_dry_run_lists_what_is_lost_and_writes_nothing(godwit, minio, old):
     assert "godwit-system" not in [each["Name"] for each in old.list_buckets()["Buckets"]]
 
 
+@pytest.mark.quick
 def test_a_bucket_waits_for_its_import_unless_the_service_refuses_for_good(daemon):
     with FakeS3() as service:
         bucket = next(iter(service.memory.buckets))

@@ -85,6 +85,7 @@ def test_metrics_page_passes_promtool(daemon):
     assert run(require("promtool"), "check", "metrics", input=page) == ""
 
 
+@pytest.mark.quick
 def test_rules_and_dashboard_use_only_existing_series(daemon):
     # Metrics without a series appear only in TYPE lines.
     names = set(re.findall(r"^(?:# TYPE )?(\w+)[{ ]", metrics_page(daemon), re.MULTILINE))

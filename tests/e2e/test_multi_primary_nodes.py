@@ -102,6 +102,7 @@ def test_a_frozen_node_is_reported_by_all_others_without_any_write(nodes):
 
 
 @pytest.mark.parametrize("topology, reads_locally", [("multi_primary", True), ("leaderless", False)])
+@pytest.mark.quick
 def test_status_shows_the_round_trip_to_each_region(nodes, topology, reads_locally):
     sgp1, nyc3, _ = nodes
     with Relay(nyc3.node_port, round_trip=0.2) as link:

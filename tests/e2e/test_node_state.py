@@ -3,6 +3,8 @@ import json
 import re
 import subprocess
 
+import pytest
+
 from support.daemon import write_private
 from support.gateway import client_of
 from support.ports import reserve_port
@@ -29,27 +31,30 @@ def command(daemon, line, **options):
     return daemon.godwit(*line.split(), "--config", daemon.config_path, **options).stdout
 
 
+@pytest.mark.quick
 def test_a_served_certificate_is_reported_until_its_renewal_is_loaded(gateway):
     home, daemon = gateway.home, gateway.daemon
 
     def issue(days):
-        subprocess.run(["openssl", "x509", "-in", "s3.pem", "-signkey", "s3.key", "-days", days,
-                        "-out", "s3.pem"], cwd=home, check=True, capture_output=True)
+        # OpenSSL 3.5 rejects a negative lifetime, so the certificate is issued two days ago.
+        subprocess.run(["faketime", "-f", "-2d", "openssl", "x509", "-in", "s3.pem", "-signkey",
+                        "s3.key", "-days", str(days + 2), "-out", "s3.pem"],
+                       cwd=home, check=True, capture_output=True)
 
     gateway.configure(tls=True)
-    issue("-1")
+    issue(-1)
     daemon.start().wait_settled()
     assert "s3.certificate_file expired" in command(daemon, "status", expect=1)
     eventually(lambda: "expired at" in daemon.log())
     series = 'godwit_certificate_expiry_timestamp_seconds{setting="s3.certificate_file"}'
     expired = metric(daemon, series)
 
-    issue("3")
+    issue(3)
     assert problems(daemon, "certificate") == [("certificate_expired", None)]
     command(daemon, "config reload")
     assert problems(daemon, "certificate") == [("certificate_expiring", None)]
     assert "[certificate_expiring]" in command(daemon, "doctor --no-probe", expect=None)
-    issue("90")
+    issue(90)
     command(daemon, "config reload")
     assert problems(daemon, "certificate") == []
     assert metric(daemon, series) >= expired + 91 * 86400

@@ -5,12 +5,15 @@ test_packaging.py runs those of the installation pages, and test_tutorial.py tho
 import os
 import shlex
 
+import pytest
+
 from support.pages import all_commands_of
 from support.programs import run
 from support.serving import client_for, listen_options, serving
 from support.wait import eventually
 
 
+@pytest.mark.quick
 def test_the_commands_of_the_readme_work(godwit):
     *scripts, serve, release = all_commands_of("README.md")
     # test_demos.py runs the demo. The other two scripts are the stages `quick` and `release`.

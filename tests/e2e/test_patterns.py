@@ -27,6 +27,7 @@ def test_page_has_the_expected_format():
 
 
 @pytest.mark.parametrize("options, excluded", EXAMPLES, ids=[options for options, _ in EXAMPLES])
+@pytest.mark.quick
 def test_excluded_files_are_neither_copied_nor_deleted(
     godwit, tmp_path, monkeypatch, options, excluded
 ):

@@ -191,6 +191,7 @@ def test_a_node_that_is_missing_from_the_other_configs_is_rejected(regions):
     assert regions.put("fra1", "k") == 503
 
 
+@pytest.mark.quick
 def test_a_drill_at_any_daemon_covers_every_store(regions):
     regions.start(group=LONG_LEASE + SLOW_PRIMARY_TOLERANCE)
     for region in ("sgp1", "nyc3"):

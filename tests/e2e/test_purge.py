@@ -1,6 +1,8 @@
 """`godwit prune versions`, which deletes older versions before they expire."""
 import json
 
+import pytest
+
 from support.wait import eventually
 
 
@@ -36,6 +38,7 @@ def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):
     assert older_versions(daemon, "a") == []
 
 
+@pytest.mark.quick
 def test_a_target_that_missed_the_purge_does_not_bring_the_versions_back(daemon):
     daemon.configure(group='keep_versions = "30d"\n').start()
     daemon.put("k", b"old")

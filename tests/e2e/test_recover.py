@@ -109,6 +109,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
     assert sorted(godwit.home.rglob("*")) == before
 
 
+@pytest.mark.quick
 def test_recover_keeps_the_names_and_reuses_no_state(godwit):
     write_file(godwit.home / "b/.godwit/group", b'{"group": "backups", "target": "nyc3"}')
     first, second = [summary(godwit, "recover", "b", "--new-secret", "--config", name)

@@ -1,6 +1,8 @@
 """`godwit config reload`, and the spellings of secrets, with a running daemon."""
 import json
 
+import pytest
+
 from support.ports import reserve_port
 from support.wait import eventually
 
@@ -13,6 +15,7 @@ def stores(daemon, names):
     return {name: f"file://{daemon.home / name}" for name in names}
 
 
+@pytest.mark.quick
 def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     daemon.configure().start().wait_settled()
     assert daemon.cli("config", "reload").stdout == "The config is unchanged.\n"

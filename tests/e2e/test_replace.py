@@ -46,6 +46,7 @@ def pair(request, make_daemon):
     return first.wait_settled()
 
 
+@pytest.mark.quick
 def test_one_of_two_disks_is_replaced(pair):
     put_eventually(pair, "before")
     swap_disk(pair.home / "b")

@@ -33,6 +33,7 @@ def test_a_write_that_the_primary_loses_is_pushed_or_fails(regions):
     eventually(lambda: regions.get("sgp1", "small") == b"second")
 
 
+@pytest.mark.quick
 def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(regions):
     for region in reversed(REGIONS):
         regions.launch(region, lambda config: (

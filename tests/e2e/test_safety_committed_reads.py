@@ -12,6 +12,7 @@ def regions(make_daemon):
     return Regions(make_daemon)
 
 
+@pytest.mark.quick
 def test_a_write_that_a_frozen_target_lacks_is_not_readable(regions):
     regions.start(group='mode = "sync"\n')
     for key in ("plan", "other"):

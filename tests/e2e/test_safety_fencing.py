@@ -3,6 +3,8 @@ import json
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from support.daemon import GROUP as DAEMON_GROUP, remove_store
 from support.regions import GROUP, REGIONS, Regions
 from support.wait import eventually
@@ -28,6 +30,7 @@ def test_a_frozen_primary_does_not_replay_old_writes_when_it_wakes(make_daemon, 
         assert [regions.get(region, key) for key in keys] == [b"new"] * len(keys)
 
 
+@pytest.mark.quick
 def test_reads_and_listings_wait_through_a_failover(daemon):
     daemon.configure(failover=True).start()
     daemon.put("k", b"1")

@@ -2,6 +2,8 @@
 import json
 import shutil
 
+import pytest
+
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
 from support.regions import REGIONS, Regions
 from support.wait import eventually
@@ -49,6 +51,7 @@ def test_a_primary_that_vanishes_during_the_first_copy_is_not_replaced_or_forgot
     assert len(list(new.glob("doc*"))) == 500
 
 
+@pytest.mark.quick
 def test_a_node_in_initial_sync_reports_its_progress_and_no_absent_keys(make_daemon):
     regions = Regions(make_daemon)
     fill(regions["sgp1"].home / "sgp1-documents", 20)

@@ -94,6 +94,7 @@ def test_a_damaged_object_can_be_replaced_although_its_version_cannot_be_kept(ga
     assert gateway.get("k") == b"new"
 
 
+@pytest.mark.quick
 def test_the_scheduled_scrub_repairs_what_it_can_and_reports_the_rest(gateway):
     del gateway.stores["rocks"]
     put_locked_version(gateway.start())

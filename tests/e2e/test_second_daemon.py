@@ -42,6 +42,7 @@ def test_only_one_daemon_serves_a_group(make_daemon):
     assert (second.home / "c/k").read_bytes() == b"3"
 
 
+@pytest.mark.quick
 def test_sigterm_ends_the_wait_for_the_previous_daemon(make_daemon):
     first, second = (configure(make_daemon(name), NEVER_TAKE_OVER) for name in ("first", "second"))
     start_and_claim_stores(first).kill()

@@ -158,6 +158,7 @@ def test_a_stalled_upload_does_not_block_a_switchover(gateway, hold, port):
         gateway.get("k")
 
 
+@pytest.mark.quick
 def test_an_access_key_can_have_a_rate_limit(gateway):
     gateway.start(extra="rate_limit = 1\n" + BOB)
     eventually(lambda: gateway.send_signed("GET", "/bucket") == (503, "SlowDown"))

@@ -16,6 +16,7 @@ def ports():
     return ("--listen", f"127.0.0.1:{reserve_port()}", "--api-listen", f"127.0.0.1:{reserve_port()}")
 
 
+@pytest.mark.quick
 def test_a_store_that_is_appended_later_is_filled_and_the_credentials_stay(godwit, ports):
     with serving(godwit, "one/my data", *ports) as access:
         client_for(access).create_bucket(Bucket="photos")

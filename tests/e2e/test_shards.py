@@ -95,6 +95,7 @@ def check_s3_across_shards(node):
     eventually(is_revoked)
 
 
+@pytest.mark.quick
 def test_buckets_copies_and_access_keys_span_the_shards(node):
     check_s3_across_shards(node)
     assert (node.home / "b" / BUCKETS[3] / "k").read_bytes() == b"1"

@@ -163,6 +163,7 @@ def test_an_azure_container_is_a_witness(sites, azurite, monkeypatch):
     assert_serves(b, "first", "without-a")
 
 
+@pytest.mark.quick
 def test_without_a_witness_the_other_site_takes_over_on_command(sites):
     a, b = sites
     assert "FAILOVER IS MANUAL" in init(sites)

@@ -139,6 +139,7 @@ def test_a_rolling_upgrade_under_load_fails_no_request(regions, clients, etcd):
         assert {key: etag_of((store / key).read_bytes()) for key in load.etags} == load.etags
 
 
+@pytest.mark.quick
 def test_unknown_calls_and_unsupported_versions_get_clear_errors(regions, make_daemon):
     regions.start(group=NO_FAILOVER_BY_LOAD)
     eventually(lambda: [node["newest_protocol"] for node in regions.status("nyc3")["nodes"]]

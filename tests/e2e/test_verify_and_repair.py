@@ -66,6 +66,7 @@ def test_differences_are_reported_everywhere_until_they_are_repaired(daemon, tmp
         assert len(os.listdir(tmp_path / target)) == 204
 
 
+@pytest.mark.quick
 def test_repair_trusts_two_targets_over_a_corrupted_primary(daemon, tmp_path):
     daemon.configure().start()
     daemon.put("k?mode=sync", b"good data")

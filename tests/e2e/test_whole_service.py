@@ -52,6 +52,7 @@ def assert_is_consistent(group):
     assert group.get_json(f"{GROUP}/review")["items"] == []
 
 
+@pytest.mark.quick
 def test_existing_buckets_are_replicated_and_stay_unchanged(group, old, new):
     assert contents(old) == contents(new) == EXISTING
     assert (group.home / "dir/logs/2026/a").read_bytes() == b"1"

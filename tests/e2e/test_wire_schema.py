@@ -37,6 +37,7 @@ def problems_of(schema, folder):
             [f"append to wire.lock: {line}" for line in lines if line not in LOCKED])
 
 
+@pytest.mark.quick
 def test_the_schema_keeps_every_published_field(tmp_path):
     problems = problems_of(SCHEMA, tmp_path)
     assert not problems, "\n".join(problems)

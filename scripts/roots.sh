@@ -1,0 +1,27 @@
+# Functions that create minimal Debian root file systems. They need root.
+# scripts/in-debian and packaging/try_release.sh source this file, and define `die MESSAGE`.
+PATH=$PATH:/usr/sbin:/sbin
+
+# isolated OPTION... COMMAND...: runs the command in private mount and PID namespaces, which end
+# when the command or the calling script ends. The options are those of unshare.
+isolated() { setpriv --pdeathsig KILL unshare --mount --pid --fork --kill-child "$@"; }
+
+# Prints the Debian mirror that apt uses on this machine. Prints nothing on other distributions.
+find_mirror() (
+  . /etc/os-release
+  [ "$ID" = debian ] || exit 0
+  apt-get indextargets --no-release-info --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' |
+    awk -v own="$VERSION_CODENAME" '$1 == own && $2 == "main" && $3 ~ /^http/ && !seen++ { print $3 }'
+)
+
+# bootstrap RELEASE FOLDER [PACKAGE,...]: replaces FOLDER with Debian's essential packages, apt, and
+# the named packages.
+bootstrap() {
+  local mirror
+  mirror=$(find_mirror)
+  echo "Creating $2"
+  rm -rf --one-file-system "$2"
+  isolated --mount-proc debootstrap --variant=minbase ${3:+"--include=$3"} "$1" "$2" \
+    ${mirror:+"$mirror"} >"$2.log" 2>&1 || die "debootstrap failed; see $2.log"
+  rm -f "$2"/var/cache/apt/archives/*.deb "$2.log"
+}
