@@ -4,6 +4,7 @@ import re
 import subprocess
 
 from support.buckets import only_on_ceph
+from support.pages import ROOT
 from support.ports import reserve_port
 from support.wait import DEFAULT_TIMEOUT
 
@@ -24,33 +25,42 @@ def script_of(page):
             script += f"cat >>godwit.toml <<'END'\n{text}END\n"
             continue
         for command in re.findall(r"(?m)^\$ (.*)", text):
-            # Where a reader waits a few seconds, a busy test machine may need longer.
-            command = re.sub(r"^sleep \d+; (?=godwit)", "eventually ", command)
+            # Where a reader waits a few seconds, a busy test machine may need longer. There, a
+            # write with `degrade` can also return before the target has the object.
+            command = re.sub(r"^sleep \d+; (?=godwit)|^(?=godwit cat)", "eventually ", command)
             script += f"{command}\necho exit code $?\n"
     return script
 
 
-@only_on_ceph
-def test_tutorial(pytestconfig, build, source, target, tmp_path):
-    for name in ("docs", "scripts", "tests"):
-        (tmp_path / name).symlink_to(pytestconfig.rootpath / name)
-    (tmp_path / "build").mkdir()
-    (tmp_path / "build/quick").symlink_to(build)
+def check_tutorial(build, checkout, replacements, credentials):
+    """Runs the page in the empty folder `checkout`, after replacing the given texts."""
+    (checkout / "docs").symlink_to(ROOT / "docs")
+    (checkout / "build").mkdir()
+    (checkout / "build/quick").symlink_to(build)
 
     api = f"127.0.0.1:{reserve_port()}"
-    script = script_of((tmp_path / "docs/getting-started/tutorial.md").read_text(encoding="utf-8"))
-    for old, new in {"s3://backups?endpoint=http://127.0.0.1:7480": source.url(),
-                     "s3://backups?endpoint=http://127.0.0.1:7481": target.url(),
-                     "127.0.0.1:7070": api}.items():
+    script = script_of((ROOT / "docs/getting-started/tutorial.md").read_text(encoding="utf-8"))
+    for old, new in {**replacements, "127.0.0.1:7070": api}.items():
         assert old in script
         script = script.replace(old, new)
-    # The page starts and stops regions of its own, because other tests still need theirs.
-    env = {"HOME": str(tmp_path), "PATH": os.environ["PATH"], "GODWIT_API_LISTEN": api,
-           "GODWIT_API": f"http://{api}", "GODWIT_RGW_DIR": os.environ["GODWIT_RGW_DIR"] + "/tutorial"}
+    env = {"HOME": str(checkout), "GODWIT_API_LISTEN": api, "GODWIT_API": f"http://{api}",
+           **{name: os.environ[name] for name in ("PATH", "GODWIT_TEST_AMPLE_SPACE", *credentials)}}
     output = subprocess.run(["bash", "-c", script], stdout=subprocess.PIPE, text=True,
-                            stderr=subprocess.STDOUT, env=env, cwd=tmp_path).stdout
+                            stderr=subprocess.STDOUT, env=env, cwd=checkout).stdout
 
-    codes = re.findall(r"(?m)^exit code (\d+)$", output)
-    assert len(codes) >= 25, output
+    codes = re.findall(r"(?m)exit code (\d+)$", output)
+    assert len(codes) == script.count("echo exit code") >= 25, output
     # One `godwit verify` fails on purpose, after the tutorial has overwritten an object.
     assert [code for code in codes if code != "0"] == ["1"], output
+    assert "different docs/failover.md" in output
+    assert output.count("the next one\n") == 2, output  # from the target, and after the restore
+
+
+def test_tutorial_on_directories(build, tmp_path):
+    check_tutorial(build, tmp_path, replacements={}, credentials=[])
+
+
+@only_on_ceph
+def test_tutorial_on_buckets(build, source, target, tmp_path):
+    check_tutorial(build, tmp_path, replacements={"./sgp1": source.url(), "./nyc3": target.url()},
+                   credentials=["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"])
