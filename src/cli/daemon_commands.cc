@@ -331,9 +331,8 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
   command
       .add_option("--mode", starter->mode,
                   "acknowledge a write when the primary (async), a second store (semi_sync) or "
-                  "every store (sync) holds it")
-      ->check(CLI::IsMember({"async", "semi_sync", "sync"}))
-      ->capture_default_str();
+                  "every store (sync) holds it (default: semi_sync, or async for one store)")
+      ->check(CLI::IsMember({"async", "semi_sync", "sync"}));
   command.add_option("--keep-versions", starter->keep_versions,
                      "keep overwritten and deleted objects for this long, such as 30d");
   command.add_option("--listen", starter->s3_listen, "ADDRESS:PORT of the S3 endpoint")
@@ -402,7 +401,6 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
     if (cluster->nodes.empty()) return write_starter(starter, options, streams);
     const CLI::App& given = *find_subcommand(app, "init");
     cluster->group = starter;
-    if (given.count("--mode") == 0) cluster->group.mode.clear();
     if (given.count("--listen") == 0) cluster->group.s3_listen = "0.0.0.0:9000";
     if (given.count("--api-listen") == 0) cluster->group.api_listen = "0.0.0.0:7070";
     return init_cluster(*cluster, options, streams);
@@ -416,8 +414,8 @@ stores, the config keeps the state and the credentials of godwit serve.
 
 With --nodes, all nodes share the config. Its folder also gets a CA, certificates, secrets and etcd
 settings. Give one STORE per region, or one for all in which {region} stands for the region's name.
-The defaults become semi_sync (async for one region), /var/lib/godwit and TLS on all addresses. Each
-further node on the same HOST adds 10 to the ports.
+The defaults become /var/lib/godwit and TLS on all addresses. Each further node on the same HOST
+adds 10 to the ports.
 
 A node without REGION is a region of its own, whose STORE may also contain {node}. The nodes of a
 REGION share an S3 or Azure store and a --catalog, which may contain {region}, and they need etcd.
@@ -527,12 +525,15 @@ The first start generates an access key. The bucket NAME is the folder NAME/ in 
 existing folders are served too. For other settings, such as HTTPS, use godwit init and godwit run.
 Your other godwit commands find this daemon by themselves. The exit codes are those of godwit run.
 
+By default, a write is acknowledged when two stores hold it. With exactly two stores, writes
+continue on one store while the other is lost, and godwit status reports the single copy.
+
 Later starts recognise the stores in any order. To add a store or drop a lost one, change the list
 and restart. If you drop the primary, another store takes over.
 
 Examples:
   godwit serve /mnt/disk1/objects /mnt/disk2/objects
-  godwit serve --mode semi_sync /srv/objects s3://copy-1 s3://copy-2)");
+  godwit serve --mode async /srv/objects s3://copy-1 s3://copy-2)");
   add_init_command(app, chosen);
   add_run_command(app, chosen);
   add_recover_command(app, chosen);

@@ -388,8 +388,7 @@ std::string render_coordinator(const ClusterPlan& plan, const std::string& dir) 
 
 /// Returns the config for files that are in `directory`.
 std::string render_cluster(const ClusterPlan& plan, const std::string& directory) {
-  Starter group = plan.starter.group;
-  if (group.mode.empty()) group.mode = plan.regions.size() == 1 ? "async" : "semi_sync";
+  const Starter& group = plan.starter.group;
   const std::string shards =
       plan.starter.shards == 1
           ? ""

@@ -12,8 +12,7 @@ namespace godwit::config {
 /// A `Starter` with one region per store, and with TLS on all ports.
 struct ClusterStarter {
   /// Has one store per region, or one store for all, in which "{region}" stands for the region's
-  /// name. Each node's data directory is below `data_dir`. An empty `mode` selects semi_sync, or
-  /// async for a single region.
+  /// name. Each node's data directory is below `data_dir`.
   Starter group;
   /// Each is [REGION/]NAME=HOST[:PORT]. The nodes of a REGION form a shared region. Any other node
   /// is a region of its own, with the node's name. The first region is the initial primary.

@@ -51,9 +51,11 @@ std::string toml_string(const std::string& text) {
 }
 
 std::string render_write_settings(const Starter& starter, std::size_t stores) {
-  std::string text = fmt::format("mode = {}\n", toml_string(starter.mode));
+  std::string mode = starter.mode;
+  if (mode.empty()) mode = stores == 1 ? "async" : "semi_sync";
+  std::string text = fmt::format("mode = {}\n", toml_string(mode));
   // Otherwise the loss of either store would stop all writes.
-  if (stores == 2 && starter.mode != "async") text += "on_insufficient_acks = \"degrade\"\n";
+  if (stores == 2 && mode != "async") text += "on_insufficient_acks = \"degrade\"\n";
   if (starter.keep_versions.empty()) return text;
   return text + fmt::format("keep_versions = {}\n", toml_string(starter.keep_versions));
 }

@@ -14,7 +14,7 @@ struct Starter {
   static constexpr const char* kAccessKey = "admin";
 
   std::vector<std::string> stores;  ///< URLs or paths; the first is the primary of a new group
-  std::string mode = "async";
+  std::string mode = {};  ///< empty: semi_sync, or async for a single store
   std::string keep_versions;  ///< a duration; empty: older versions are not kept
   std::string s3_listen = S3Config().listen;
   std::string api_listen = ApiConfig().listen;

@@ -62,6 +62,7 @@ def test_the_guide_restores_everything_from_the_backup_of_a_target(godwit, ports
         assert s3.get_object(Bucket="site", Key="a/b")["Body"].read() == b"escaped"
         assert (godwit.home / "disk4/objects/books/ledger").stat().st_size == 3 + 26  # ciphertext
         assert summary(godwit, "status")["epoch"] > 3
+        assert summary(godwit, "status")["mode"] == "semi_sync"
 
 
 def test_one_store_restores_all_shards(godwit, ports):

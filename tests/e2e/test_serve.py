@@ -2,10 +2,11 @@
 import pathlib
 import shutil
 import subprocess
+import tomllib
 
 import pytest
 
-from support.commands import assert_error, summary, write_file
+from support.commands import assert_error, read_tree, summary, write_file
 from support.ports import reserve_port
 from support.serving import client_for, serving, wait_until_well
 from support.wait import eventually
@@ -25,11 +26,36 @@ def test_a_store_that_is_appended_later_is_filled_and_the_credentials_stay(godwi
     with serving(godwit, "one/my data", 'two "2"/my data', *ports) as access:
         assert pathlib.Path(access["secret_key_file"]).read_text() == secret
         assert client_for(access).get_object(Bucket="photos", Key="k")["Body"].read() == b"1"
+        client_for(access).put_object(Bucket="photos", Key="early", Body=b"2")
         eventually(lambda: "All is well" in godwit("status", "--config", access["config"]).stdout)
+        assert summary(godwit, "status")["mode"] == "semi_sync"
         assert (godwit.home / 'two "2"/my data/photos/k').read_bytes() == b"1"
     with serving(godwit, "other/my data", *ports) as access:
         assert pathlib.Path(access["secret_key_file"]).read_text() != secret
         assert client_for(access).list_buckets()["Buckets"] == []
+
+
+@pytest.mark.parametrize("arguments, mode, degrades", [
+    ("a", "async", False), ("a b", "semi_sync", True), ("a b c", "semi_sync", False),
+    ("a b --mode async", "async", False), ("a b --mode sync", "sync", True),
+    ("--nodes a=h,b=g /objects", "semi_sync", True),
+    ("--nodes a=h,b=g /objects --mode async", "async", False)])
+def test_init_chooses_the_write_settings_by_the_number_of_stores(godwit, arguments, mode, degrades):
+    godwit("init", *arguments.split())
+    group = tomllib.loads((godwit.home / "godwit.toml").read_text())["groups"]["main"]
+    assert (group["mode"], group.get("on_insufficient_acks") == "degrade") == (mode, degrades)
+
+
+@pytest.mark.parametrize("targets", ["b", "bc"])
+def test_a_primary_with_data_accepts_semi_sync_writes_from_the_start(godwit, ports, targets):
+    write_file(godwit.home / "a/photos/old")
+    with serving(godwit, "a", *targets, *ports) as access:
+        client_for(access).put_object(Bucket="photos", Key="early", Body=b"1")
+        wait_until_well(godwit, access)
+        assert summary(godwit, "status")["mode"] == "semi_sync"
+        client_for(access).put_object(Bucket="photos", Key="new", Body=b"2")
+        assert any((godwit.home / name / "photos/new").exists() for name in targets)
+    assert read_tree(godwit.home / "b") == read_tree(godwit.home / "a")
 
 
 def test_other_commands_find_the_daemon_without_a_variable(godwit, ports):
@@ -139,7 +165,7 @@ def test_stores_of_different_services_are_not_mixed(godwit):
 
 
 def test_init_writes_the_config_of_serve_and_replaces_no_file(godwit, ports):
-    arguments = ("a", "b", "c", "--mode", "semi_sync", *ports)
+    arguments = ("a", "b", "c", *ports)
     with serving(godwit, *arguments) as access:
         client_for(access).create_bucket(Bucket="photos")
     assert "AWS_SECRET_ACCESS_KEY=$(cat" in godwit("init", *arguments).stdout

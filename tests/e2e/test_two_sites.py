@@ -178,14 +178,6 @@ def test_without_a_witness_the_other_site_takes_over_on_command(sites):
     assert_serves(b, "first", "without-a")
 
 
-@pytest.mark.parametrize("arguments, degrades", [
-    ("a b --mode semi_sync", True), ("a b --mode sync", True), ("a b", False),
-    ("a b c --mode semi_sync", False), ("--nodes a=h,b=g /objects", True)])
-def test_init_lets_two_stores_write_without_each_other(godwit, arguments, degrades):
-    godwit("init", *arguments.split())
-    assert ('"degrade"' in (godwit.home / "godwit.toml").read_text()) == degrades
-
-
 def test_a_witness_must_not_overlap_a_store(godwit):
     printed = godwit("init", "--json", "--nodes", "a=h,b=g",
                      "--witness", "s3://at-a/w/", "s3://at-{node}")
