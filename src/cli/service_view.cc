@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "cli/common/json_fields.h"
+#include "cli/common/layout.h"
 #include "cli/output.h"
 
 namespace godwit::cli {
@@ -45,17 +46,10 @@ std::string sync_text_of(const ServiceJson& owner) {
   return owner.contains("sync") ? text_of(owner["sync"], "text") : "";
 }
 
-/// Describes the last failover and how to fail back. Returns "" if there has been no failover.
+/// Describes the last failover. Returns "" if there has been no failover.
 std::string failover_text(const ServiceJson& group) {
   const std::string when = text_of(group, "last_failover");
-  if (when.empty()) return "";
-  const std::string configured = text_of(group, "configured_primary");
-  std::string text = "  last failover: " + when;
-  if (configured != text_of(group, "primary")) {
-    text += fmt::format("; `godwit switchover --back --group {}` moves the primary back to {}",
-                        text_of(group, "name"), configured);
-  }
-  return text + "\n";
+  return when.empty() ? "" : fmt::format("  last failover: {}\n", when);
 }
 
 /// Describes the last scrub of each store that has had one.
@@ -108,6 +102,53 @@ std::string distances_text(const ServiceJson& group) {
   if (regions.empty() || list_of(group, "nodes").size() < 2) return "";
   const char* const end = text_of(group, "primary").empty() ? "this node" : "the primary";
   return fmt::format("  round trip to {}: {}\n", end, fmt::join(regions, ", "));
+}
+
+bool has_primary(const ServiceJson& group) {
+  const std::string topology = text_of(group, "topology");
+  return topology != "multi_primary" && topology != "leaderless";
+}
+
+/// Formats the table of targets, without the columns that would add no information.
+std::string targets_table(const ServiceJson& group) {
+  std::vector<std::vector<std::string>> rows = {{has_primary(group) ? "TARGET" : "STORE", "REGION",
+                                                 "HEALTH", "STATE", "LAG", "QUEUE",
+                                                 "LAST COMPARED"}};
+  bool shows_region = false;
+  // Without a primary, stores are compared only on request, so there may be no comparison to show.
+  bool shows_comparison = has_primary(group);
+  for (const ServiceJson& target : targets_of(group)) {
+    rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
+                    target_state_of(target), lag_of(target), tasks_of(target),
+                    text_of(target, "compared")});
+    if (text_of(target, "region") != text_of(target, "name")) shows_region = true;
+    if (target.contains("last_comparison")) shows_comparison = true;
+  }
+  for (auto& row : rows) {
+    if (!shows_comparison) row.pop_back();
+    if (!shows_region) row.erase(row.begin() + 1);
+  }
+  return fitted_table(rows, 1);
+}
+
+/// Returns true if a problem of the group describes `target`, including any error in its note.
+bool is_described_by_problem(const ServiceJson& group, const ServiceJson& target) {
+  const std::string error = text_of(target, "last_error");
+  return std::ranges::any_of(list_of(group, "attention"), [&](const ServiceJson& problem) {
+    return text_of(problem, "target") == text_of(target, "name") &&
+           (text_of(problem, "message").contains(error) ||
+            !text_of(target, "note").contains(error));
+  });
+}
+
+/// Summarizes each target that the list of problems does not describe.
+std::string notes_text(const ServiceJson& group) {
+  std::string text;
+  for (const ServiceJson& target : targets_of(group)) {
+    if (is_described_by_problem(group, target)) continue;
+    text += fmt::format("  {}: {}\n", text_of(target, "name"), text_of(target, "note"));
+  }
+  return text.empty() ? "" : "\n" + text;
 }
 
 /// Describes how many keys the new primary is missing, and how many of them other stores have.
@@ -165,11 +206,9 @@ std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
 std::string group_view(const ServiceJson& group) {
   const std::string name = text_of(group, "name");
   if (!group.value("open", true)) return name + ": not open\n";
-  const std::string topology = text_of(group, "topology");
-  const bool has_no_primary = topology == "multi_primary" || topology == "leaderless";
   std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
-  if (has_no_primary) text = fmt::format("{}: {}\n", name, quorums_of(group));
+  if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += owners_text(group) + distances_text(group);
   text += failover_text(group) + node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
@@ -180,36 +219,24 @@ std::string group_view(const ServiceJson& group) {
         fmt::format("  external tools are writing {}; each is imported when it stops changing\n",
                     counted(written, "object"));
   }
-  std::vector<std::vector<std::string>> rows = {{has_no_primary ? "STORE" : "TARGET", "REGION",
-                                                 "HEALTH", "STATE", "LAG", "QUEUE", "LAST COMPARED",
-                                                 ""}};
-  for (const ServiceJson& target : targets_of(group)) {
-    rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
-                    target_state_of(target), lag_of(target), tasks_of(target),
-                    text_of(target, "compared"), text_of(target, "note")});
-  }
-  // Without a primary, stores are compared only on request, so there may be no comparison to show.
-  const auto was_compared = [](const ServiceJson& each) {
-    return each.contains("last_comparison");
-  };
-  if (has_no_primary && std::ranges::none_of(targets_of(group), was_compared)) {
-    constexpr std::ptrdiff_t kCompared = 6;
-    for (auto& row : rows) row.erase(row.begin() + kCompared);
-  }
-  return text + table(rows);
+  return text + targets_table(group) + notes_text(group);
 }
 
 StatusView status_view(const ServiceJson& groups) { return status_view(groups, group_view); }
 
 std::string lag_view(const ServiceJson& groups) {
-  std::vector<std::vector<std::string>> rows = {{"GROUP", "TARGET", "LAG", "QUEUE", ""}};
+  std::vector<std::vector<std::string>> rows = {{"GROUP", "TARGET", "LAG", "QUEUE"}};
+  std::string progress;
   for (const ServiceJson& group : groups) {
     for (const ServiceJson& target : targets_of(group)) {
-      rows.push_back({text_of(group, "name"), text_of(target, "name"), lag_of(target),
-                      tasks_of(target), sync_text_of(target)});
+      rows.push_back(
+          {text_of(group, "name"), text_of(target, "name"), lag_of(target), tasks_of(target)});
+      if (!target.contains("sync")) continue;
+      progress += fmt::format("\n  {}: {} is {}", text_of(group, "name"), text_of(target, "name"),
+                              sync_text_of(target));
     }
   }
-  return table(rows);
+  return fitted_table(rows, 2) + wrap_lines(progress);
 }
 
 std::string queue_view(const ServiceJson& groups) {
@@ -223,7 +250,7 @@ std::string queue_view(const ServiceJson& groups) {
       }
     }
   }
-  return table(rows);
+  return fitted_table(rows, 2);
 }
 
 bool is_lag_within(const ServiceJson& groups, Duration limit) {

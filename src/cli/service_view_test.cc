@@ -2,6 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <sstream>
+
+#include "base/utf8.h"
+#include "cli/common/layout.h"
+
 namespace godwit::cli {
 namespace {
 
@@ -40,10 +45,69 @@ TEST(StatusView, says_that_all_is_well_only_when_it_is) {
             "All is well.\n\n"
             "backups: primary sgp1 (healthy), epoch 3\n"
             "  TARGET  REGION  HEALTH   STATE   LAG  QUEUE  LAST COMPARED\n"
-            "  nyc3    r-1     healthy  active  0    0      2m 10s ago: no problems  "
-            "has every write made through godwit\n"
-            "  fra1    r-1     healthy  active  0    0      2m 10s ago: no problems  "
-            "has every write made through godwit\n");
+            "  nyc3    r-1     healthy  active  0    0      2m 10s ago: no problems\n"
+            "  fra1    r-1     healthy  active  0    0      2m 10s ago: no problems\n\n"
+            "  nyc3: has every write made through godwit\n"
+            "  fra1: has every write made through godwit\n");
+}
+
+TEST(StatusView, every_view_fits_100_columns) {
+  for (std::size_t length = 1; length < 130; length += 3) {
+    const std::string name(length, 'n');
+    std::string error = "cannot open " + name + " /";
+    for (std::size_t i = 0; i < length; ++i) error += "鳥";
+    ServiceJson store = target(name.c_str());
+    store.update({{"note", error}, {"sync", {{"text", error}}}, {"round_trip_ms", 200}});
+    ServiceJson groups = group({store, target("b")});
+    groups[0].update({{"name", name}, {"primary", name}});
+    groups[0]["attention"].push_back({{"message", error}, {"todo", error + ": godwit x " + name}});
+    for (int i = 0; i < 64; ++i) groups[0]["shards"].push_back({{"owner", name}});
+    for (int i = 0; i < 5; ++i) groups[0]["nodes"].push_back({{"store", name}});
+    std::istringstream lines(status_view(groups).text + lag_view(groups) + queue_view(groups) +
+                             unreachable_view(groups, group_view, WallTime(), error) +
+                             event_view({{"key", name}, {"message", error}}));
+    for (std::string line; std::getline(lines, line);) {
+      ASSERT_LE(line.size(), 100U) << line;
+      ASSERT_TRUE(is_utf8(line)) << line;
+    }
+  }
+}
+
+TEST(StatusView, commands_can_be_copied) {
+  const std::string name(60, 'n');
+  ServiceJson groups = group({});
+  groups[0]["attention"].push_back(
+      {{"message", name + " (run `godwit failover --yes`)"},
+       {"todo", "if lost: godwit targets replace " + name + " --group backups; or wait"}});
+  const std::string text = status_view(groups).text;
+  EXPECT_TRUE(text.contains(" (run\n           `godwit failover --yes`)\n")) << text;
+  EXPECT_TRUE(text.contains("do: if lost:\n               godwit targets replace " + name +
+                            " \\\n                 --group backups\n               or wait\n"))
+      << text;
+}
+
+TEST(StatusView, a_wide_table_continues_below) {
+  const std::string wide(60, 'w');
+  EXPECT_EQ(fitted_table({{"K", "A", "B", "C"}, {"k", "a", wide, wide}}, 1),
+            "  K  A  B\n  k  a  " + wide + "\n\n  K  C\n  k  " + wide + "\n");
+}
+
+TEST(StatusView, states_a_problem_of_several_groups_once) {
+  ServiceJson groups = group({});
+  groups[0]["attention"].push_back({{"message", "the certificate expired"}});
+  groups.push_back(ServiceJson(groups[0]));
+  groups[1]["name"] = "logs";
+  EXPECT_EQ(status_view(groups).attention,
+            std::vector<std::string>{"backups, logs: the certificate expired"});
+}
+
+TEST(StatusView, another_problem_does_not_hide_the_error_of_a_target) {
+  ServiceJson groups = group({target("b")});
+  groups[0]["targets"][0].update({{"last_error", "timeout"}, {"note", "last error: timeout"}});
+  groups[0]["attention"].push_back({{"target", "b"}, {"message", "differs"}});
+  EXPECT_TRUE(status_view(groups).text.contains("b: last error: timeout"));
+  groups[0]["attention"][0]["message"] = "lags: timeout";
+  EXPECT_FALSE(status_view(groups).text.contains("last error"));
 }
 
 TEST(StatusView, reports_external_writes_in_progress) {
@@ -99,8 +163,7 @@ TEST(StatusView, lists_problems_and_remedies_first) {
       << view.text;
   EXPECT_EQ(view.attention.size(), 3U);
   EXPECT_NE(view.text.find("12m"), std::string::npos) << view.text;
-  EXPECT_NE(view.text.find("no problems  is unreachable; 1234 writes pending\n"),
-            std::string::npos);
+  EXPECT_EQ(view.text.find("1234 writes"), view.text.rfind("1234 writes")) << view.text;
   EXPECT_TRUE(is_lag_within(groups, 723s));
   EXPECT_FALSE(is_lag_within(groups, 722s));
 }
@@ -122,17 +185,10 @@ TEST(QueueView, counts_dead_letters) {
             "  backups  nyc3    0      0       0        0         5             0\n");
 }
 
-TEST(StatusView, prints_last_failover_and_failback_command) {
+TEST(StatusView, prints_the_last_failover_without_repeating_the_remedy) {
   ServiceJson groups = group({target("nyc3")});
   groups[0]["last_failover"] = "2026-11-21T05:31:10.123Z";
   groups[0]["configured_primary"] = "nyc3";
-  const StatusView view = status_view(groups);
-  EXPECT_TRUE(view.attention.empty());
-  EXPECT_TRUE(view.text.contains(
-      "\n  last failover: 2026-11-21T05:31:10.123Z; `godwit switchover --back --group "
-      "backups` moves the primary back to nyc3\n"))
-      << view.text;
-  groups[0]["configured_primary"] = "sgp1";
   EXPECT_TRUE(status_view(groups).text.contains("last failover: 2026-11-21T05:31:10.123Z\n"));
 }
 
@@ -140,6 +196,8 @@ TEST(StatusView, problems_are_red_on_a_terminal) {
   EXPECT_EQ(colored("g: primary a (healthy)\n  b  unhealthy  active\n\nATTENTION  g: b\n"),
             "g: primary a (healthy)\n\x1b[1;31m  b  unhealthy  active\x1b[0m\n\n"
             "\x1b[1;31mATTENTION  g: b\x1b[0m\n");
+  EXPECT_EQ(colored("ATTENTION  a\n           b\n           do: c\n"),
+            "\x1b[1;31mATTENTION  a\x1b[0m\n\x1b[1;31m           b\x1b[0m\n           do: c\n");
   EXPECT_EQ(colored("All is well.\n"), "\x1b[32mAll is well.\x1b[0m\n");
 }
 
@@ -230,13 +288,13 @@ TEST(MoveView, counts_known_differences_as_at_risk) {
   EXPECT_NE(move_view(report, group).find("At risk: nothing."), std::string::npos);
 }
 
-TEST(EventView, is_one_line_for_any_key) {
+TEST(EventView, escapes_a_newline_in_a_key) {
   const std::string text = event_view({{"group", "g"},
                                        {"event", "write_failed"},
                                        {"at_ms", 1'700'000'000'000},
                                        {"target", "b"},
                                        {"key", "a\nb"}});
-  EXPECT_EQ(text.find('\n'), std::string::npos);
+  EXPECT_EQ(text.find('\n'), text.size() - 1);
   EXPECT_TRUE(text.starts_with("2023-11-14 22:13:20Z  g  write_failed  b  ")) << text;
 }
 

@@ -14,8 +14,8 @@ struct Starter {
   static constexpr const char* kAccessKey = "admin";
 
   std::vector<std::string> stores;  ///< URLs or paths; the first is the primary of a new group
-  std::string mode = {};  ///< empty: semi_sync, or async for a single store
-  std::string keep_versions;  ///< a duration; empty: older versions are not kept
+  std::string mode = {};            ///< empty: semi_sync, or async for a single store
+  std::string keep_versions;        ///< a duration; empty: older versions are not kept
   std::string s3_listen = S3Config().listen;
   std::string api_listen = ApiConfig().listen;
   std::string data_dir;      ///< if empty, see `place_stores`

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <optional>
 
 #include "base/duration.h"
@@ -106,7 +107,7 @@ std::optional<Attention> threshold_problem(const TargetStatus& target,
     // A faster link (the default advice) cannot speed up a comparison or an unconfirmed write.
     if (target.state == State::syncing || target.in_doubt > 0) {
       problem.todo = "wait a minute or two for a running comparison or for late writes; ";
-      problem.todo += "then run godwit status --queue " + config.name;
+      problem.todo += "then run: godwit status --queue " + config.name;
     }
     return problem;
   }
@@ -209,9 +210,9 @@ std::optional<Attention> moved_primary(const GroupStatus& status, const Replicat
       .kind = "primary_moved",
       .message = fmt::format("the primary is {}, but the configured primary is {}", status.primary,
                              configured),
-      .todo = fmt::format("godwit switchover --back --group {}, when {} has caught up; or change "
+      .todo = fmt::format("when {} has caught up: godwit switchover --back --group {}; or change "
                           "`primary` in the config, and reload",
-                          config.name, configured)};
+                          configured, config.name)};
 }
 
 /// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
@@ -242,8 +243,7 @@ std::vector<Attention> review_problems(const GroupStatus& status, const Replicat
   return problems;
 }
 
-/// Reports etcd members that fail while etcd as a whole works, damaged objects, and failing
-/// background work.
+/// Reports etcd members that fail while etcd as a whole works, and damaged objects.
 std::vector<Attention> latent_problems(const GroupStatus& status) {
   std::vector<Attention> problems;
   for (const EtcdMember& member : status.etcd_members) {
@@ -263,13 +263,35 @@ std::vector<Attention> latent_problems(const GroupStatus& status) {
          .todo = "check the store's disks, and who else writes to it; if no repair succeeds, write "
                  "the objects again (the log names them)"});
   }
+  return problems;
+}
+
+/// Reports failing background work, as one problem per error. Omits an error that a problem in
+/// `reported` already gives as the cause of an outage.
+std::vector<Attention> background_problems(const GroupStatus& status,
+                                           const std::vector<Attention>& reported) {
+  std::map<std::string, std::vector<BackgroundFailure>> by_error;
   for (const BackgroundFailure& failure : status.background_failures) {
-    const std::string place = failure.store.empty() ? "" : " at " + failure.store;
-    problems.push_back(
-        {.kind = "background",
-         .message = fmt::format("cannot {}{}, for {} now: {}", failure.work, place,
-                                time_between(failure.since, status.at), failure.error),
-         .todo = "fix this error; godwit keeps retrying"});
+    const auto has_same_cause = [&failure](const Attention& problem) {
+      const bool is_outage =
+          problem.kind == "primary_away" || problem.kind == "away" || problem.kind == "coordinator";
+      return is_outage && problem.message.contains(failure.error);
+    };
+    if (std::ranges::none_of(reported, has_same_cause)) by_error[failure.error].push_back(failure);
+  }
+  std::vector<Attention> problems;
+  for (const auto& [error, failures] : by_error) {
+    std::string message;
+    WallTime since = status.at;
+    for (const BackgroundFailure& failure : failures) {
+      const std::string place = failure.store.empty() ? "" : " at " + failure.store;
+      message += fmt::format("cannot {}{}, ", failure.work, place);
+      since = std::min(since, failure.since);
+    }
+    message += fmt::format("for {} now: {}", time_between(since, status.at), error);
+    problems.push_back({.kind = "background",
+                        .message = std::move(message),
+                        .todo = "fix this error; godwit keeps retrying"});
   }
   return problems;
 }
@@ -291,7 +313,7 @@ std::string remedy_for_refusal(const GroupStatus& status, const ReplicationConfi
                        store, group);
   }
   std::string remedy = fmt::format(
-      "free disk space or grant godwit write access; godwit doctor --drill {} tests the fix",
+      "free disk space or grant godwit write access; to test the fix: godwit doctor --drill {}",
       config.name);
   if (status.refusal->store.empty()) return remedy;
   return remedy + "; until then another store can take the writes: godwit switchover" + group;
@@ -361,8 +383,7 @@ std::string group_remedy(const std::string& kind, const GroupStatus& status,
         coordinator);
   }
   if (kind == "one_copy_written") {
-    return "restore or replace the targets; until one has caught up, no store can take over "
-           "automatically";
+    return "bring a target in sync; until then no store can take over automatically";
   }
   if (kind == "no_quorum") return "make the stores listed below available again";
   if (kind == "one_copy") return "godwit targets add STORE" + group;
@@ -385,7 +406,7 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
   if (kind == "warning")
     return "wait for the comparison or initial sync to finish; otherwise fix the reported error";
   if (kind == "full") {
-    return "free space on the store, or delete objects; with keep_versions, also run godwit prune "
+    return "free space on the store, or delete objects; with keep_versions, also run: godwit prune "
            "versions";
   }
   if (kind == "failed") {
@@ -426,6 +447,7 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     problems.push_back(*std::move(found));
   }
   std::ranges::move(latent_problems(status), std::back_inserter(problems));
+  std::ranges::move(background_problems(status, problems), std::back_inserter(problems));
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));
   return problems;
 }

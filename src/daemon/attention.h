@@ -18,6 +18,8 @@ namespace godwit::daemon {
 /// "removals_held", "primary_moved".
 /// For a target: "failed", "paused", "away", "full", "dead_letters", "differs", "extra", "lag",
 /// "queue", "warning", "joining", "behind", "leaving". For both: "syncing".
+/// A command in a remedy comes first or after ": ", and ends at "; ", so that the CLI can print it
+/// on its own line.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const ReplicationConfig& config,
                                                   const std::string& last_scan_error = {});

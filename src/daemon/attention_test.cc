@@ -148,6 +148,25 @@ TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
   EXPECT_EQ(attention_of(status, group_config()).size(), 1U);
 }
 
+TEST(Attention, states_the_cause_of_several_failures_once) {
+  using namespace std::chrono_literals;
+  const WallTime now(20'000h);
+  GroupStatus status{.at = now, .primary = "a", .primary_health = Health::healthy};
+  status.targets = {target("b")};
+  status.background_failures = {{"", "refresh keys", now - 2s, "refused"},
+                                {"b", "scrub", now - 2s, "slow"},
+                                {"", "refresh buckets", now - 5s, "refused"}};
+  const std::string unrelated = "background||cannot scrub at b, for 2.0s now: slow";
+  EXPECT_EQ(lines_of(status),
+            (std::vector<std::string>{
+                "background||cannot refresh keys, cannot refresh buckets, for 5.0s now: refused",
+                unrelated}));
+  status.primary_health = Health::unhealthy;
+  status.primary_error = "refused";
+  EXPECT_EQ(lines_of(status),
+            (std::vector<std::string>{"primary_away||primary a fails: refused", unrelated}));
+}
+
 TEST(Attention, reports_a_single_copy) {
   const GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   EXPECT_EQ(lines_of(status), (std::vector<std::string>{"one_copy||a has the only copy"}));

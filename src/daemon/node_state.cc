@@ -21,7 +21,7 @@ Attention certificate_problem(const CertificateExpiry& certificate, WallTime now
           .message = fmt::format("the certificate of {} {} at {}", certificate.setting,
                                  has_expired ? "expired" : "expires",
                                  format_time("%Y-%m-%d %H:%M UTC", certificate.expires)),
-          .todo = fmt::format("renew {}, then run godwit config reload", certificate.path)};
+          .todo = fmt::format("renew {}, then run: godwit config reload", certificate.path)};
 }
 
 Attention space_problem(const DiskUse& disk) {
@@ -55,8 +55,7 @@ void add_import_problems(const Imports& imports, std::vector<Attention>& problem
       {.kind = "not_imported",
        .message = "not everything was imported from the S3 service for " +
                   bucket_names(imports.incomplete),
-       .todo =
-           "read the details in godwit bucket list; then godwit bucket import BUCKET --accept"});
+       .todo = "read the details: godwit bucket list; then: godwit bucket import BUCKET --accept"});
 }
 
 }  // namespace

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support.commands import unwrapped
 from support.daemon import GROUP
 from support.fake_s3 import CREDENTIALS, FakeS3, hold_until, refuse
 from support.regions import Regions
@@ -25,7 +26,7 @@ def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon):
         daemon.put("k", b"1")
         daemon.put("k", b"2")
         eventually(lambda: "background" in attention_kinds(daemon.status()))
-        assert "cannot expire older versions at a" in daemon.cli("status", expect=1).stdout
+        assert "cannot expire older versions at a" in unwrapped(daemon.cli("status", expect=1).stdout)
         assert "cannot expire older versions" in daemon.log()
         assert b'godwit_background_failing{group="g"} 1' in daemon.request("GET", "/metrics")[1]
         s3.rules.clear()

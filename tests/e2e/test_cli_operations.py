@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from support.commands import unwrapped
 from support.daemon import SLOW_PRIMARY_TOLERANCE, break_store, make_certificate, write_private
 from support.wait import eventually
 
@@ -156,9 +157,24 @@ def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     assert "failover: a -> c done" in cli("failover", "c", "--yes").stdout
     assert daemon.status()["primary"] == "c"
     daemon.wait_settled()
-    assert re.search(
-        r"\n  last failover: 20\S+Z; `godwit switchover --back --group g` moves the primary back to a\n",
-        cli("status", expect=1).stdout)
+    status = cli("status", expect=1).stdout
+    assert re.search(r"\n  last failover: 20\S+Z\n", status)
+    assert status.count("godwit switchover --back --group g") == 1
+
+
+def test_status_fits_100_columns_and_states_a_lost_target_once(daemon, tmp_path):
+    lost = "a-target-with-a-name-that-is-too-long-for-a-command-on-one-line"
+    stores = {name: f"file://{tmp_path}/{name}" for name in ("a", lost)}
+    cli = daemon.configure(stores=stores).start().wait_settled().cli
+    break_store(tmp_path / lost)
+    daemon.put("k")
+    eventually(lambda: daemon.status()["targets"][0]["health"] == "unhealthy")
+    status = cli("status", expect=1).stdout
+    assert unwrapped(status).count("fails: ") == 1
+    views = status + "".join(cli("status", view).stdout for view in ("--lag", "--queue", "--events"))
+    assert max(map(len, views.splitlines())) <= 100
+    command = re.search(r"(?m)^ +godwit (.*\\\n)*.*", status)[0]
+    assert command.replace("\\\n", "").split() == ["godwit", "targets", "replace", lost, "--group", "g"]
 
 
 def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):

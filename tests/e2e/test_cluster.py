@@ -15,6 +15,7 @@ import botocore.config
 import pytest
 
 from support import etcd
+from support.commands import unwrapped
 from support.daemon import NO_SPURIOUS_FAILOVER, block_key
 from support.gateway import KEY_SECTION
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -305,7 +306,7 @@ def test_the_first_primary_is_retired_while_the_primary_settings_differ(cluster)
     assert "godwit switchover nyc3" in cluster.cli("fra1", "config", "reload", expect=3)
     cluster["fra1"].kill()
     cluster.launch("fra1", until="/healthz")  # A node that its peers refuse is not ready.
-    eventually(lambda: "primary is 'nyc3' here" in cluster.cli("fra1", "status", expect=1))
+    eventually(lambda: "primary is 'nyc3' here" in unwrapped(cluster.cli("fra1", "status", expect=1)))
 
     cluster.cli("sgp1", "switchover", "nyc3", "--yes")
     cluster.primary = "nyc3"
@@ -362,7 +363,7 @@ def test_every_admin_command_works_through_a_target(cluster):
         cli("targets", "resume", "fra1")
         eventually(lambda: all(cluster.targets(name)["fra1"]["state"] == "active" for name in REGIONS))
     cluster.wait_for(REGIONS)
-    assert "its daemon" not in cli("status", expect=(0, 1))
+    assert "its daemon" not in unwrapped(cli("status", expect=(0, 1)))
 
     cluster.switch_to("fra1")
     cluster.switch_to("sgp1")

@@ -14,6 +14,7 @@ import uuid
 
 import pytest
 
+from support.commands import unwrapped
 from support.daemon import GROUP
 from support.small_disk import fill_disk
 from support.wait import eventually
@@ -200,7 +201,7 @@ def test_a_new_disk_at_the_same_path_is_filled_but_its_bare_mount_point_is_not(
     subprocess.run(["umount", "-l", disk], check=True)
     try:
         try_put(daemon, "after")
-        eventually(lambda: "points to another" in daemon.godwit("status", expect=None).stdout)
+        eventually(lambda: "points to another" in unwrapped(daemon.godwit("status", expect=None).stdout))
         assert not any(disk.iterdir())
     finally:
         subprocess.run(["mount", "--bind", spare, disk], check=True)

@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from support.commands import unwrapped
 from support.daemon import GROUP
 from support.ports import reserve_port
 from support.postgres import Servers
@@ -67,7 +68,7 @@ def test_acknowledged_writes_survive_crashes_of_the_daemon_and_the_database(daem
     with WriteLoad(daemon) as load:
         load.wait_for_writes()
         server.stop(signal.SIGQUIT)
-        eventually(lambda: "catalog" in daemon.cli("status", expect=1).stdout)
+        eventually(lambda: "catalog" in unwrapped(daemon.cli("status", expect=1).stdout))
         server.start()
         load.wait_for_writes()
         daemon.kill()
@@ -103,7 +104,7 @@ def test_a_database_that_lost_commits_is_refused_and_rebuilt_after_a_restart(dae
             daemon.put(key, b"new")
         servers["a"].kill()
         assert daemon.request("PUT", f"{GROUP}/objects/refused?timeout=2s", b"x")[0] >= 500
-        eventually(lambda: "has lost commits" in daemon.cli("status", expect=1).stdout)
+        eventually(lambda: "has lost commits" in unwrapped(daemon.cli("status", expect=1).stdout))
         daemon.kill()
         assert REPLACED in daemon.start().log()
         eventually(lambda: daemon.request("PUT", f"{GROUP}/objects/later", b"new")[0] == 200)
@@ -178,4 +179,4 @@ def test_status_promises_no_failover_without_the_database_of_the_primary(daemon,
     configure(daemon, url_of(server), stores="a").start().put("key")
     server.stop()
     with WriteLoad(daemon, threads=1, query="?timeout=1s"):
-        eventually(lambda: "cannot fail over" in daemon.cli("status", expect=1).stdout)
+        eventually(lambda: "cannot fail over" in unwrapped(daemon.cli("status", expect=1).stdout))

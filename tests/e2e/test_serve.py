@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from support.commands import assert_error, read_tree, summary, write_file
+from support.commands import assert_error, read_tree, summary, unwrapped, write_file
 from support.ports import reserve_port
 from support.serving import client_for, serving, wait_until_well
 from support.wait import eventually
@@ -150,7 +150,7 @@ def test_an_unmounted_disk_is_not_taken_for_a_new_store(godwit, ports):
     (godwit.home / "disk2").mkdir()
     with serving(godwit, "disk2/objects", "disk1/objects", *ports) as access:
         status = ("status", "--config", access["config"])
-        eventually(lambda: "is missing or points to" in godwit(*status, expect=None).stdout)
+        eventually(lambda: "is missing or points to" in unwrapped(godwit(*status, expect=None).stdout))
     assert not any((godwit.home / "disk2").iterdir())
 
 

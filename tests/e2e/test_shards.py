@@ -9,6 +9,7 @@ import botocore.exceptions
 import pytest
 
 from support import relay
+from support.commands import unwrapped
 from support.daemon import GROUP
 from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
 from support.minio import Minio
@@ -278,7 +279,7 @@ class TestSeveralNodes:
         group = make_group(nodes=1, shards=1, others=()).start()
         buckets, (node,) = group.create_buckets(), group.fra
         group.etcd.kill()
-        eventually(lambda: "check etcd" in node.run("status", expect=1))
+        eventually(lambda: "check etcd" in unwrapped(node.run("status", expect=1)))
         assert node.request("GET", "/readyz")[0] == 503
         group.etcd.start()
         write_everywhere(node.s3(), b"1", buckets)

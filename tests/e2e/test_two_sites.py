@@ -5,6 +5,7 @@ import secrets
 
 import pytest
 
+from support.commands import unwrapped
 from support.wait import eventually
 
 MAIN = "/api/v1/groups/main"
@@ -43,7 +44,7 @@ def start(*sites):
 
 
 def cli(site, *arguments, **options):
-    return site.godwit(*arguments, "--node", site.name, **options).stdout
+    return unwrapped(site.godwit(*arguments, "--node", site.name, **options).stdout)
 
 
 def write(site, key):

@@ -1,5 +1,6 @@
 """Helpers for tests that run godwit commands with the `godwit` fixture."""
 import json
+import re
 import shutil
 import subprocess
 
@@ -12,6 +13,11 @@ def summary(godwit, *arguments, **options):
     """Runs a command with --json and returns the last line of its output, parsed."""
     __tracebackhide__ = True
     return json.loads(godwit("--json", *arguments, **options).stdout.splitlines()[-1])
+
+
+def unwrapped(output):
+    """Joins the lines of each problem and its remedy in the output of `godwit status`."""
+    return re.sub(r"( \\)?\n {11,}", " ", output)
 
 
 def assert_error(done, *phrases):

@@ -2,6 +2,7 @@
 import json
 import re
 
+from support.commands import unwrapped
 from support.daemon import CONNECTION_ERRORS
 from support.ports import reserve_port
 from support.wait import eventually
@@ -118,7 +119,7 @@ class Regions:
     def cli(self, region, *arguments):
         """Runs a command with a region's config. Returns all its output, whatever the exit code."""
         done = self[region].godwit(*arguments, "-c", self[region].config_path, expect=None)
-        return done.stdout + done.stderr
+        return unwrapped(done.stdout) + done.stderr
 
     def wait_healthy(self):
         """Waits until all daemons agree on a healthy primary and all targets have caught up."""

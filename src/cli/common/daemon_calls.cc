@@ -5,6 +5,7 @@
 
 #include "cli/common/command.h"
 #include "cli/common/json_fields.h"
+#include "cli/common/layout.h"
 
 namespace godwit::cli {
 namespace {
@@ -18,9 +19,9 @@ constexpr Duration kRequestTimeout = std::chrono::seconds(5);
 /// Reports that the daemon is unreachable and waits until it responds again.
 Task<void> wait_for_daemon(Invocation& session, ApiClient client, std::string probe_path,
                            std::string cause) {
-  const std::string since = format_time(session.world().wall_now());
-  const ServiceJson line{{"no_answer_since", since}, {"error", cause}};
-  print_result(session, line, fmt::format("NO ANSWER  since {}: {}\n", since, cause));
+  const WallTime since = session.world().wall_now();
+  const ServiceJson line{{"no_answer_since", format_time(since)}, {"error", cause}};
+  print_result(session, line, no_answer_view(since, cause));
   client.set_timeout(kRequestTimeout);
   for (;;) {
     GODWIT_CO_CHECK(co_await session.context().sleep(kRetry));
@@ -113,14 +114,14 @@ Task<int> show_readiness(Invocation& session, ApiClient& client) {
   const Result<ServiceJson> response = co_await client.get("/readyz");
   const ServiceJson line{{"ready", response.has_value()}};
   print_result(session, line,
-               response ? "ready\n" : fmt::format("not ready: {}\n", response.error().to_string()));
+               response ? "ready\n" : wrap_lines("not ready: " + response.error().to_string()));
   co_return response ? kDone : kDifferences;
 }
 
 void print_event(Invocation& session, const std::string& data) {
   const ServiceJson event = ServiceJson::parse(data, nullptr, false);
   const bool plain = wants_json(session) || !event.is_object();
-  print(session, (plain ? data : event_view(event)) + "\n");
+  print(session, plain ? data + "\n" : event_view(event));
 }
 
 Task<int> follow_events(Invocation& session, ApiClient& client, EventSource source) {

@@ -1,28 +1,62 @@
 #include "cli/common/status_view.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <algorithm>
 #include <ranges>
 
 #include "cli/common/json_fields.h"
+#include "cli/common/layout.h"
 
 namespace godwit::cli {
 namespace {
 
-/// Adds a subject's problems, each followed by its remedy.
-void add_attention(const ServiceJson& subject, StatusView& view) {
-  for (const ServiceJson& each : list_of(subject, "attention")) {
-    const std::string target = text_of(each, "target");
-    std::string line = fmt::format("{}: {}{}", text_of(subject, "name"),
-                                   target.empty() ? "" : target + " ", text_of(each, "message"));
-    const std::string todo = text_of(each, "todo");
-    if (!todo.empty()) line += "\n           do: " + todo;
-    view.attention.push_back(std::move(line));
+constexpr std::string_view kProblemIndent = "           ";
+constexpr std::string_view kRemedyLabel = "           do: ";
+
+struct ListedProblem {
+  std::vector<std::string> subjects;
+  std::string message;
+  std::string remedy;
+};
+
+/// Returns each problem once, even if several subjects report it, as with a node's certificate.
+std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
+  std::vector<ListedProblem> problems;
+  for (const ServiceJson& subject : subjects) {
+    for (const ServiceJson& each : list_of(subject, "attention")) {
+      const std::string target = text_of(each, "target");
+      const std::string message = (target.empty() ? "" : target + " ") + text_of(each, "message");
+      const std::string remedy = text_of(each, "todo");
+      auto found = std::ranges::find_if(problems, [&](const ListedProblem& problem) {
+        return problem.message == message && problem.remedy == remedy;
+      });
+      if (found == problems.end()) found = problems.insert(found, {{}, message, remedy});
+      found->subjects.push_back(text_of(subject, "name"));
+    }
   }
+  return problems;
+}
+
+/// Formats a remedy with each command on its own line. A command begins the remedy or follows a
+/// colon, and extends to the next semicolon.
+std::string remedy_text(std::string_view remedy) {
+  const std::size_t indent = kRemedyLabel.size();
+  std::string text;
+  while (!remedy.empty()) {
+    const bool is_command = remedy.starts_with("godwit ");
+    const std::size_t end = std::min(remedy.find(is_command ? "; " : ": godwit "), remedy.size());
+    const std::string line = fmt::format("{:{}}{}", text.empty() ? kRemedyLabel : "", indent,
+                                         remedy.substr(0, is_command ? end : end + 1));
+    text += is_command ? wrap_command(line, indent + 2) : wrap_line(line, indent);
+    remedy.remove_prefix(std::min(end + 2, remedy.size()));
+  }
+  return text;
 }
 
 std::string details_of(const ServiceJson& subjects, Describe describe) {
   std::string text;
-  for (const ServiceJson& subject : subjects) text += "\n" + describe(subject);
+  for (const ServiceJson& subject : subjects) text += "\n" + wrap_lines(describe(subject));
   return text;
 }
 
@@ -30,25 +64,36 @@ std::string details_of(const ServiceJson& subjects, Describe describe) {
 
 StatusView status_view(const ServiceJson& subjects, Describe describe) {
   StatusView view;
-  for (const ServiceJson& subject : subjects) add_attention(subject, view);
-  for (const std::string& each : view.attention) view.text += fmt::format("ATTENTION  {}\n", each);
+  for (const ListedProblem& problem : distinct_problems(subjects)) {
+    view.attention.push_back(
+        fmt::format("{}: {}", fmt::join(problem.subjects, ", "), problem.message));
+    view.text += wrap_line("ATTENTION  " + view.attention.back(), kProblemIndent.size());
+    view.text += remedy_text(problem.remedy);
+  }
   if (view.attention.empty()) view.text = "All is well.\n";
   view.text += details_of(subjects, describe);
   return view;
 }
 
+std::string no_answer_view(WallTime since, const std::string& error) {
+  return wrap_line(fmt::format("NO ANSWER  since {}: {}", format_time(since), escape_key(error)),
+                   kProblemIndent.size());
+}
+
 std::string unreachable_view(const ServiceJson& subjects, Describe describe, WallTime since,
                              const std::string& error) {
-  return fmt::format("NO ANSWER  since {}: {}\n           The last known status follows.\n{}",
-                     format_time(since), error, details_of(subjects, describe));
+  return fmt::format("{}{}The last known status follows.\n{}", no_answer_view(since, error),
+                     kProblemIndent, details_of(subjects, describe));
 }
 
 std::string colored(std::string_view status) {
   std::string text;
+  bool is_bad = false;
   for (const auto each : std::views::split(status, '\n')) {
     const std::string_view line(each.begin(), each.end());
-    const bool is_bad = line.starts_with("ATTENTION") || line.starts_with("NO ANSWER") ||
-                        line.contains("unhealthy");
+    const bool continues = line.starts_with(kProblemIndent) && !line.starts_with(kRemedyLabel);
+    is_bad = (is_bad && continues) || line.starts_with("ATTENTION") ||
+             line.starts_with("NO ANSWER") || line.contains("unhealthy");
     std::string_view color = is_bad ? "\x1b[1;31m" : "";
     if (line.starts_with("All is well")) color = "\x1b[32m";
     text += fmt::format("{}{}{}\n", color, line, color.empty() ? "" : "\x1b[0m");
@@ -64,7 +109,7 @@ std::string event_view(const ServiceJson& event) {
     const std::string part = text_of(event, name);
     if (!part.empty()) text += "  " + part;
   }
-  return text;
+  return wrap_lines(text);
 }
 
 }  // namespace godwit::cli

@@ -5,7 +5,7 @@
 
 #include "cli/common/format.h"
 
-// Formats a daemon's status and events as text.
+// Formats a daemon's status and events as lines of at most `kLineWidth` columns.
 namespace godwit::cli {
 
 struct StatusView {
@@ -18,7 +18,9 @@ using Describe = std::string (*)(const ServiceJson& subject);
 
 /// Formats the problems of all `subjects` and their remedies (or "All is well"), then the details.
 [[nodiscard]] StatusView status_view(const ServiceJson& subjects, Describe describe);
-/// Formats the error for an unreachable daemon, followed by the last known details.
+/// Formats the error for an unreachable daemon.
+[[nodiscard]] std::string no_answer_view(WallTime since, const std::string& error);
+/// Formats `no_answer_view`, followed by the last known details.
 [[nodiscard]] std::string unreachable_view(const ServiceJson& subjects, Describe describe,
                                            WallTime since, const std::string& error);
 /// Adds terminal colours to a status text: red for problems, green for "All is well".

@@ -201,7 +201,7 @@ Json merge_status(const std::string& name, std::vector<ShardStatus> shards) {
     add_attention(
         status, "shards_split",
         fmt::format("the shards have different primaries: {}", fmt::join(primaries, ", ")),
-        "run godwit switchover STORE");
+        "godwit switchover STORE");
   }
   return status;
 }
