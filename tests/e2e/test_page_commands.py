@@ -15,9 +15,9 @@ from support.wait import eventually
 
 @pytest.mark.quick
 def test_the_commands_of_the_readme_work(godwit):
-    *scripts, serve, release = all_commands_of("README.md")
-    # test_demos.py runs the demo. The other two scripts are the stages `quick` and `release`.
-    assert [*scripts, release] == ["scripts/demo", "scripts/test", "scripts/release"]
+    *scripts, serve = all_commands_of("README.md")
+    # test_demos.py runs the demo. The other script is the stage `quick`.
+    assert scripts == ["scripts/demo", "scripts/test"]
     program, command, *arguments = shlex.split(serve.replace("~", str(godwit.home)))
     assert (program, command) == ("build/quick/godwit", "serve")
     with serving(godwit, *arguments, *listen_options()) as access:
