@@ -113,6 +113,7 @@ struct TargetBacklog {
   std::string target;
   std::uint64_t tasks = 0;
   std::uint64_t dead_letters = 0;
+  std::string cause = {};  ///< why the target accepts no copies, if known
 };
 
 /// The work outstanding when a store was closed. The work is durable and resumes at the next open.
@@ -121,6 +122,9 @@ struct CloseReport {
   std::uint64_t in_doubt = 0;           ///< writes that a store may or may not have applied
   std::vector<TargetBacklog> backlogs;  ///< only targets that have a backlog
 };
+
+/// Describes the outstanding work and its causes in one line.
+[[nodiscard]] std::string to_string(const CloseReport& report);
 
 /// A replicated object store: either a primary with targets that receive all its writes, or several
 /// stores that all accept writes (see Topology).
@@ -172,16 +176,24 @@ class ReplicatedStore {
       const ReplicationConfig& config);
 
   ReplicatedStore(ReplicatedStore&&) = delete;
-  /// Closes the store without draining, and waits for a running event handler.
+  /// Calls `close` without a limit if the store is open, and waits for a running event handler.
+  /// Errors and outstanding work go to the config's `log`, or to stderr if there is none.
   /// REQUIRES: not called on the engine thread or from an event handler.
   ~ReplicatedStore();
 
-  /// Rejects new calls, then waits up to `drain_for` until in-flight calls have finished and every
-  /// reachable, unpaused target has caught up. Cancels the remaining work and releases the stores
-  /// and the data_dir. The report lists unreplicated writes, which resume at the next open.
+  /// Rejects new calls, finishes the pending copies, including those of earlier runs, and releases
+  /// the stores and the data_dir. Outstanding work is returned, logged as a warning, and resumed at
+  /// the next open.
+  ///
+  /// Waits for each target while that target receives data. Gives up on a target that is paused,
+  /// unhealthy or full, or has made no progress for its `sync_timeout` (30 s in a group without a
+  /// primary; at least 10 minutes for a server-side copy). Attempts that keep failing are no
+  /// progress. Calls in flight are cancelled once no target is awaited and none has made progress
+  /// for 10 s. `limit` and `stop` end the wait early.
   /// Errors: precondition_failed if already closed; a catalog error, after which the next open may
   /// repeat some work. The store is closed in either case.
-  [[nodiscard]] Result<CloseReport> close(Duration drain_for = {});
+  [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit = {},
+                                          const std::stop_token& stop = {});
 
   // Blocking object operations.
 

@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any, Literal
 
+from ._closing import CloseReport
 from .errors import GodwitError, InvalidArgumentError, NetworkError, NotFoundError, TimedOutError
 from .stores import Item, Store, get_store, register_store
 from .stores.replication import (
@@ -32,6 +33,7 @@ __version__ = "0.1.0"
 
 # `open` is omitted so that `from godwit import *` does not shadow the built-in.
 __all__ = [
+    "CloseReport",
     "GodwitError",
     "InvalidArgumentError",
     "Item",

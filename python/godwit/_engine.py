@@ -98,6 +98,12 @@ def answered(start: Callable[[Callable[[Any, Any], None]], None]) -> asyncio.Fut
     return answer
 
 
+async def in_background(call: Callable[[], T]) -> T:
+    """Returns the result of `call`, which runs on a thread that does not delay the program's exit."""
+    result: T = await answered(partial(_begin, call))
+    return result
+
+
 class Lazy(Generic[T]):
     """A native object that is opened on first use, and reopened on first use after `close`.
 
@@ -121,8 +127,7 @@ class Lazy(Generic[T]):
         if self.opened is not None:
             return self.opened
         with self._leaving():
-            opened: T = await answered(partial(_begin, self._now))
-            return opened
+            return await in_background(self._now)
 
     def __call__(self) -> T:
         if self.opened is not None:

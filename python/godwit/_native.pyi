@@ -223,7 +223,9 @@ class ReplicatedStore:
     def events(self) -> builtins.list[str]: ...  # Event
     def on_event(self, handler: Callable[[str], None]) -> int: ...  # runs on a dedicated thread
     def remove_handler(self, handler: int) -> None: ...
-    def close(self, drain_for: float = 0) -> None: ...  # idempotent
+    # Returns the fields of godwit.CloseReport. Idempotent; only the first call raises an error.
+    def close(self, drain_for: float | None = None) -> dict[str, Any]: ...
+    def stop_waiting(self) -> None: ...  # ends the wait of a running or later close()
 
 class Job:
     """Tracks the replication of one object to all targets."""

@@ -211,6 +211,15 @@ py::dict to_dict(const MoveReport& report) {
   return dict;
 }
 
+py::dict to_dict(const CloseReport& report) {
+  const py::dict backlogs;
+  for (const TargetBacklog& backlog : report.backlogs) {
+    backlogs[py::str(backlog.target)] = std::max(backlog.tasks, backlog.dead_letters);
+  }
+  return py::dict(py::arg("drained") = report.drained, py::arg("backlogs") = backlogs,
+                  py::arg("in_doubt") = report.in_doubt, py::arg("message") = to_string(report));
+}
+
 py::dict to_dict(const SyncReport& report) {
   py::dict dict;
   dict["items_synced"] = report.items_synced;

@@ -65,6 +65,7 @@ class CallsPython {
 [[nodiscard]] py::dict to_dict(const RestoreReport& report);
 [[nodiscard]] py::dict to_dict(const MoveReport& report);
 [[nodiscard]] py::dict to_dict(const SyncReport& report);
+[[nodiscard]] py::dict to_dict(const CloseReport& report);
 
 // Parse the specs declared in _native.pyi. An unknown field or a wrong type raises
 // InvalidArgumentError.

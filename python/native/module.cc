@@ -7,11 +7,13 @@
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
+#include <future>
 #include <limits>
 #include <memory>
 #include <optional>
 #include <set>
 #include <span>
+#include <stop_token>
 #include <thread>
 #include <utility>
 
@@ -275,7 +277,12 @@ class NativeReplicatedStore {
   /// Python after shutdown.
   static void close_all() {
     for (NativeReplicatedStore* store : std::set(open_stores())) {
-      if (store->process_.is_here()) quietly([store] { store->close(0); });
+      if (!open_stores().contains(store) || !store->process_.is_here()) continue;
+      try {
+        store->close(std::nullopt);
+      } catch (py::error_already_set& thrown) {
+        thrown.discard_as_unraisable("closing a godwit store at exit");
+      }
     }
     InFlightCall::refuse();
     // Long calls are still running on other threads, so static destructors must not run.
@@ -511,14 +518,48 @@ class NativeReplicatedStore {
     const py::gil_scoped_release released;
     store.remove_handler(handler);
   }
-  void close(double drain_for) {
+  py::dict close(std::optional<double> drain_for) {
     process_.check();
-    const Duration patience = to_duration(drain_for);
-    if (std::exchange(is_closed_, true)) return;
-    without_gil([&] { return store_->close(patience); });
+    const std::optional<Duration> limit = drain_for.transform(to_duration);
+    const bool is_first = !closing_.valid();
+    if (is_first) {
+      // Another thread closes the store, so that this thread can see Ctrl-C. The store's own
+      // threads close it directly, because the store must recognise them to avoid a deadlock.
+      const auto launch = CallsPython::is_here() ? std::launch::deferred : std::launch::async;
+      closing_ =
+          std::async(launch, [this, limit] { return store_->close(limit, stop_.get_token()); });
+    } else if (CallsPython::is_here()) {
+      return {};  // the running close may be waiting for this thread
+    }
+    Result<CloseReport> left = wait_until_closed();
+    return is_first || left ? to_dict(value_of(std::move(left))) : py::dict();
+  }
+  void stop_waiting() {
+    if (process_.is_here()) stop_.request_stop();
   }
 
  private:
+  /// Waits for `closing_`. Ctrl-C ends the wait for copies, and is raised once the store is closed.
+  Result<CloseReport> wait_until_closed() {
+    const auto closing = closing_;
+    if (closing.wait_for(Duration::zero()) == std::future_status::ready) return closing.get();
+    const InFlightCall call;
+    const auto has_ended = [&closing] {
+      const py::gil_scoped_release released;
+      const std::chrono::microseconds interval(kSignalPollInterval);
+      if (closing.wait_for(interval) == std::future_status::timeout) return false;
+      closing.wait();  // runs a deferred close
+      return true;
+    };
+    std::optional<py::error_already_set> interrupt;
+    while (!has_ended()) {
+      if (interrupt || PyErr_CheckSignals() == 0) continue;
+      interrupt.emplace();
+      stop_waiting();
+    }
+    if (interrupt) throw py::error_already_set(*interrupt);
+    return closing.get();
+  }
   void leave_to_another_thread() {
     auto call = std::make_shared<InFlightCall>();
     std::thread([call, answers = std::move(answers_), store = std::move(store_)]() mutable {
@@ -615,7 +656,8 @@ class NativeReplicatedStore {
   }
 
   OneProcess process_;
-  bool is_closed_ = false;  ///< guarded by the GIL
+  std::stop_source stop_;                            ///< ends the wait of `closing_`
+  std::shared_future<Result<CloseReport>> closing_;  ///< guarded by the GIL
   std::unique_ptr<CallbackQueue> answers_ =
       std::make_unique<CallbackQueue>();  ///< outlives the store
   std::unique_ptr<ReplicatedStore> store_;
@@ -685,7 +727,8 @@ PYBIND11_MODULE(_native, module) {
       .def("events", &Group::events)
       .def("on_event", &Group::on_event, "handler"_a)
       .def("remove_handler", &Group::remove_handler, "handler"_a)
-      .def("close", &Group::close, "drain_for"_a = 0.0);
+      .def("stop_waiting", &Group::stop_waiting)
+      .def("close", &Group::close, "drain_for"_a = py::none());
 
   py::module_::import("atexit").attr("register")(py::cpp_function(&Group::close_all));
 }

@@ -37,7 +37,7 @@ def make_manager(primary, secondary):
 
     yield make
     for each in managers:
-        asyncio.run(each.stop())
+        asyncio.run(each.stop(0))
 
 
 @pytest.fixture
@@ -129,11 +129,12 @@ async def test_queue_survives_a_restart(manager, primary, nyc3):
     with pytest.raises(TimedOutError):
         await status.wait(timeout=0.2)
     assert manager.get_replication_status()["queue_size"] == 1
-    await manager.stop()
+    with pytest.raises(NetworkError, match="'nyc3' lacks 1 write"):
+        await manager.stop()
     assert not manager.get_replication_status()["running"]
     nyc3.link.heal()
     await manager.start()
-    await manager.stop(drain_seconds=DEFAULT_TIMEOUT)
+    await manager.stop()
     assert nyc3.backups() == {"one": b"1"}
 
 
@@ -293,7 +294,7 @@ async def test_failover_and_failback(manager, primary, secondary, sgp1, nyc3):
 
 async def test_missing_bucket_is_not_retried_until_a_timeout(home, cleanup, sgp1):
     store = godwit.open("s3://no-such-bucket?region=sgp1", {"copy": f"{home}/copy"})
-    cleanup.callback(store.close)
+    cleanup.callback(store.close, 0)
     with pytest.raises(NotFoundError, match="NoSuchBucket"):
         await store.save_async({"id": "x"})
 
@@ -306,4 +307,4 @@ async def test_unreachable_primary_raises_network_error(home):
     assert not manager.get_replication_status()["running"]
     with pytest.raises(NetworkError):
         await manager.replicate_backup(BackupMetadata("key"))
-    await manager.stop()
+    await manager.stop(0)

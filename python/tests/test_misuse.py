@@ -16,7 +16,7 @@ from godwit.stores.replication import (
     ReplicationConfig,
     ReplicationMode,
 )
-from helpers import FOREVER, CustomStore, run_python
+from helpers import CustomStore, run_python
 from support.wait import eventually
 
 
@@ -89,7 +89,7 @@ def test_close_does_not_wait_for_an_unreachable_target(home, open_store, directo
     os.rename(f"{home}/copy", f"{home}/unplugged")
     store = open_store(directory("copy"))
     store.save({"id": "y"})
-    store.close(drain_for=FOREVER)
+    assert store.close().backlogs == {"t0": 1}
 
 
 def test_sync_write_reports_the_error_of_the_target(open_store):

@@ -16,7 +16,6 @@ import pytest
 from godwit import GodwitError, InvalidArgumentError
 from godwit.multi_primary import MultiMasterDB
 from godwit.stores import get_store
-from helpers import FOREVER
 from support.wait import eventually
 
 # Code from a third-party guide, unchanged except for indentation and the missing import.
@@ -360,7 +359,7 @@ def test_close_does_not_wait_for_an_unreachable_node(home, open_db):
     os.rename(f"{home}/fra1", f"{home}/unplugged")
     db = open_db()
     db.write("k", 2)
-    db.close(drain_for=FOREVER)
+    assert db.close().backlogs["fra1"] == 1
 
 
 def test_closed_database_reopens_on_the_next_call(open_db):

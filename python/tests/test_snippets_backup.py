@@ -297,7 +297,7 @@ def guide(home, sgp1, nyc3, monkeypatch):
         },
     )
     yield guide
-    asyncio.run(guide.manager.stop())
+    asyncio.run(guide.manager.stop(0))
 
 
 async def test_all_snippets_run_in_order(guide, caplog):

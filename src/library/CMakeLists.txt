@@ -1,12 +1,12 @@
 godwit_add_library(library
-  SOURCES object_store.cc pipe.cc replicated_store.cc replication_manager.cc
+  SOURCES drain.cc object_store.cc pipe.cc replicated_store.cc replication_manager.cc
   DEPS base world kv http store store_schemes store_layers transfer repair node
   TESTS bad_input_test.cc clock_test.cc coded_group_test.cc item_objects_test.cc mishaps_test.cc
         multi_primary_test.cc nodes_test.cc replicated_store_test.cc replication_manager_test.cc)
 
 # These tests mostly wait for fsync, so CTest runs them as several entries in parallel.
 if(GODWIT_TESTS)
-  set(long StoreTest.a_thousand_saves_at_once_are_all_kept)
+  set(long StoreTest.a_thousand_saves_at_once_are_all_kept:StoreTest.close_waits_beyond_*)
   set(manager ManagerTest.*:Mishaps.*)
   add_test(NAME library_manager_test COMMAND library_test --gtest_filter=${manager})
   add_test(NAME library_multi_primary_test COMMAND library_test --gtest_filter=MultiPrimary.*)

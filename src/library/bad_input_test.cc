@@ -68,7 +68,7 @@ TEST_F(BadInput, a_catalog_that_cannot_be_written_is_refused_and_left_as_it_is) 
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   store_.reset();
   // The unprivileged user must own data_dir, or the open would fail for the wrong reason.
   if (::geteuid() == 0) {
@@ -120,7 +120,7 @@ TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recov
   if (!disk.is_there()) GTEST_SKIP() << "needs the right to mount a tmpfs";
   open();
   ASSERT_TRUE(store_->put("before", "1"));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   store_.reset();
   // Leave little space before opening, or the write-ahead log would preallocate room for writes.
   disk.fill(kMiB);
@@ -148,7 +148,7 @@ TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recov
   EXPECT_EQ(body_in_b("before"), "2");
   EXPECT_EQ(body_in_b("after"), "1");
   for (int i = 0; i < taken; ++i) EXPECT_EQ(body_in_b(folders + std::to_string(i)), "1") << i;
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
 }
 
 TEST_F(BadInput, only_multi_primary_accepts_a_write_region_and_time) {
@@ -165,7 +165,7 @@ TEST_F(BadInput, a_catalog_of_a_newer_format_is_refused_and_left_as_it_is) {
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   store_.reset();
   kv::RocksEngine engine;
   std::string before;

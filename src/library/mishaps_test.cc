@@ -17,7 +17,7 @@ class Mishaps : public StoreTest {
   /// Copies the open data_dir, so that the copy looks like the result of a crash.
   void copy_data_dir_in_use() { fs::copy(path("data"), path("snapshot"), kCopy); }
   void close() {
-    ASSERT_TRUE(store_->close());
+    ASSERT_TRUE(store_->close(0s));
     store_.reset();
   }
 };
@@ -38,7 +38,7 @@ TEST_F(Mishaps, a_restored_data_dir_is_distrusted_and_every_target_is_compared) 
 TEST_F(Mishaps, a_removed_data_dir_is_reported) {
   open();
   fs::rename(path("data"), path("removed"));
-  const auto closed = store_->close();
+  const auto closed = store_->close(0s);
   ASSERT_FALSE(closed);
   EXPECT_EQ(closed.error().message(), "data_dir was removed while it was in use");
 }

@@ -61,7 +61,7 @@ TEST_F(MultiPrimary, a_delete_in_one_region_is_permanent_everywhere) {
   ASSERT_TRUE(eventually([&] { return bodies("k") == "1|1|1"; })) << bodies("k");
   ASSERT_TRUE(store_->remove("k", {.region = "fra1"}));
   EXPECT_TRUE(eventually([&] { return bodies("k") == "-|-|-"; })) << bodies("k");
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   store_ = ReplicatedStore::open(config_).value();
   EXPECT_TRUE(eventually([&] { return is_caught_up(); }));
   EXPECT_EQ(bodies("k"), "-|-|-");
@@ -194,7 +194,7 @@ TEST_F(MultiPrimary, the_first_of_two_processes_serving_a_store_steps_down) {
   EXPECT_EQ(refused().code(), Code::precondition_failed) << refused().to_string();
   EXPECT_TRUE(second->put("k", "3"));
   EXPECT_EQ(second->get("k")->body, "3");
-  EXPECT_TRUE(second->close());
+  EXPECT_TRUE(second->close(0s));
 }
 
 TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
@@ -221,7 +221,7 @@ TEST_F(MultiPrimary, an_emptied_or_rolled_back_store_is_refilled) {
   put("sgp1", "old", "2");
   put("sgp1", "new", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   fs::remove_all(path("nyc3"));
   fs::rename(path("copy"), path("nyc3"));
   for (const auto& entry : fs::directory_iterator(path("fra1"))) fs::remove_all(entry);
@@ -241,12 +241,12 @@ TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
   put("nyc3", "a", "2");
   put("fra1", "b", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   fs::remove_all(path("data"));
   fs::rename(path("snapshot"), path("data"));
   open();
   EXPECT_TRUE(eventually([&] { return is_caught_up() && bodies("a") == "2|2|2"; })) << bodies("a");
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   fs::remove_all(path("data"));
   open();
   put("sgp1", "b", "2");
@@ -259,14 +259,14 @@ TEST_F(MultiPrimary, a_restored_machine_reuses_no_sequence_number) {
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   for (const std::string each : {"data", "sgp1"}) {
     fs::copy(path(each), path(each + ".copy"), fs::copy_options::recursive);
   }
   open();
   for (int i = 0; i < 10; ++i) put("sgp1", "lost" + std::to_string(i), "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   for (const std::string each : {"data", "sgp1"}) {
     fs::remove_all(path(each));
     fs::rename(path(each + ".copy"), path(each));
@@ -290,7 +290,7 @@ TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
   ASSERT_TRUE(store->put("k", "1"));
   ASSERT_TRUE(
       eventually([&] { return file_contents("fra1/k") == "1" && file_contents("nyc3/k") == "1"; }));
-  ASSERT_TRUE(store->close());
+  ASSERT_TRUE(store->close(0s));
   open();
   ASSERT_TRUE(store_->remove("k", {.region = "nyc3"}));
   EXPECT_TRUE(eventually([&] { return bodies("k") == "-|-|-"; })) << bodies("k");
@@ -400,7 +400,7 @@ TEST_F(MultiPrimary, concurrent_merges_lose_no_change) {
     all += "]";
     EXPECT_TRUE(eventually([&] { return bodies("set") == all + "|" + all + "|" + all; }))
         << bodies("set");
-    ASSERT_TRUE(store_->close());
+    ASSERT_TRUE(store_->close(0s));
   }
 }
 

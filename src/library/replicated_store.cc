@@ -1,10 +1,15 @@
 #include "godwit/replicated_store.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
 #include <exception>
 #include <future>
 #include <utility>
 
 #include "godwit/replication_manager.h"
+#include "library/drain.h"
 #include "library/pipe.h"
 #include "library/store_impl.h"
 #include "node/admin.h"
@@ -23,7 +28,32 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
   co_return co_await session.group().put(context, key, incoming, options);
 }
 
+/// Closes a session that already refuses calls, and logs the outstanding work.
+Result<CloseReport> close_session(node::Engine& engine, node::Session& session,
+                                  std::optional<Duration> limit, const std::stop_token& stop) {
+  auto left =
+      library::run_unadmitted(engine, library::drain_and_close(engine, session, limit, stop));
+  if (left && !left->drained && session.log().wants(LogLevel::warning)) {
+    session.log().write(LogLevel::warning, to_string(*left), {});
+  }
+  return left;
+}
+
 }  // namespace
+
+std::string to_string(const CloseReport& report) {
+  if (report.drained) return "all writes are replicated";
+  std::string text = "closed before replication finished: ";
+  for (const TargetBacklog& backlog : report.backlogs) {
+    const std::uint64_t writes = std::max(backlog.tasks, backlog.dead_letters);
+    text += writes == 0 ? fmt::format("'{}' may lack writes", backlog.target)
+                        : fmt::format("'{}' lacks {} write{}", backlog.target, writes,
+                                      writes == 1 ? "" : "s");
+    text += backlog.cause.empty() ? "; " : fmt::format(" ({}); ", backlog.cause);
+  }
+  if (report.in_doubt > 0) text += fmt::format("writes in doubt: {}; ", report.in_doubt);
+  return text + "open the same data_dir again to resume";
+}
 
 ReplicatedStore::ReplicatedStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
@@ -35,15 +65,26 @@ Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const Replication
 }
 
 ReplicatedStore::~ReplicatedStore() {
-  (void)node::thrown_by([this] { (void)close(); });
+  const auto thrown = node::thrown_by([this] {
+    if (impl_->engine.is_current() || !impl_->engine.refuse_calls()) return;
+    const auto left = close_session(impl_->engine, impl_->session, std::nullopt, {});
+    if (left && left->drained) return;
+    const std::string problem =
+        left ? to_string(*left) : "cannot close the store: " + left.error().to_string();
+    LogSink& log = impl_->session.log();
+    if (&log == &null_log()) fmt::print(stderr, "godwit: {}\n", problem);
+    if (!left) log.write(LogLevel::error, problem, {});
+  });
+  if (thrown) std::fprintf(stderr, "godwit: cannot close the store: %s\n", thrown->c_str());
 }
 
-Result<CloseReport> ReplicatedStore::close(Duration drain_for) {
+Result<CloseReport> ReplicatedStore::close(std::optional<Duration> limit,
+                                           const std::stop_token& stop) {
   if (impl_->engine.is_current()) {
     return fail(Code::precondition_failed, "a store cannot be closed from its own engine thread");
   }
   GODWIT_CHECK(impl_->engine.refuse_calls());
-  return library::run_unadmitted(impl_->engine, impl_->session.close(drain_for));
+  return close_session(impl_->engine, impl_->session, limit, stop);
 }
 
 // Reads, writes and listings of objects.

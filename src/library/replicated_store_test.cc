@@ -136,7 +136,7 @@ TEST_F(StoreTest, closing_ends_a_put_whose_source_hangs) {
   };
   auto put = std::async(std::launch::async, [&] { return store_->put("k", source); });
   asked.get_future().wait();
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   go_on.set_value();
   EXPECT_EQ(put.get().error().code(), Code::cancelled);
 }
@@ -169,6 +169,30 @@ TEST_F(StoreTest, a_paused_targets_backlog_survives_a_restart) {
   EXPECT_EQ(body_in_b("k1"), "x");
   EXPECT_FALSE(fs::exists(path("b/k0")));
   EXPECT_TRUE(store_->close(kHangLimit)->drained);
+}
+
+TEST_F(StoreTest, the_destructor_finishes_slow_copies_and_reports_the_rest) {
+  config_.log = nullptr;
+  config_.targets[1].bandwidth = "1MiB";
+  open();
+  ASSERT_TRUE(store_->pause("a"));
+  const std::string body(500'000, 'x');
+  ASSERT_TRUE(store_->put("k", body));
+  testing::internal::CaptureStderr();
+  store_.reset();
+  const std::string printed = testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(printed.contains("'a' lacks 1 write (replication is paused)")) << printed;
+  EXPECT_EQ(body_in_b("k").size(), body.size());
+}
+
+TEST_F(StoreTest, close_waits_beyond_the_sync_timeout_while_bytes_move) {
+  config_.targets[1].bandwidth = "256KiB";
+  config_.targets[1].sync_timeout = 5s;
+  open();
+  const std::string body(1'700'000, 'x');
+  ASSERT_TRUE(store_->put("k", body));
+  ASSERT_TRUE(store_->close());
+  EXPECT_EQ(body_in_b("k").size(), body.size());
 }
 
 TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
@@ -408,7 +432,7 @@ TEST_F(StoreTest, stores_that_share_an_event_loop_close_independently) {
     refused.set_value(second->get("k0").error().code());
   }));
   EXPECT_EQ(refused.get_future().get(), Code::precondition_failed) << "the call would deadlock";
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   store_.reset();
   ASSERT_TRUE(second->put("late", "2"));
   EXPECT_EQ(second->get("k0")->body, "2");

@@ -472,7 +472,7 @@ TEST_F(ManagerTest, status_and_kpis_reflect_real_bytes_and_times) {
   EXPECT_FALSE(kpis.queue.met);
   EXPECT_FALSE(kpis.lag_seconds.met);
   EXPECT_FALSE(kpis.bytes_per_second.met);
-  ASSERT_TRUE(store_->close());
+  ASSERT_TRUE(store_->close(0s));
   EXPECT_FALSE(manager_->status()->running);
 }
 

@@ -22,7 +22,7 @@ class Host {
   [[nodiscard]] Task<void> open(const ReplicationConfig& config) {
     return run_on(engine_.world(), session_.open(config));
   }
-  /// See ReplicatedStore::close.
+  /// Rejects new calls, then runs Session::close.
   [[nodiscard]] Task<CloseReport> close(Duration drain_for) {
     GODWIT_CO_CHECK(engine_.refuse_calls());
     co_return co_await run_on(engine_.world(), session_.close(drain_for));

@@ -37,8 +37,13 @@ CloseReport close_report_of(const GroupStatus& status) {
   CloseReport report{.in_doubt = status.in_doubt};
   for (const TargetStatus& target : status.targets) {
     if (target.caught_up) continue;
-    report.backlogs.push_back(
-        {.target = target.name, .tasks = target.tasks, .dead_letters = target.dead_letters});
+    std::string cause = target.why_failed.empty() ? target.last_error : target.why_failed;
+    if (cause.empty()) cause = status.primary_error;
+    if (target.state == State::paused) cause = "replication is paused";
+    report.backlogs.push_back({.target = target.name,
+                               .tasks = target.tasks,
+                               .dead_letters = target.dead_letters,
+                               .cause = std::move(cause)});
   }
   report.drained = report.in_doubt == 0 && report.backlogs.empty();
   return report;

@@ -34,7 +34,8 @@ class Session {
 
   /// See ReplicatedStore::open. Leaves nothing open on failure.
   [[nodiscard]] Task<void> open(const ReplicationConfig& config);
-  /// See ReplicatedStore::close. REQUIRES: Engine::refuse_calls has been called.
+  /// Waits up to `drain_for` for calls and reachable targets, then cancels the remaining work and
+  /// releases everything. REQUIRES: Engine::refuse_calls has been called.
   [[nodiscard]] Task<CloseReport> close(Duration drain_for);
   /// Calls `listener` during `close`, after all operations have ended but before the group closes.
   [[nodiscard]] CancelRegistration on_release(std::move_only_function<void()> listener) const {

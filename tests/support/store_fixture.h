@@ -9,6 +9,7 @@
 #include <fstream>
 #include <stdexcept>
 #include <thread>
+#include <tuple>
 
 #include "godwit/replicated_store.h"
 #include "support/eventually.h"
@@ -47,6 +48,7 @@ class StoreTest : public testing::Test {
     config_.health_check_timeout = kHangLimit;
   }
   ~StoreTest() override {
+    if (store_) std::ignore = store_->close(0s);  // the test may have closed the store already
     store_.reset();
     fs::remove_all(root_);
   }
@@ -58,7 +60,7 @@ class StoreTest : public testing::Test {
     ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
   }
   void reopen() {
-    ASSERT_TRUE(store_->close());
+    ASSERT_TRUE(store_->close(0s));
     store_.reset();
     open();
   }

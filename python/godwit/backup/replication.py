@@ -15,6 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _review, _versions
+from .._closing import CloseReport, stop
 from .._engine import Lazy, state_dir
 from .._native import ReplicatedStore
 from .._review import ReviewAction, ReviewItem, ReviewKind
@@ -82,18 +83,18 @@ class ReplicationManager:
         """Starts or resumes replication. A new secondary receives all existing backups."""
         await self._ask(lambda store: None)
 
-    async def stop(self, drain_seconds: float = 0) -> None:
-        """Stops replication after waiting up to `drain_seconds` for the secondary to catch up.
+    async def stop(self, drain_seconds: float | None = None) -> CloseReport:
+        """Finishes the pending copies and stops replication. Remaining work resumes at `start`.
 
-        Remaining work resumes after the next `start`.
+        Waits like `godwit.ReplicatedStore.close`, and so does a program that exits without `stop`.
+        Raises `NetworkError` if the other region could not catch up, so that a backup job fails.
+        With `drain_seconds`, waits at most that long and returns the remaining work instead.
+        Cancellation ends the wait. The manager stops in every case.
         """
-
-        def run() -> None:
-            if self._store.opened:
-                self._store.opened.close(drain_seconds)
-            self._store.close()
-
-        await asyncio.to_thread(run)
+        left = await stop(self._store, drain_seconds)
+        if left.backlogs and drain_seconds is None:
+            raise NetworkError(left.message)
+        return left
 
     async def replicate_backup(
         self, backup: BackupMetadata, *, urgent: bool = False

@@ -41,6 +41,8 @@ class S3Client:
     Files may be of any size; content passed as bytes is held entirely in memory. Without explicit
     keys, credentials come from the environment, `~/.aws` or the instance metadata, as in the AWS
     tools. `GODWIT_S3_ENDPOINT_<REGION>` overrides `endpoint_url` (see `godwit._s3`).
+
+    With the endpoint `file:///PATH`, the bucket is the directory `/PATH/<bucket_name>`.
     """
 
     def __init__(
@@ -53,7 +55,11 @@ class S3Client:
     ) -> None:
         self.bucket_name = bucket_name
         self.region = region
-        self.url = url = s3_url(bucket_name, region, endpoint=endpoint_url or "")
+        if endpoint_url and endpoint_url.startswith("file://"):
+            url = f"{endpoint_url.removesuffix('/')}/{bucket_name}"
+        else:
+            url = s3_url(bucket_name, region, endpoint=endpoint_url or "")
+        self.url = url
         keys = {"access_key": access_key, "secret_key": secret_key}
         self._secrets = secrets = {name: key for name, key in keys.items() if key}
         self._store = Lazy(lambda stack: stack.enter_context(closing(Store(url, secrets))))

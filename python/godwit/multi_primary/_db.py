@@ -12,6 +12,7 @@ from functools import partial
 from numbers import Real
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar
 
+from .._closing import CloseReport, close
 from .._engine import Lazy, interruptible
 from .._review import ReviewKind, review
 from .._words import unknown
@@ -19,7 +20,6 @@ from ..crdt import State
 from ..errors import InvalidArgumentError, NotFoundError
 from ..stores._items import OWN_IDS, check_id
 from ..stores._store import settled
-from ..stores.replication._group import DRAIN_SECONDS
 from ._group import Group, open_group
 from ._nodes import named
 from ._values import pack, unpack
@@ -173,18 +173,13 @@ class MultiMasterDB:
     def resume(self, node: str) -> None:
         self._ask(lambda group: group.engine.resume(node))
 
-    def close(self, drain_for: float = DRAIN_SECONDS) -> None:
-        """Closes the database after waiting up to `drain_for` seconds for reachable nodes to catch
-        up.
+    def close(self, drain_for: float | None = None) -> CloseReport:
+        """Finishes the pending copies and closes the database. A later call reopens the database.
 
-        A later call reopens the database.
+        Waits, reports and fails like `godwit.ReplicatedStore.close`.
         """
         group = self._group.opened
-        try:
-            if group:
-                interruptible(partial(group.engine.close, drain_for))
-        finally:
-            self._group.close()
+        return close(self._group, group.engine if group else None, drain_for)
 
     def __enter__(self) -> Self:
         self._group()

@@ -15,7 +15,7 @@ from .. import _native, errors
 from .._names import group_name, note_urls, own_data_dir, url_of
 from ..errors import GodwitError, NotFoundError
 from ..stores._items import all_keys
-from ..stores.replication._group import CALL_SECONDS, DRAIN_SECONDS
+from ..stores.replication._group import CALL_SECONDS
 from ._nodes import node_spec
 
 if TYPE_CHECKING:
@@ -229,6 +229,6 @@ def open_engine(
     }
     spec.update(how)
     engine = _native.ReplicatedStore(spec)
-    closing.callback(engine.close, DRAIN_SECONDS)
+    closing.callback(engine.close)
     note_urls(spec["data_dir"], urls)
     return engine

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from .._closing import CloseReport, close
 from .._engine import Lazy, interruptible
 from ..crdt import State
 from ..errors import GodwitError, InvalidArgumentError, NotFoundError
@@ -17,7 +18,6 @@ from ..multi_primary._nodes import named
 from ..multi_primary._values import pack, unpack
 from ..stores._items import OWN_IDS, all_keys, check_id
 from ..stores._store import settled
-from ..stores.replication._group import DRAIN_SECONDS
 
 if TYPE_CHECKING:
     from contextlib import ExitStack
@@ -119,18 +119,12 @@ class LeaderlessDB:
         """Returns the status of each node."""
         return self._ask(status_of)
 
-    def close(self, drain_for: float = DRAIN_SECONDS) -> None:
-        """Closes the database after waiting up to `drain_for` seconds for reachable nodes to catch
-        up.
+    def close(self, drain_for: float | None = None) -> CloseReport:
+        """Finishes the pending copies and closes the database. A later call reopens the database.
 
-        A later call reopens the database.
+        Waits, reports and fails like `godwit.ReplicatedStore.close`.
         """
-        engine = self._engine.opened
-        try:
-            if engine:
-                interruptible(partial(engine.close, drain_for))
-        finally:
-            self._engine.close()
+        return close(self._engine, self._engine.opened, drain_for)
 
     def __enter__(self) -> Self:
         self._engine()

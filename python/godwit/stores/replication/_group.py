@@ -23,7 +23,6 @@ from ._target import ReplicaState, ReplicaTarget
 if TYPE_CHECKING:
     from ..._native import GroupSpec, PrimarySpec, TargetSpec
 
-DRAIN_SECONDS = 10.0
 CALL_SECONDS = 60.0  # default call timeout; must outlast a failover
 _SELDOM = 24 * 3600.0  # an interval so long that periodic health checks are effectively off
 
@@ -45,7 +44,7 @@ def open_group(
     note_urls(spec["data_dir"], urls)
     announcer = Announcer(handlers)
     closing.callback(announcer.close)
-    closing.callback(engine.close, DRAIN_SECONDS)
+    closing.callback(engine.close)
     for target in config.targets:
         if target.state is ReplicaState.PAUSED:
             engine.pause(target.name)

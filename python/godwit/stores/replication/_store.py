@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import time
@@ -12,14 +11,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar
 
 from ... import _native, _review, _versions
-from ..._engine import answered, interruptible
+from ..._closing import CloseReport, close, stop
+from ..._engine import answered
 from ..._review import ReviewAction, ReviewItem, ReviewKind
 from ..._versions import ObjectVersion, RestoreStep
 from ...errors import GodwitError, InvalidArgumentError
 from .._items import Items, check_id, pack, unpack
 from .._store import settled
 from ._config import ReadPreference, ReplicationConfig, ReplicationMode, TargetsInUse
-from ._group import DRAIN_SECONDS, group_spec, open_group, target_spec
+from ._group import group_spec, open_group, target_spec
 from ._metrics import ReplicationMetrics
 from ._monitor import Handler, ReplicationMonitor
 from ._target import ReplicaTarget
@@ -204,17 +204,22 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
     async def start(self) -> None:
         await self._keeper.awaited()
 
-    async def stop(self) -> None:
-        await asyncio.to_thread(self.close)
+    async def stop(self, drain_for: float | None = None) -> CloseReport:
+        """Like `close`, but does not block the event loop. Cancellation ends the wait."""
+        return await stop(self._keeper, drain_for)
 
-    def close(self, drain_for: float = DRAIN_SECONDS) -> None:
-        """Closes the store, waiting up to `drain_for` seconds for reachable targets to catch up."""
-        engine = self._keeper.opened
-        try:
-            if engine:
-                interruptible(partial(engine.close, drain_for))
-        finally:
-            super().close()
+    def close(self, drain_for: float | None = None) -> CloseReport:  # type: ignore[override]
+        """Finishes the pending copies and closes the store. A later call reopens the store.
+
+        Waits as long as copies make progress, but at most `drain_for` seconds if given. Gives up on
+        a target that is paused, unhealthy or full, or has made no progress for its
+        `sync_timeout_seconds`. Ctrl-C ends the wait. Remaining work is returned, logged as a
+        warning, and resumed at the next open. The end of a `with` block, garbage collection and a
+        normal exit close the store in the same way.
+
+        Raises `GodwitError` if the local state cannot be saved. Thread-safe.
+        """
+        return close(self._keeper, self._keeper.opened, drain_for)
 
     async def __aenter__(self) -> Self:
         await self.start()

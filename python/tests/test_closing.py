@@ -1,0 +1,145 @@
+"""Tests that closing finishes the pending copies, and reports the copies that it cannot finish."""
+
+import threading
+
+import pytest
+
+from godwit.stores import get_store
+from godwit.stores.replication import ReplicaTarget
+from helpers import FOREVER, logged, run_python
+from support.fake_s3 import FakeS3, drop_request, hold_until, refuse
+from support.wait import eventually
+
+
+@pytest.fixture
+def s3():
+    with FakeS3() as server:
+        yield server
+
+
+def bucket_of(s3):
+    return get_store("s3", bucket="bucket", region="r", endpoint=s3.endpoint, access_key="k", secret_key="s")
+
+
+def on_copy(fault):
+    """Returns a rule that applies `fault` to the PUTs of objects whose key ends in "dump"."""
+    return lambda request: request.method == "PUT" and request.key.endswith("dump") and fault
+
+
+def hang_copies(s3, cleanup):
+    ended = threading.Event()
+    cleanup.callback(ended.set)
+    s3.rules.append(on_copy(hold_until(ended, drop_request)))
+
+
+def run_backup_job(home, s3, ending):
+    """Runs a job that follows the specification, and so does not wait for its copy."""
+    (home / "dump").write_bytes(bytes(100_000))
+    job = f"""
+        import asyncio, os
+        from godwit.backup import BackupManager, ReplicationManager, S3Client
+        primary = S3Client("file://{home}", bucket_name="sgp1", region="sgp1")
+        manager = ReplicationManager(primary, S3Client("{s3.endpoint}", "k", "s", "bucket", "nyc3"))
+        run = asyncio.new_event_loop().run_until_complete
+        run(manager.start())
+        run(manager.replicate_backup(run(BackupManager(primary).create_backup("dump"))))
+    """
+    return run_python(job, ending, cwd=home)
+
+
+def ids_in(s3):
+    with bucket_of(s3) as bucket:
+        return bucket.list_ids()
+
+
+@pytest.mark.parametrize("ending", ["run(manager.stop())", ""], ids=["stop", "exit"])
+def test_backup_job_ends_with_a_second_copy(home, s3, ending):
+    s3.bytes_per_second = 200_000
+    job = run_backup_job(home, s3, ending)
+    assert job.returncode == 0 and "closed before" not in job.stderr, job.stderr
+    assert len(ids_in(s3)) == 1
+
+
+def test_backup_job_reports_an_outage_and_a_later_job_copies_the_backlog(home, s3):
+    s3.rules.append(lambda request: refuse(403, "AccessDenied"))
+    job = run_backup_job(home, s3, "run(manager.stop())")
+    assert job.returncode == 1 and "'nyc3' lacks 1 write" in job.stderr, job.stderr
+    job = run_backup_job(home, s3, "")
+    assert "'nyc3' lacks 2 writes" in job.stderr and "AccessDenied" in job.stderr
+    s3.rules.clear()
+    run_backup_job(home, s3, "")
+    assert len(ids_in(s3)) == 3
+
+
+def test_writes_and_deletes_reach_one_target_while_another_is_down(s3, open_store, directory):
+    s3.rules.append(lambda request: refuse(403, "AccessDenied"))
+    copy = directory("copy")
+    with open_store(copy, bucket_of(s3)) as store:
+        store.save(b"1", id="old")
+    assert copy.list_ids() == ["old"]
+    store.save(b"2", id="new")
+    store.delete("old")
+    assert "t1" in store.close().backlogs
+    assert copy.list_ids() == ["new"]
+
+
+def test_close_does_not_wait_for_the_periodic_check_of_a_refilled_target(home, open_store):
+    store = open_store(f"{home}/copy", health_check_interval_seconds=FOREVER)
+    store.save(b"1", id="x")
+    store.full_sync()
+    (home / "copy").rename(home / "lost")
+    store.remove_target("t0")
+    store.add_target(ReplicaTarget("t0", f"{home}/copy", "r"))
+    store.full_sync()
+    assert store.close().drained
+    assert (home / "copy/x").exists()
+
+
+@pytest.mark.parametrize("fault", ["hangs", "throttles"])
+def test_close_gives_up_on_a_target_that_only_passes_health_checks(s3, cleanup, open_store, fault):
+    if fault == "hangs":
+        hang_copies(s3, cleanup)
+    else:  # Every attempt transfers the body.
+        s3.rules.append(on_copy(refuse(503, "SlowDown")))
+    store = open_store(ReplicaTarget("t", bucket_of(s3), "r", sync_timeout_seconds=0.5, retry_delay_seconds=0.05))
+    store.save(b"1", id="dump")
+    assert store.close().backlogs == {"t": 1}
+
+
+def test_limit_ends_the_wait_and_the_next_close_finishes_the_copy(s3, cleanup, open_store, caplog):
+    hang_copies(s3, cleanup)
+    store = open_store(ReplicaTarget("t", bucket_of(s3), "r", sync_timeout_seconds=FOREVER))
+    store.save(b"1", id="dump")
+    eventually(lambda: any(map(on_copy(True), s3.requests)))
+    left = store.close(0.01)
+    assert (left.drained, left.backlogs) == (False, {"t": 1})
+    eventually(lambda: left.message in logged(caplog))
+    s3.rules.clear()
+    with store:
+        pass
+    assert ids_in(s3) == ["dump"]
+
+
+@pytest.mark.parametrize(
+    "ending",
+    ["store.close()", "asyncio.run(store.stop())", "asyncio.new_event_loop().run_until_complete(store.stop())", ""],
+    ids=["close", "cancelled", "abandoned", "exit"],
+)
+def test_ctrl_c_ends_the_wait(home, s3, cleanup, ending):
+    hang_copies(s3, cleanup)
+    program = f"""
+        import asyncio, contextlib, godwit, threading, time
+        bucket = godwit.get_store("s3", bucket="bucket", endpoint="{s3.endpoint}", region="r",
+                                  access_key="k", secret_key="s")
+        target = godwit.ReplicaTarget("t", bucket, "r", sync_timeout_seconds={FOREVER})
+        store = godwit.ReplicatedStore("primary", godwit.ReplicationConfig(targets=[target]))
+        store.save(b"1", id="dump")
+        def interrupt_when_closing(engine):
+            with contextlib.suppress(godwit.GodwitError):
+                while engine.status():
+                    time.sleep(0.01)
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        threading.Thread(target=interrupt_when_closing, args=[store._keeper()], daemon=True).start()
+    """
+    stderr = run_python(program, ending, cwd=home).stderr
+    assert "KeyboardInterrupt" in stderr and "'t' lacks 1 write" in stderr, stderr

@@ -1,0 +1,219 @@
+#include "library/drain.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/stop_scope.h"
+#include "transfer/copy.h"
+
+namespace godwit::library {
+namespace {
+
+/// The status partly comes from other nodes, so it is polled. The interval doubles.
+constexpr Duration kFirstStatusInterval = std::chrono::milliseconds(1);
+constexpr Duration kMaxStatusInterval = std::chrono::milliseconds(50);
+/// Timeout for asking another node how many bytes its store has received.
+constexpr Duration kRemoteQueryTimeout = std::chrono::seconds(1);
+/// How long calls in flight are awaited after the last progress of any store.
+constexpr Duration kCallStallTimeout = std::chrono::seconds(10);
+/// Replaces `sync_timeout` for a store without that setting, as in a group without a primary.
+constexpr Duration kDefaultStallTimeout = std::chrono::seconds(30);
+/// Applies to the running copies of an unhealthy store. A saturated link can fail health checks.
+constexpr Duration kUnhealthyStallTimeout = std::chrono::seconds(5);
+/// Applies to copies within one service, which report no bytes until they end.
+constexpr Duration kServerSideStallTimeout = std::chrono::minutes(10);
+/// How long the status of a store may take to reflect the store's last copy.
+constexpr Duration kStatusDelay = std::chrono::milliseconds(300);
+
+/// Records when a store last made progress.
+class ProgressWatch {
+ public:
+  explicit ProgressWatch(MonoTime now) : progressed_at_(now) {}
+
+  /// Takes a sample. `bytes` counts the data that the store has received, in any attempt.
+  void observe(MonoTime now, const TargetStatus& store, Bytes bytes, Duration stall_timeout) {
+    const TargetCounts& counts = store.counts;
+    const SyncProgress sync = store.sync.value_or(SyncProgress());
+    const std::array work{counts.replicated, counts.put_back, store.tasks, sync.objects,
+                          sync.total_objects};
+    const bool has_ended_attempt = std::exchange(attempts_, counts.attempts) != counts.attempts;
+    if (std::exchange(work_, work) != work) {
+      progressed_at_ = now;
+      failing_since_.reset();
+      is_futile_ = false;
+    } else if (has_ended_attempt) {
+      if (!failing_since_) failing_since_ = now;
+      is_futile_ = now - *failing_since_ >= stall_timeout;
+    }
+    if (std::exchange(bytes_, bytes) != bytes && !is_futile_) progressed_at_ = now;
+  }
+
+  [[nodiscard]] MonoTime progressed_at() const { return progressed_at_; }
+  [[nodiscard]] Bytes bytes() const { return bytes_; }
+
+ private:
+  MonoTime progressed_at_;
+  std::array<std::uint64_t, 5> work_{};
+  std::uint64_t attempts_ = 0;
+  Bytes bytes_ = 0;
+  std::optional<MonoTime> failing_since_;
+  bool is_futile_ = false;  ///< all attempts keep failing, so their bytes are no progress
+};
+
+bool is_out_of_service(const TargetStatus& store) {
+  return store.state == State::paused || store.state == State::failed ||
+         store.health == Health::unhealthy;
+}
+
+/// Decides how long a closing group waits.
+class Drain {
+ public:
+  Drain(node::Engine& engine, node::Session& session) : engine_(engine), session_(session) {}
+
+  /// Returns when no more work can be expected to finish, or when `context` ends.
+  asio::awaitable<void> run(const Context& context) {
+    for (Duration pause = kFirstStatusInterval; context.check();
+         pause = std::min(2 * pause, kMaxStatusInterval)) {
+      const Context interval = context.with_timeout(pause);
+      const Result<void> idle = co_await engine_.wait_until_idle(interval);
+      if (!idle) last_call_at_ = now();
+      const bool awaits_copies = co_await observe(context);
+      const bool awaits_calls = !idle && now() < progressed_at_ + kCallStallTimeout;
+      if (!awaits_copies && !awaits_calls) break;
+      if (idle && !co_await context.sleep(pause)) break;
+    }
+  }
+
+ private:
+  /// Samples the progress of all targets. Returns true if any target is worth waiting for.
+  asio::awaitable<bool> observe(const Context& context) {
+    const GroupStatus status = session_.group().status();
+    // Replication from a primary on another node continues without this node.
+    if (!status.primary.empty() && !replicas_.find(status.primary)) co_return false;
+    bool is_awaited = false;
+    for (const TargetStatus& target : status.targets) {
+      confirm_refill(target);
+      ProgressWatch& watch = watches_.try_emplace(target.name, now()).first->second;
+      const Result<Bytes> bytes = co_await received_bytes(context, target);
+      // A node that does not respond shows no progress.
+      watch.observe(now(), target, bytes.value_or(watch.bytes()), stall_timeout_of(target));
+      progressed_at_ = std::max(progressed_at_, watch.progressed_at());
+      if (now() < watch.progressed_at() + allowed_stall(target)) is_awaited = true;
+    }
+    co_return is_awaited;
+  }
+
+  /// Advances the next health check of a refilled store. Only that check declares the store
+  /// complete.
+  void confirm_refill(const TargetStatus& target) {
+    const auto member = replicas_.find(target.name);
+    if (!member || target.tasks > 0 || (*member)->replica->trust().incomplete().empty()) return;
+    if (rechecked_.insert(target.name).second) (*member)->replica->report_failure();
+  }
+
+  Task<Bytes> received_bytes(const Context& context, const TargetStatus& target) const {
+    const auto member = replicas_.find(target.name);
+    if (member) co_return (*member)->replica->status().copied_bytes;
+    const auto& remotes = replicas_.options().remote;
+    const auto remote = std::ranges::find(remotes, target.name, &replica::Peer::name);
+    if (remote == remotes.end() || target.caught_up || is_out_of_service(target)) {
+      co_return fail(Code::unavailable, "the store receives no copies");
+    }
+    const Context bounded = context.with_timeout(kRemoteQueryTimeout);
+    co_return co_await (*remote)->copied_bytes(bounded);
+  }
+
+  /// Returns how long `target` is awaited after its last progress.
+  [[nodiscard]] Duration allowed_stall(const TargetStatus& target) const {
+    if (target.caught_up || target.state == State::paused) return {};
+    // Other nodes may never stop writing, so only the writes before the close are awaited.
+    const bool has_older_writes = target.lag > Duration() && target.lag < now() - last_call_at_;
+    if (has_older_writes && !replicas_.options().remote.empty()) return {};
+    if (is_out_of_service(target) || target.is_full) {
+      return target.active > 0 ? kUnhealthyStallTimeout : Duration();
+    }
+    if (is_blocked(target)) return kStatusDelay;
+    const Duration timeout = stall_timeout_of(target);
+    return may_copy_server_side(target) ? std::max(timeout, kServerSideStallTimeout) : timeout;
+  }
+
+  /// Returns true if a first attempt to copy from a store of the same service is running.
+  [[nodiscard]] bool may_copy_server_side(const TargetStatus& target) const {
+    const auto member = replicas_.find(target.name);
+    if (!member) return false;
+    return std::ranges::any_of(replicas_.followers_of(**member), [&](const auto* follower) {
+      return follower->queue().active() > 0 && !follower->last_error() &&
+             transfer::same_service({follower->peer().store(), (*member)->replica->store()});
+    });
+  }
+
+  /// Returns true if `target` only lacks dead letters, or writes of stores that are out of service.
+  [[nodiscard]] bool is_blocked(const TargetStatus& target) const {
+    if (target.active > 0) return false;
+    const std::vector<TargetStatus> stores = session_.stores().status().targets;
+    if (target.dead_letters == 0 && std::ranges::none_of(stores, is_out_of_service)) return false;
+    const auto member = replicas_.find(target.name);
+    if (!member)
+      return target.lag == Duration() ||
+             (target.dead_letters > 0 && target.tasks <= target.dead_letters);
+    const auto may_yield_work = [&](const TargetStatus& store) {
+      if (is_out_of_service(store)) return false;
+      const auto local = replicas_.find(store.name);
+      if (store.health == Health::unknown || (local && !is_scanned(replicas_, **local)))
+        return true;
+      return std::ranges::any_of(replicas_.followers_of(**member), [&](const auto* follower) {
+        const replica::Peer& source = follower->peer();
+        if (source.name() != store.name) return false;
+        return source.uncommitted_writes() > 0 || !follower->has_tried_up_to(source.self().last);
+      });
+    };
+    return std::ranges::none_of(stores, may_yield_work);
+  }
+
+  [[nodiscard]] Duration stall_timeout_of(const TargetStatus& target) const {
+    const Duration timeout = replicas_.role_of(target.name).sync_timeout;
+    return timeout > Duration::zero() ? timeout : kDefaultStallTimeout;
+  }
+  [[nodiscard]] MonoTime now() const { return session_.world().mono_now(); }
+
+  node::Engine& engine_;
+  node::Session& session_;
+  const group::ReplicaSet& replicas_ = session_.stores().replicas();
+  std::map<std::string, ProgressWatch> watches_;
+  std::set<std::string> rechecked_;  ///< see `confirm_refill`
+  MonoTime progressed_at_ = now();   ///< the last progress of any target
+  MonoTime last_call_at_ = now();    ///< this node has accepted no write since this time
+};
+
+/// Waits until the catalogs list all acknowledged writes, so that the report counts them.
+Task<void> commit_catalogs(node::Session& session) {
+  const Context bounded = session.context(kCallStallTimeout);
+  const std::vector<group::Member*> members = session.stores().replicas().members();
+  for (group::Member* const member : members) {
+    if (member->replica->uncommitted_writes() == 0) continue;
+    GODWIT_CO_CHECK(co_await member->replica->drain(bounded));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace
+
+Task<CloseReport> drain_and_close(node::Engine& engine, node::Session& session,
+                                  std::optional<Duration> limit, std::stop_token stop) {
+  const Context unlimited(session.world());
+  const node::StopScope scope(limit ? unlimited.with_timeout(*limit) : unlimited, stop);
+  Drain drain(engine, session);
+  co_await drain.run(scope.context());
+  if (const Result<void> committed = co_await commit_catalogs(session); !committed) {
+    session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
+                        {{"error", committed.error().to_string()}});
+  }
+  co_return co_await session.close(Duration::zero());
+}
+
+}  // namespace godwit::library
