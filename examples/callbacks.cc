@@ -2,13 +2,12 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
-#include <exception>
-#include <filesystem>
 #include <latch>
 #include <span>
 #include <string>
 
 #include "godwit/replicated_store.h"
+#include "scratch_directory.h"
 
 namespace {
 
@@ -62,26 +61,15 @@ godwit::Bytes read_in_pieces(godwit::ReplicatedStore& store) {
 }
 
 int run(const std::string& lab) {
-  std::filesystem::remove_all(lab);
   const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
   const int failed = write_concurrently(*store);
   write_in_pieces(*store);
   const godwit::Bytes total = read_in_pieces(*store);
   std::printf("%d of %d failed; %llu bytes\n", failed, kWrites,
               static_cast<unsigned long long>(total));
-  (void)store->close(std::chrono::seconds(10));
-  std::filesystem::remove_all(lab);
   return failed == 0 && total == kLarge ? 0 : 1;
 }
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  try {
-    const std::filesystem::path temporary = std::filesystem::temp_directory_path();
-    return run(argc > 1 ? argv[1] : temporary / "godwit-callbacks");
-  } catch (const std::exception& error) {
-    std::fprintf(stderr, "%s\n", error.what());
-    return 1;
-  }
-}
+int main() { return run_in_scratch_directory(run); }

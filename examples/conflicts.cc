@@ -2,8 +2,6 @@
 // losing version is restored. In the second run a callback merges both bodies.
 #include <algorithm>
 #include <cstdio>
-#include <exception>
-#include <filesystem>
 #include <semaphore>
 #include <set>
 #include <sstream>
@@ -11,6 +9,7 @@
 #include <thread>
 
 #include "godwit/replicated_store.h"
+#include "scratch_directory.h"
 
 namespace {
 
@@ -91,22 +90,12 @@ std::string merge_both(const std::string& lab) {
 
 int run(const std::string& lab) {
   if (!keeps_the_laws()) return 1;
-  std::filesystem::remove_all(lab);
   const std::string restored = restore_loser(lab + "/restored");
   const std::string merged = merge_both(lab + "/merged");
   std::printf("restored:\n%smerged:\n%s", restored.c_str(), merged.c_str());
-  std::filesystem::remove_all(lab);
   return restored == "bread\nsalt\n" && merged == "bread\nsalt\nwine\n" ? 0 : 1;
 }
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  try {
-    const std::filesystem::path temporary = std::filesystem::temp_directory_path();
-    return run(argc > 1 ? argv[1] : temporary / "godwit-conflicts");
-  } catch (const std::exception& error) {
-    std::fprintf(stderr, "%s\n", error.what());
-    return 1;
-  }
-}
+int main() { return run_in_scratch_directory(run); }

@@ -1,11 +1,10 @@
 // Moves the primary by a planned switchover, then by a failover. `.value()` throws on failure,
-// which ends this program; see quick_start.cc for error handling.
+// which ends this program; see replicated_store.cc for error handling.
 #include <cstdio>
-#include <exception>
-#include <filesystem>
 #include <string>
 
 #include "godwit/replicated_store.h"
+#include "scratch_directory.h"
 
 namespace {
 
@@ -41,7 +40,6 @@ void unplanned(godwit::ReplicatedStore& store) {
 }
 
 int run(const std::string& lab) {
-  std::filesystem::remove_all(lab);
   const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
   (void)store->put("k", "1").value();
   planned(*store);
@@ -51,19 +49,9 @@ int run(const std::string& lab) {
   const auto status = store->status().value();
   std::printf("%s takes the writes of epoch %u\n", status.primary.c_str(), status.epoch);
   const bool good = store->get("k").value().body == "3" && status.epoch == 3;
-  (void)store->close(std::chrono::seconds(10));
-  std::filesystem::remove_all(lab);
   return good ? 0 : 1;
 }
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  try {
-    const std::filesystem::path temporary = std::filesystem::temp_directory_path();
-    return run(argc > 1 ? argv[1] : temporary / "godwit-failover");
-  } catch (const std::exception& error) {
-    std::fprintf(stderr, "%s\n", error.what());
-    return 1;
-  }
-}
+int main() { return run_in_scratch_directory(run); }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <exception>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -12,6 +11,7 @@
 #include <thread>
 
 #include "godwit/replicated_store.h"
+#include "scratch_directory.h"
 
 using namespace std::chrono_literals;
 
@@ -24,7 +24,6 @@ constexpr int kObjects = 200;
 class Lab {
  public:
   explicit Lab(const std::string& directory) : directory_(directory) {
-    fs::remove_all(directory);
     godwit::ReplicationConfig config;
     config.name = "flights";
     config.data_dir = directory + "/data";
@@ -36,8 +35,6 @@ class Lab {
     store_ = godwit::ReplicatedStore::open(config).value();
     store_->on_event([](const godwit::Event& event) { print(event); }).value();
   }
-  ~Lab() { fs::remove_all(directory_); }
-  Lab(Lab&&) = delete;
 
   int run() {
     for (int i = 0; i < kObjects; ++i) put(i, "written in auckland");
@@ -62,7 +59,6 @@ class Lab {
                 report.at_risk.size());
     const int wrong = count_wrong();
     std::printf("%d of %d objects are wrong in any region\n", wrong, kObjects);
-    (void)store_->close(10s);
     return wrong == 0 ? 0 : 1;
   }
 
@@ -113,13 +109,8 @@ class Lab {
   std::unique_ptr<godwit::ReplicatedStore> store_;
 };
 
+int run(const std::string& directory) { return Lab(directory).run(); }
+
 }  // namespace
 
-int main(int argc, char** argv) {
-  try {
-    return Lab(argc > 1 ? argv[1] : fs::temp_directory_path() / "godwit-lost-region").run();
-  } catch (const std::exception& error) {
-    std::fprintf(stderr, "%s\n", error.what());
-    return 1;
-  }
-}
+int main() { return run_in_scratch_directory(run); }

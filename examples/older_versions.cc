@@ -1,13 +1,12 @@
 // Restores an object, and then a whole folder, after accidental changes. `.value()` throws on
-// failure, which ends this program; see quick_start.cc for error handling.
+// failure, which ends this program; see replicated_store.cc for error handling.
 #include <chrono>
 #include <cstdio>
-#include <exception>
-#include <filesystem>
 #include <string>
 #include <thread>
 
 #include "godwit/replicated_store.h"
+#include "scratch_directory.h"
 
 namespace {
 
@@ -41,7 +40,6 @@ bool restore_folder(godwit::ReplicatedStore& store, godwit::WallTime before) {
 }
 
 int run(const std::string& lab) {
-  std::filesystem::remove_all(lab);
   const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
   (void)store->put("plan", "by plane").value();
   (void)store->put("plan", "oops").value();
@@ -60,19 +58,9 @@ int run(const std::string& lab) {
     now += store->get(key).value().body + "\n";
   }
   std::printf("%s", now.c_str());
-  (void)store->close(std::chrono::seconds(10));
-  std::filesystem::remove_all(lab);
   return is_whole && now == "by plane\nin May\nin June\n" ? 0 : 1;
 }
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  try {
-    const std::filesystem::path temporary = std::filesystem::temp_directory_path();
-    return run(argc > 1 ? argv[1] : temporary / "godwit-older-versions");
-  } catch (const std::exception& error) {
-    std::fprintf(stderr, "%s\n", error.what());
-    return 1;
-  }
-}
+int main() { return run_in_scratch_directory(run); }

@@ -141,15 +141,16 @@ def test_the_commands_for_the_wheel_work(build, commands, tmp_path):
 def test_external_project_builds_against_the_installed_library(prefix, tmp_path):
     source, build = tmp_path / "source", tmp_path / "build"
     shutil.copytree(Path(__file__).with_name("library") / "outside", source)
-    shutil.copy(ROOT / "examples/quick_start.cc", source)
+    for name in ("replicated_store.cc", "scratch_directory.h"):
+        shutil.copy(ROOT / "examples" / name, source)
     options = [
         f"-DCMAKE_PREFIX_PATH={prefix}",
         f"-DCMAKE_CXX_COMPILER={require('clang++-19')}",
-        "-DEXAMPLE=quick_start.cc",
+        "-DEXAMPLE=replicated_store.cc",
     ]
     run("cmake", "-S", source, "-B", build, "-G", "Ninja", *options)
     run("cmake", "--build", build)
-    run(build / "outside", tmp_path / "data")
+    run(build / "outside")
 
 
 def test_public_headers_include_no_private_header(prefix):
