@@ -3,6 +3,9 @@ set_directory_properties(PROPERTIES LABELS no_tsan)  # library_test covers the s
 foreach(example replicated_store backups database failover lost_region conflicts older_versions callbacks)
   add_executable(example_${example} ${example}.cc)
   target_link_libraries(example_${example} PRIVATE godwit::godwit)
+  if(GODWIT_TESTS)
+    add_dependencies(quick_programs example_${example})
+  endif()
   add_test(NAME example_${example} COMMAND ${CMAKE_COMMAND}
     -DEXAMPLE=$<TARGET_FILE:example_${example}> -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}/lab_${example}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/run_example.cmake)
