@@ -41,6 +41,7 @@ int run(const std::string& lab) {
   if (!report.is_consistent()) {
     const auto repaired = manager.repair("nyc3", {.level = godwit::VerifyLevel::content}).value();
     if (!repaired.is_complete()) return 1;
+    std::cout << "Repaired the secondary\n";
   }
   if (!manager.verify("nyc3", {}, sink).value().is_consistent()) return 1;
   std::cout << "Regions are synchronized\n";

@@ -1,4 +1,4 @@
-// Replicates a result to three regions, and reads it from a replica. Directories stand in for the
+// Replicates a result to three regions, and reads it back. Directories stand in for the
 // buckets; a URL such as "s3://bucket?region=us-west-2" selects a real one.
 #include "godwit/replicated_store.h"
 
@@ -31,7 +31,7 @@ int run(const std::string& lab) {
     return 1;
   }
 
-  // No read preference misses an acknowledged write.
+  // Prefers a target, but uses the primary unless a target is known to hold the latest write.
   const auto object = store->get("run-1", {.preference = godwit::ReadPreference::secondary});
   std::printf("Read from %s: %s\n", object.value().head.from.c_str(), object.value().body.c_str());
 
