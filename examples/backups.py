@@ -26,7 +26,7 @@ async def main(lab: str) -> None:
 
     dump = Path(lab, "orders.db")
     dump.write_bytes(bytes(1 << 20))
-    backup_metadata = await BackupManager(primary_client).create_backup(dump)
+    backup_metadata = await BackupManager(primary_client, replication_manager).create_backup(dump)
 
     status = await replication_manager.replicate_backup(backup_metadata)
     await status.wait()

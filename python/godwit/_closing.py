@@ -6,6 +6,7 @@ import atexit
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from ._engine import Lazy, in_background
 from ._native import ReplicatedStore
@@ -21,15 +22,26 @@ class CloseReport:
     """The stores that have not caught up, each with the number of writes that it is known to lack."""
     in_doubt: int = 0
     """The number of writes that a store may or may not have applied."""
-    message: str = "all writes are replicated"
+    message: str = "no copies are pending"
     """A description of the remaining work and its causes."""
 
 
+_UNKNOWN = CloseReport(drained=False, message="closing did not finish, so some writes may lack copies")
+_last_reports: WeakKeyDictionary[Lazy[Any], CloseReport] = WeakKeyDictionary()
+
+
 def close(owner: Lazy[Any], engine: ReplicatedStore | None, limit: float | None) -> CloseReport:
-    """Closes `engine`, which is None unless `owner` is open, and then the rest of `owner`."""
+    """Closes `engine`, which is None unless `owner` is open, and then the rest of `owner`.
+
+    If `owner` is already closed, returns the previous report, because that work is still left.
+    """
+    report = _UNKNOWN if engine else _last_reports.get(owner, CloseReport())
     try:
-        return CloseReport(**engine.close(limit)) if engine else CloseReport()
+        if engine and (left := engine.close(limit)):
+            report = CloseReport(**left)
+        return report
     finally:
+        _last_reports[owner] = report
         owner.close()
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import multiprocessing.util
 import os
 import threading
 import weakref
@@ -153,6 +154,9 @@ class Lazy(Generic[T]):
                     self._was_left = False
                     if self._is_unwanted:
                         raise GodwitError("the store was closed while it was being opened")
+                    if multiprocessing.parent_process():  # A forked worker skips `atexit`.
+                        at_end = multiprocessing.util.Finalize(None, self.close, exitpriority=0)
+                        closing.callback(at_end.cancel)
                     self._closing = closing.pop_all()
                 self._process = os.getpid()
                 self.opened = opened

@@ -2,6 +2,8 @@
 
 #include <pybind11/pybind11.h>
 
+#include <chrono>
+#include <future>
 #include <utility>
 
 #include "convert.h"
@@ -22,6 +24,14 @@ void CallbackQueue::add(Answer answer) {
   ++unfinished_;
   waiting_.push_back(std::move(answer));
   if (waiting_.size() == 1) changed_.notify_one();
+}
+
+void CallbackQueue::flush() {
+  constexpr std::chrono::seconds kTimeout(5);  // A callback may be waiting for the caller.
+  std::promise<void> reached;
+  const std::future<void> flushed = reached.get_future();
+  add([reached = std::move(reached)]() mutable { reached.set_value(); });
+  flushed.wait_for(kTimeout);
 }
 
 void CallbackQueue::work() {

@@ -21,6 +21,8 @@ class CallbackQueue {
   /// Runs the remaining callbacks. The caller must not hold the GIL.
   ~CallbackQueue();
   void add(Answer answer);
+  /// Waits up to five seconds for the queued callbacks. The caller must not hold the GIL.
+  void flush();
 
   /// Returns true if any queue of this process has a callback that has not finished.
   [[nodiscard]] static bool has_unfinished() { return unfinished_ > 0; }

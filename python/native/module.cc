@@ -214,6 +214,8 @@ class NativeStore {
     if (!process_.is_here()) {  // forked child: the threads are gone, so leak the store
       (void)new std::shared_ptr<ObjectStore>(std::move(closed));
     }
+    if (!closed || InFlightCall::refused()) return;  // This thread might not get the GIL back.
+    const InFlightCall call;
     const py::gil_scoped_release released;
     closed.reset();
   }
@@ -262,11 +264,15 @@ class NativeReplicatedStore {
   ~NativeReplicatedStore() {
     quietly([this] {
       open_stores().erase(this);
-      if (!process_.is_here()) {  // forked child: the threads are gone, so leak the store
+      // The store is leaked in a forked child, where its threads are gone, and after `close_all`,
+      // when this thread might not get the GIL back.
+      if (!process_.is_here() || InFlightCall::refused()) {
         (void)store_.release();
         (void)answers_.release();
+        return;
       }
       if (CallsPython::is_here()) return leave_to_another_thread();
+      const InFlightCall call;
       const py::gil_scoped_release released;
       store_.reset();
       answers_.reset();
@@ -532,6 +538,11 @@ class NativeReplicatedStore {
       return {};  // the running close may be waiting for this thread
     }
     Result<CloseReport> left = wait_until_closed();
+    if (is_first && !CallsPython::is_here()) {
+      const InFlightCall call;
+      const py::gil_scoped_release released;
+      answers_->flush();  // The warning about a backlog must precede an `os._exit`.
+    }
     return is_first || left ? to_dict(value_of(std::move(left))) : py::dict();
   }
   void stop_waiting() {

@@ -1,5 +1,6 @@
 """Tests that closing finishes the pending copies, and reports the copies that it cannot finish."""
 
+import os
 import threading
 
 import pytest
@@ -143,3 +144,50 @@ def test_ctrl_c_ends_the_wait(home, s3, cleanup, ending):
     """
     stderr = run_python(program, ending, cwd=home).stderr
     assert "KeyboardInterrupt" in stderr and "'t' lacks 1 write" in stderr, stderr
+
+
+def test_a_repeated_close_repeats_the_backlog(s3, cleanup, open_store):
+    hang_copies(s3, cleanup)
+    store = open_store(bucket_of(s3))
+    store.save(b"1", id="dump")
+    left = store.close(0)
+    assert not left.drained and store.close() == left
+
+
+@pytest.mark.skipif("ASAN_OPTIONS" in os.environ, reason="ASan's locks do not survive a fork")
+@pytest.mark.parametrize("is_down", [False, True], ids=["finishes", "reports"])
+def test_a_forked_worker_closes_its_store(home, s3, is_down):
+    s3.bytes_per_second = 200_000
+    s3.rules.append(lambda request: is_down and refuse(403, "AccessDenied"))
+    program = f"""
+        import godwit, multiprocessing
+        def work():
+            global store
+            bucket = godwit.get_store("s3", bucket="bucket", endpoint="{s3.endpoint}", region="r",
+                                      access_key="k", secret_key="s")
+            config = godwit.ReplicationConfig(targets=[godwit.ReplicaTarget("t", bucket, "r")])
+            store = godwit.ReplicatedStore("primary", config)
+            store.save(bytes(100_000), id="dump")
+        multiprocessing.get_context("fork").Process(target=work).start()
+    """
+    stderr = run_python(program, cwd=home).stderr
+    if is_down:
+        assert "'t' lacks 1 write" in stderr, stderr
+    else:
+        assert ids_in(s3) == ["dump"], stderr
+
+
+def test_the_exit_waits_for_a_thread_that_destroys_a_store(home):
+    program = f"""
+        import godwit, threading, time
+        class SlowShutdown:
+            def __del__(self, sleep=time.sleep):
+                sleep(0.2)  # lets the thread ask for the GIL while the interpreter shuts down
+        slow = SlowShutdown()
+        store = godwit.open("{home}/primary", {{"copy": "{home}/copy"}})
+        last_reference = [store._keeper()]
+        store.close()
+        threading.Thread(target=last_reference.clear, daemon=True).start()
+    """
+    result = run_python(program, cwd=home)
+    assert result.returncode == 0, result.stderr

@@ -42,7 +42,7 @@ Result<CloseReport> close_session(node::Engine& engine, node::Session& session,
 }  // namespace
 
 std::string to_string(const CloseReport& report) {
-  if (report.drained) return "all writes are replicated";
+  if (report.drained) return "no copies are pending";
   std::string text = "closed before replication finished: ";
   for (const TargetBacklog& backlog : report.backlogs) {
     const std::uint64_t writes = std::max(backlog.tasks, backlog.dead_letters);
