@@ -7,7 +7,7 @@ set(GODWIT_LIBRARY_LAYERS
   store store_layers store_memory store_escaping store_file store_rocksdb
   store_s3 store_azure store_table store_redis store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
-  replica group primary repair peers objects identity gateway node library)
+  replica_format replica group primary repair peers objects identity gateway node library)
 set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
   config_common daemon_common cli_common config daemon cli
   postgres patroni pg_config pg_daemon pg_cli)
@@ -76,7 +76,7 @@ endfunction()
 # Defines a GoogleTest program, but does not register the program with CTest.
 function(godwit_add_gtest name)
   godwit_add_program(${name} ${ARGN})
-  target_link_libraries(${name} PRIVATE GTest::gmock GTest::gtest_main)
+  target_link_libraries(${name} PRIVATE godwit_sim_world GTest::gmock GTest::gtest_main)
 endfunction()
 
 # godwit_add_test(NAME SOURCES file... [DEPS layer...] [LINK library...])

@@ -4,6 +4,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/assert.h"
 #include "godwit/error.h"
 
 namespace godwit {

@@ -11,7 +11,7 @@ namespace godwit::catalog {
 
 /// The prefix of all keys that are not user objects.
 inline constexpr std::string_view kInternalKeys = ".godwit/";
-/// The prefix of system records (replica/system_record.h).
+/// The prefix of system records (replica/format/system_record.h).
 inline constexpr std::string_view kSystemKeys = ".godwit/system/";
 /// An older version has the key kVersionKeys + KEY + kBeforeVersionId + ID.
 inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
@@ -32,7 +32,7 @@ struct KeyKind {
   bool has_value_in_catalog;
   /// The object is a copy of another key's version, which the same store may still hold.
   bool is_in_history;
-  /// A change of the object also changes the draft of its upload (replica/assembler.h).
+  /// A change of the object also changes the draft of its upload (replica/copy/assembler.h).
   bool has_draft;
   /// Verify, repair and the scheduled scrub cover the object.
   bool is_scrubbed;

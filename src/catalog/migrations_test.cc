@@ -7,7 +7,7 @@
 #include <random>
 
 #include "catalog/rows.h"
-#include "kv/sim_engine.h"
+#include "support/sim/sim_engine.h"
 
 namespace godwit::catalog {
 namespace {

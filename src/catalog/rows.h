@@ -24,11 +24,11 @@
 ///   c              the result of the store's last comparison: LastComparison
 ///   m              the numbers of the last marker, if several nodes share the catalog
 ///   o              present while the catalog may lack commits that `data_dir` has seen
-///   p              the progress and the result of the scrub: replica/scrubber.h
-///   e KEY          abandoned writes that can still change the key: replica/exposed_keys.h
+///   p              the progress and the result of the scrub: replica/upkeep/scrubber.h
+///   e KEY          abandoned writes that can still change the key: replica/state/exposed_keys.h
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 ///   w KEY POSITION the change feed of the older versions of one key: `history_feed_key`
-///   x              the keys whose objects the store has rejected: replica/rejected_keys.h
+///   x              the keys whose objects the store has rejected: replica/state/rejected_keys.h
 namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
@@ -82,7 +82,7 @@ struct ReplicaState {
   std::map<ReplicaId, FeedPosition> read_by;    ///< how far each peer has read this replica's feed
   bool is_paused = false;                       ///< accepts local writes, but does not replicate
   bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
-  /// True once the replica counts toward quorums, having caught up. See replica/newcomer.h.
+  /// True once the replica counts toward quorums, having caught up. See replica/trust/newcomer.h.
   bool may_vote = false;
   SyncStage stage = SyncStage::copying;
   std::uint64_t objects = 0;  ///< keys that have a version, except system records
@@ -115,7 +115,7 @@ struct StoredObject {
   bool operator==(const StoredObject&) const = default;
 };
 
-/// How a local write counts if its store is replaced as the primary. See primary/rollback.h.
+/// How a local write counts if its store is replaced as the primary. See primary/commit/rollback.h.
 enum class Firmness : std::uint8_t {
   internal,  ///< not a client's write at a primary, and merged like any concurrent write
   firm,      ///< may be acknowledged while no other store holds it

@@ -72,7 +72,7 @@ struct Content {
   VersionVector replaced = {};  ///< the writes that this version replaced
 
   std::string label = {};  ///< a replica::Label; empty outside buckets with S3 versioning
-  /// The CRC-32C of the data, if a client wrote it through godwit. See replica/integrity.h.
+  /// The CRC-32C of the data, if a client wrote it through godwit. See replica/copy/integrity.h.
   std::optional<std::uint32_t> crc = {};
 
   bool operator==(const Content&) const = default;

@@ -4,7 +4,7 @@
 
 #include <random>
 
-#include "kv/sim_engine.h"
+#include "support/sim/sim_engine.h"
 
 namespace godwit::catalog {
 namespace {

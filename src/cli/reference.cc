@@ -6,7 +6,7 @@
 #include "cli/app.h"
 #include "cli/common/manual.h"
 #include "config/config.h"
-#include "daemon/api.h"
+#include "daemon/service/api.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::cli {

@@ -10,7 +10,7 @@
 #include "config/common/load.h"
 #include "godwit/config.h"
 #include "identity/provider.h"
-#include "objects/config.h"
+#include "objects/protocol/config.h"
 #include "store/spec.h"
 #include "world/world.h"
 

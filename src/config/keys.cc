@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "clock/version.h"
 #include "http/transport.h"
-#include "objects/network.h"
+#include "objects/protocol/network.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::config {

@@ -11,8 +11,8 @@
 #include <set>
 
 #include "base/text.h"
-#include "objects/access_keys.h"
-#include "objects/wildcard.h"
+#include "objects/protocol/wildcard.h"
+#include "objects/records/access_keys.h"
 
 namespace godwit::config {
 namespace {

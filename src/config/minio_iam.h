@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "objects/config.h"
+#include "objects/protocol/config.h"
 
 namespace godwit::config {
 

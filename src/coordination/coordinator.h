@@ -24,7 +24,7 @@ struct FailoverCount {
 /// The ID of a lease; 0 means none.
 using LeaseId = std::int64_t;
 
-/// One store in the state of its group. See primary/members.h.
+/// One store in the state of its group. See primary/role/members.h.
 struct MemberState {
   std::string name;
   Standing standing = Standing::joining;
@@ -76,8 +76,8 @@ struct GroupSnapshot {
 inline constexpr std::size_t kMaxTargets = 64;  ///< of one group
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the
-/// members. Which node may write is decided by a lease (primary/primary_lease.h), or, if one node
-/// serves all stores, by an ownership marker object in each store.
+/// members. Which node may write is decided by a lease (primary/role/primary_lease.h), or, if one
+/// node serves all stores, by an ownership marker object in each store.
 ///
 /// Changing the primary is a `compare_and_swap` to a higher epoch, made before the new primary
 /// accepts writes. Of two concurrent changes, one fails.

@@ -6,7 +6,7 @@
 
 #include "support/run_task.h"
 #include "support/scripted_transport.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::etcd {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "coordination/local_coordinator.h"
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit {
 namespace {

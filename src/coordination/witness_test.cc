@@ -8,7 +8,7 @@
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit {
 namespace {

@@ -11,19 +11,28 @@ godwit_embed_console(assets ${web} ${DYGRAPHS_JS} ${DYGRAPHS_CSS})
 
 godwit_add_library(daemon
   SOURCES ${assets}
-          api.cc api_buckets.cc api_console.cc api_doctor.cc api_groups.cc api_hooks.cc api_jobs.cc api_objects.cc
-          api_review.cc api_system.cc api_targets.cc api_versions.cc attention.cc
-          change_detector.cc change_queue.cc daemon.cc doctor.cc drill.cc
-          event_webhook.cc exposure.cc forwarding.cc groups.cc history.cc jobs.cc metrics_text.cc
-          node_monitor.cc node_state.cc reload.cc s3_endpoint.cc s3_events.cc schemas.cc service.cc
-          setup.cc shapes.cc shared_port.cc sign_on.cc
-          front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc front/router.cc front/tunnel.cc
+          changes/change_detector.cc changes/change_queue.cc changes/s3_events.cc
+          monitoring/attention.cc monitoring/doctor.cc monitoring/drill.cc
+          monitoring/event_webhook.cc monitoring/exposure.cc monitoring/history.cc
+          monitoring/metrics_text.cc monitoring/node_state.cc
+          resources/groups.cc resources/jobs.cc resources/node_monitor.cc resources/reload.cc
+          resources/s3_endpoint.cc resources/shared_port.cc
+          service/api.cc service/forwarding.cc service/schemas.cc service/service.cc
+          service/shapes.cc service/sign_on.cc
+          api/buckets.cc api/console.cc api/doctor.cc api/groups.cc api/hooks.cc api/jobs.cc
+          api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc
+          front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc front/router.cc
+          front/tunnel.cc
+          daemon.cc setup.cc
   DEPS base world http store store_coding repair identity gateway node config daemon_common
   LINK nlohmann_json::nlohmann_json
-  TESTS api_test.cc attention_test.cc change_detector_test.cc console_test.cc doctor_test.cc drill_test.cc
-        event_record_test.cc event_webhook_test.cc history_test.cc node_state_test.cc objects_test.cc
-        rate_limit_test.cc request_test.cc review_test.cc routes_test.cc
-        s3_events_test.cc service_test.cc versions_test.cc front/merge_test.cc)
+  TESTS changes/change_detector_test.cc changes/s3_events_test.cc
+        monitoring/attention_test.cc monitoring/doctor_test.cc monitoring/drill_test.cc
+        monitoring/event_webhook_test.cc monitoring/history_test.cc monitoring/node_state_test.cc
+        service/api_test.cc service/event_record_test.cc service/rate_limit_test.cc
+        service/request_test.cc service/routes_test.cc service/service_test.cc
+        api/console_test.cc api/objects_test.cc api/review_test.cc api/versions_test.cc
+        front/merge_test.cc)
 if(GODWIT_TESTS)
   target_compile_definitions(daemon_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 endif()

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "daemon/front/front.h"
-#include "daemon/service.h"
+#include "daemon/service/service.h"
 
 namespace godwit::daemon {
 namespace {

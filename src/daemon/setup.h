@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "config/starter.h"
-#include "gateway/import_plan.h"
+#include "gateway/adoption/import_plan.h"
 #include "node/catalog_home.h"
-#include "objects/inventory.h"
+#include "objects/tasks/inventory.h"
 
 // Prepares the config and the `data_dir` of `godwit serve`, `init` and `recover`. All calls block.
 namespace godwit::daemon {

@@ -1,13 +1,18 @@
 godwit_add_library(gateway
-  SOURCES admission_control.cc auth.cc authorization.cc bucket_calls.cc call.cc chunk_decoder.cc fair_pool.cc
-          gateway.cc object_calls.cc object_headers.cc payload.cc presign.cc request.cc routes.cc
-          token_service.cc
-          delete_calls.cc tag_calls.cc upload_calls.cc version_calls.cc version_xml.cc xml.cc
-          attribute_calls.cc checksums.cc conditions.cc download.cc encryption_headers.cc form.cc form_upload.cc web_calls.cc
-          client_origin.cc forwarded_exchange.cc forwarder.cc import_plan.cc bucket_importer.cc
-          other_shards.cc notifier.cc
+  SOURCES protocol/auth.cc protocol/checksums.cc protocol/chunk_decoder.cc protocol/client_origin.cc
+          protocol/form.cc protocol/object_headers.cc protocol/payload.cc protocol/presign.cc
+          protocol/request.cc protocol/version_xml.cc protocol/xml.cc
+          admission/admission_control.cc admission/download.cc admission/fair_pool.cc
+          calls/attribute_calls.cc calls/authorization.cc calls/bucket_calls.cc calls/call.cc
+          calls/conditions.cc calls/delete_calls.cc calls/encryption_headers.cc calls/form_upload.cc
+          calls/forwarded_exchange.cc calls/notifier.cc calls/object_calls.cc calls/other_shards.cc
+          calls/routes.cc calls/tag_calls.cc calls/token_service.cc calls/upload_calls.cc
+          calls/version_calls.cc calls/web_calls.cc
+          adoption/bucket_importer.cc adoption/import_plan.cc
+          forwarder.cc gateway.cc
   DEPS base world http store store_s3 transfer group objects identity
   LINK nlohmann_json::nlohmann_json
-  TESTS auth_test.cc chunk_decoder_test.cc gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc
-        xml_test.cc gateway_web_test.cc client_origin_test.cc
+  TESTS protocol/auth_test.cc protocol/chunk_decoder_test.cc protocol/client_origin_test.cc
+        protocol/xml_test.cc
+        gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc gateway_web_test.cc
   TEST_DEPS primary gateway_client store_layers store_memory)

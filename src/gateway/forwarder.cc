@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "base/described.h"
-#include "gateway/encryption_headers.h"
-#include "gateway/forwarded_exchange.h"
-#include "gateway/version_calls.h"
+#include "gateway/calls/encryption_headers.h"
+#include "gateway/calls/forwarded_exchange.h"
+#include "gateway/calls/version_calls.h"
 
 namespace godwit::gateway {
 namespace {

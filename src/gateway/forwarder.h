@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "gateway/call.h"
+#include "gateway/calls/call.h"
 #include "objects/registry.h"
 
 namespace godwit::gateway {

@@ -4,9 +4,9 @@
 
 #include <utility>
 
-#include "gateway/form_upload.h"
-#include "gateway/forwarded_exchange.h"
-#include "gateway/web_calls.h"
+#include "gateway/calls/form_upload.h"
+#include "gateway/calls/forwarded_exchange.h"
+#include "gateway/calls/web_calls.h"
 #include "http/stream.h"
 #include "objects/bucket_locations.h"
 

@@ -5,15 +5,15 @@
 #include <string>
 #include <vector>
 
-#include "gateway/call.h"
-#include "gateway/client_origin.h"
+#include "gateway/calls/call.h"
+#include "gateway/calls/notifier.h"
+#include "gateway/calls/other_shards.h"
+#include "gateway/calls/token_service.h"
 #include "gateway/forwarder.h"
-#include "gateway/notifier.h"
-#include "gateway/other_shards.h"
-#include "gateway/token_service.h"
+#include "gateway/protocol/client_origin.h"
 #include "godwit/log.h"
-#include "objects/expiry.h"
 #include "objects/registry.h"
+#include "objects/tasks/expiry.h"
 
 namespace godwit::gateway {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/upload_state.h"
+#include "replica/format/upload_state.h"
 
 namespace godwit::group {
 namespace {

@@ -7,9 +7,10 @@
 namespace godwit::group {
 
 /// Passes the body of a client's write to the node's other healthy stores, which then need not
-/// download it (replica/kept_bodies.h). A body of up to GroupOptions::part_size stays in memory. A
-/// larger body is spooled in `data_dir`, and so are the parts from which `async` targets write the
-/// finished object. A body that finds no room is downloaded. Thread safety: engine executor only.
+/// download it (replica/copy/kept_bodies.h). A body of up to GroupOptions::part_size stays in
+/// memory. A larger body is spooled in `data_dir`, and so are the parts from which `async` targets
+/// write the finished object. A body that finds no room is downloaded. Thread safety: engine
+/// executor only.
 class BodyRelay {
  public:
   BodyRelay(World& world, ReplicaSet& replicas) : world_(world), replicas_(replicas) {}

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "group/replica_set.h"
-#include "replica/upload_state.h"
+#include "replica/format/upload_state.h"
 
 namespace godwit::group {
 namespace {
@@ -257,7 +257,8 @@ Task<void> CatchUp::ensure_write(const Context& context, const replica::ClientWr
   // A condition, or a delete at a primary, must not take an uncopied object for an absent one.
   if (member_.lacks_keys && (options.expected || (write.body() == nullptr && has_primary)))
     GODWIT_CO_CHECK(co_await ensure_key(context, write.key));
-  // A primary has every committed write (primary/takeover.h), and must not need its predecessor.
+  // A primary has every committed write (primary/role/takeover.h), and must not need its
+  // predecessor.
   if (options.expected && !has_primary) co_return co_await copy_local_changes(context, write.key);
   co_return Result<void>();
 }

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "replica/feed_goal.h"
 #include "replica/replica.h"
+#include "replica/state/feed_goal.h"
 
 namespace godwit::group {
 
@@ -19,7 +19,8 @@ enum class Fetched : std::uint8_t { nothing, object, too_large };
 
 /// Brings one local replica (the member) up to date: tracks a goal in each source's change feed,
 /// and copies the keys that a request needs ahead of the feeds. A new primary must also catch up
-/// with the stores of the previous epoch, for which primary/takeover.h has the same `ensure` calls.
+/// with the stores of the previous epoch, for which primary/role/takeover.h has the same `ensure`
+/// calls.
 ///
 /// The member has *synced* (durably) once it has scanned its own store, and has applied each
 /// source's feed up to where that feed ended after the source's scan. Until then, the member cannot

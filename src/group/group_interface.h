@@ -12,7 +12,7 @@
 #include "group/outbox.h"
 #include "group/record_journal.h"
 #include "group/request_channel.h"
-#include "replica/types.h"
+#include "replica/state/types.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
 
@@ -32,7 +32,7 @@ using replica::ClientWrite;
 ///
 /// `WriteOptions` and `ReadOptions` are as for ReplicatedStore, except that timeouts come from the
 /// context.
-/// The calls also accept the keys of system records (replica/system_record.h).
+/// The calls also accept the keys of system records (replica/format/system_record.h).
 /// Errors of all calls: as for ReplicatedStore; unsupported for options of other topologies.
 /// Thread safety: engine executor only; calls may run concurrently.
 class GroupInterface {

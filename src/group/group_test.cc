@@ -1,6 +1,6 @@
 #include "group/group.h"
 
-#include "replica/archive.h"
+#include "replica/state/archive.h"
 #include "support/group_fixture.h"
 
 namespace godwit::group {

@@ -1,4 +1,4 @@
-// Tests writes that get no response and reach the store later (replica/exposed_keys.h).
+// Tests writes that get no response and reach the store later (replica/state/exposed_keys.h).
 #include <fmt/format.h>
 
 #include "store/objects.h"

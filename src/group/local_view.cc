@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "group/replica_set.h"
-#include "replica/version_key.h"
+#include "replica/format/version_key.h"
 
 namespace godwit::group {
 namespace {

@@ -7,15 +7,15 @@
 
 #include "godwit/version.h"
 #include "godwit/versions.h"
-#include "replica/system_record.h"
-#include "replica/versioning.h"
+#include "replica/format/system_record.h"
+#include "replica/format/versioning.h"
 #include "world/context.h"
 
 namespace godwit::group {
 
 class ReplicaSet;
 
-/// The current version of a system record (replica/system_record.h).
+/// The current version of a system record (replica/format/system_record.h).
 struct SystemRecord {
   std::string key;  ///< the full key
   std::string value;

@@ -5,7 +5,7 @@
 
 #include "group/ping.h"
 #include "group/recovery_probe.h"
-#include "replica/archive.h"
+#include "replica/state/archive.h"
 
 namespace godwit::group {
 namespace {

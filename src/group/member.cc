@@ -1,7 +1,7 @@
 #include "group/member.h"
 
 #include <fmt/format.h>
-#include "replica/archive.h"
+#include "replica/state/archive.h"
 
 namespace godwit::group {
 

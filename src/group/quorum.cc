@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/duration.h"
-#include "replica/rejected_keys.h"
+#include "replica/state/rejected_keys.h"
 
 namespace godwit::group {
 namespace {

@@ -94,9 +94,9 @@ struct NewestVersion {
 };
 
 /// Finds the winning version of a key by querying the first `quorum` replicas, and further replicas
-/// when a request is slow, fails or times out. New replicas (replica/newcomer.h) count only if all
-/// replicas respond.
-/// Errors: unavailable if too few replicas respond. Cost: one HEAD per queried replica.
+/// when a request is slow, fails or times out. New replicas (replica/trust/newcomer.h) count only
+/// if all replicas respond. Errors: unavailable if too few replicas respond. Cost: one HEAD per
+/// queried replica.
 [[nodiscard]] Task<NewestVersion> find_newest(const Context& context, const QuorumRead& read);
 
 }  // namespace godwit::group

@@ -1,7 +1,7 @@
 // Tests groups with write and read quorums.
 #include <gmock/gmock.h>
 
-#include "replica/archive.h"
+#include "replica/state/archive.h"
 #include "support/group_fixture.h"
 
 namespace godwit::group {

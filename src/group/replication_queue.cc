@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "replica/version_key.h"
+#include "replica/format/version_key.h"
 
 namespace godwit::group {
 namespace {

@@ -4,7 +4,7 @@
 #include <set>
 #include <string>
 
-#include "replica/peer.h"
+#include "replica/state/peer.h"
 
 namespace godwit::group {
 

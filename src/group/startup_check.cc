@@ -1,7 +1,7 @@
 #include "group/startup_check.h"
 
 #include "group/ping.h"
-#include "replica/restored.h"
+#include "replica/trust/restored.h"
 
 namespace godwit::group {
 namespace {

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "group/health.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::group {
 namespace {

@@ -3,7 +3,7 @@
 #include <map>
 #include <string>
 
-#include "replica/types.h"
+#include "replica/state/types.h"
 
 namespace godwit::group {
 

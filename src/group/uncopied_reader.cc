@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/integrity.h"
+#include "replica/copy/integrity.h"
 #include "store/etag.h"
 
 namespace godwit::group {

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "identity/provider.h"
-#include "objects/s3_error.h"
+#include "objects/protocol/s3_error.h"
 
 /// JSON Web Tokens (RFC 7519) and their keys (RFC 7517). All functions are pure.
 namespace godwit::identity {

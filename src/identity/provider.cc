@@ -8,7 +8,7 @@
 #include "base/described.h"
 #include "base/text.h"
 #include "http/transport.h"
-#include "objects/wildcard.h"
+#include "objects/protocol/wildcard.h"
 
 namespace godwit::identity {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "base/described.h"
 #include "identity/jwt.h"
-#include "objects/cluster_secret.h"
 #include "objects/policy.h"
+#include "objects/records/cluster_secret.h"
 #include "world/secret.h"
 
 namespace godwit::identity {

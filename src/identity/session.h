@@ -3,8 +3,8 @@
 #include <string>
 
 #include "identity/provider.h"
-#include "objects/config.h"
-#include "objects/s3_error.h"
+#include "objects/protocol/config.h"
+#include "objects/protocol/s3_error.h"
 #include "world/world.h"
 
 /// Stateless tokens, which every node with the cluster secret can read (decision 70). Each

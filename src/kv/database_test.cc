@@ -1,8 +1,8 @@
 #include "kv/database.h"
 
 #include "kv/rocks_engine.h"
-#include "kv/sim_engine.h"
 #include "support/database_contract.h"
+#include "support/sim/sim_engine.h"
 
 namespace godwit::kv {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "node/settings.h"
-#include "objects/restore.h"
+#include "objects/tasks/restore.h"
 #include "objects/uploads_table.h"
 #include "repair/review.h"
 #include "transfer/gc.h"

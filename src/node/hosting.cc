@@ -3,7 +3,7 @@
 #include "http/client.h"
 #include "node/catalog_home.h"
 #include "node/store_opener.h"
-#include "replica/marker.h"
+#include "replica/format/marker.h"
 
 namespace godwit::node {
 namespace {

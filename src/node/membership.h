@@ -12,10 +12,10 @@ namespace godwit::node {
 /// Connects to the stores that a reload adds, and disconnects from the stores that it removes, once
 /// the group can do without them.
 ///
-/// In a group with a primary, the group's state says when that is (primary/members.h). Other groups
-/// have no shared state, so each node counts a new store when that store is complete, and drops a
-/// store when it has the store's writes and enough others have its own. See decisions 0055 and
-/// 0063. Thread safety: engine thread only. Await `stop` before closing the group.
+/// In a group with a primary, the group's state says when that is (primary/role/members.h). Other
+/// groups have no shared state, so each node counts a new store when that store is complete, and
+/// drops a store when it has the store's writes and enough others have its own. See decisions 0055
+/// and 0063. Thread safety: engine thread only. Await `stop` before closing the group.
 class Membership {
  public:
   /// `links` and `group` must outlive this object.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <utility>
-#include "replica/system_record.h"
+#include "replica/format/system_record.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "objects/inventory.h"
-#include "replica/marker.h"
+#include "objects/tasks/inventory.h"
+#include "replica/format/marker.h"
 #include "store/spec.h"
 
 // Operations on a group that is not open. Each call blocks, and runs an event loop of its own.

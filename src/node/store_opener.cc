@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "node/item_objects.h"
-#include "replica/marker.h"
+#include "replica/format/marker.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/adaptive_limit.h"
 #include "store/layers/etag_fence.h"

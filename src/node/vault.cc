@@ -1,6 +1,6 @@
 #include "node/vault.h"
 
-#include "replica/marker.h"
+#include "replica/format/marker.h"
 #include "store/objects.h"
 #include "transfer/verify.h"
 

@@ -1,10 +1,16 @@
 godwit_add_library(objects
-  SOURCES access_keys.cc bucket.cc buckets.cc config.cc listing.cc object.cc record_folder.cc restore.cc s3_error.cc
-          uploads.cc uploads_table.cc versions.cc xml.cc
-          expiry.cc import_state.cc lifecycle.cc lifecycle_pass.cc tags.cc
-          acl.cc cluster_secret.cc cors.cc inventory.cc network.cc policy.cc public_access.cc registry.cc
-          version_importer.cc data_keys.cc encrypted_body.cc encryption.cc bucket_locations.cc notifications.cc
+  SOURCES protocol/config.cc protocol/listing.cc protocol/network.cc protocol/s3_error.cc
+          protocol/xml.cc
+          records/access_keys.cc records/cluster_secret.cc records/data_keys.cc
+          records/import_state.cc records/record_folder.cc
+          tasks/expiry.cc tasks/inventory.cc tasks/lifecycle_pass.cc tasks/restore.cc
+          tasks/version_importer.cc
+          acl.cc bucket.cc bucket_locations.cc buckets.cc cors.cc encrypted_body.cc encryption.cc
+          lifecycle.cc notifications.cc object.cc policy.cc public_access.cc registry.cc tags.cc
+          uploads.cc uploads_table.cc versions.cc
   LINK nlohmann_json::nlohmann_json
   DEPS base world store store_coding store_s3 transfer replica group
-  TESTS config_test.cc lifecycle_test.cc listing_test.cc restore_test.cc versions_test.cc
+  TESTS protocol/config_test.cc protocol/listing_test.cc
+        tasks/restore_test.cc
+        lifecycle_test.cc versions_test.cc
   TEST_DEPS primary repair store_file store_layers store_memory)

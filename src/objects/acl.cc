@@ -5,11 +5,11 @@
 #include <set>
 #include <utility>
 
-#include "objects/cluster_secret.h"
+#include "objects/protocol/xml.h"
 #include "objects/public_access.h"
+#include "objects/records/cluster_secret.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
-#include "objects/xml.h"
 
 namespace godwit::objects {
 namespace {

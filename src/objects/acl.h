@@ -2,9 +2,10 @@
 
 #include <string>
 
-#include "objects/action.h"
 #include "objects/buckets.h"
-#include "replica/version_attributes.h"
+#include "objects/protocol/action.h"
+#include "objects/records/cluster_secret.h"
+#include "replica/format/version_attributes.h"
 
 /// Canned ACLs of buckets and objects (docs/decisions/0054-public-access.md).
 namespace godwit::objects {
@@ -24,7 +25,7 @@ using replica::kAclMetadata;
 
 [[nodiscard]] S3Result<std::string> normalize_acl(std::string_view name, const std::string& bucket);
 inline constexpr BucketSetting kAclSetting{
-    .field = "acl", .missing = {}, .normalize = normalize_acl, .grants_access = true};
+    .field = kAclField, .missing = {}, .normalize = normalize_acl, .grants_access = true};
 
 /// The ACL of one object. The initial ACL is part of the object's metadata, so that it changes
 /// atomically with the data. A later change is a system record for that version of the object.

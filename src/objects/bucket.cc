@@ -8,14 +8,14 @@
 #include "base/checksum.h"
 #include "base/integer.h"
 #include "objects/acl.h"
-#include "objects/cluster_secret.h"
 #include "objects/cors.h"
 #include "objects/encryption.h"
 #include "objects/lifecycle.h"
 #include "objects/notifications.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
-#include "replica/bucket_record.h"
+#include "objects/records/cluster_secret.h"
+#include "replica/format/bucket_record.h"
 #include "store/objects.h"
 
 namespace godwit::objects {

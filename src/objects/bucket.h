@@ -5,9 +5,9 @@
 #include <string>
 
 #include "group/local_view.h"
-#include "objects/listing.h"
-#include "objects/record_folder.h"
-#include "objects/s3_error.h"
+#include "objects/protocol/listing.h"
+#include "objects/protocol/s3_error.h"
+#include "objects/records/record_folder.h"
 #include "store/coding/encryption.h"
 
 namespace godwit::objects {

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "objects/versions.h"
-#include "replica/bucket_record.h"
-#include "replica/system_record.h"
+#include "replica/format/bucket_record.h"
+#include "replica/format/system_record.h"
 
 namespace godwit::objects {
 namespace {

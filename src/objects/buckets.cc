@@ -7,13 +7,13 @@
 #include <set>
 #include <utility>
 
-#include "objects/cluster_secret.h"
-#include "objects/import_state.h"
 #include "objects/public_access.h"
+#include "objects/records/cluster_secret.h"
+#include "objects/records/import_state.h"
 #include "objects/uploads.h"
 #include "objects/uploads_table.h"
 #include "objects/versions.h"
-#include "replica/bucket_record.h"
+#include "replica/format/bucket_record.h"
 #include "world/signal.h"
 
 namespace godwit::objects {

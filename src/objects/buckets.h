@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "objects/config.h"
 #include "objects/object.h"
+#include "objects/protocol/config.h"
 
 namespace godwit::objects {
 
@@ -24,8 +24,8 @@ struct BucketInfo {
 /// A folder is a bucket while it has any object, so existing data needs no import. The empty object
 /// `NAME/`, the marker, keeps an empty bucket in existence. A bucket's settings are a system record
 /// in the bucket's own group. A primary creates and deletes buckets atomically, and rejects writes
-/// to a deleted bucket (primary/bucket_guard.h). In other groups, a write that races with the
-/// deletion makes the bucket exist again, and so is never hidden.
+/// to a deleted bucket (primary/commit/bucket_guard.h). In other groups, a write that races with
+/// the deletion makes the bucket exist again, and so is never hidden.
 ///
 /// A bucket with a location is such a folder in another group. Its record in `new_buckets_in`, the
 /// pointer, reserves the name. The pointer is written last and deleted last (decision 73).

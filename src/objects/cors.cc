@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "objects/wildcard.h"
-#include "objects/xml.h"
+#include "objects/protocol/wildcard.h"
+#include "objects/protocol/xml.h"
 
 namespace godwit::objects {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "base/integer.h"
 #include "base/text.h"
-#include "objects/data_keys.h"
-#include "objects/xml.h"
+#include "objects/protocol/xml.h"
+#include "objects/records/data_keys.h"
 
 namespace godwit::objects {
 namespace {

@@ -4,9 +4,9 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
-#include "objects/lifecycle_pass.h"
-#include "replica/bucket_record.h"
-#include "replica/version_attributes.h"
+#include "objects/tasks/lifecycle_pass.h"
+#include "replica/format/bucket_record.h"
+#include "replica/format/version_attributes.h"
 #include "support/primary_fixture.h"
 
 namespace godwit::objects {

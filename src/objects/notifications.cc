@@ -11,8 +11,8 @@
 #include "base/described.h"
 #include "base/text.h"
 #include "base/timestamp.h"
-#include "objects/wildcard.h"
-#include "objects/xml.h"
+#include "objects/protocol/wildcard.h"
+#include "objects/protocol/xml.h"
 
 namespace godwit::objects {
 

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "objects/wildcard.h"
+#include "objects/protocol/wildcard.h"
 
 namespace godwit::objects {
 namespace {

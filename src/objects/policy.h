@@ -4,8 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "objects/action.h"
-#include "objects/network.h"
+#include "objects/protocol/action.h"
+#include "objects/protocol/network.h"
+#include "objects/records/cluster_secret.h"
 #include "objects/tags.h"
 
 /// Bucket policies: the subset of the IAM policy language in docs/guides/s3-web.md.
@@ -98,7 +99,7 @@ struct SessionPolicy {
 
 [[nodiscard]] S3Result<std::string> normalize_policy(std::string_view text,
                                                      const std::string& bucket);
-inline constexpr BucketSetting kPolicySetting{.field = "policy",
+inline constexpr BucketSetting kPolicySetting{.field = kPolicyField,
                                               .missing = {404, "NoSuchBucketPolicy"},
                                               .normalize = normalize_policy,
                                               .grants_access = true};

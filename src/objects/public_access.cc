@@ -5,7 +5,7 @@
 
 #include "objects/acl.h"
 #include "objects/policy.h"
-#include "objects/xml.h"
+#include "objects/protocol/xml.h"
 
 namespace godwit::objects {
 namespace {

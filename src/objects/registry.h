@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "objects/access_keys.h"
 #include "objects/buckets.h"
-#include "objects/data_keys.h"
+#include "objects/records/access_keys.h"
+#include "objects/records/data_keys.h"
 #include "world/signal.h"
 
 namespace godwit::objects {

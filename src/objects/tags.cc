@@ -8,8 +8,8 @@
 #include "base/utf8.h"
 #include "group/request_channel.h"
 #include "objects/versions.h"
-#include "replica/replica_core.h"
-#include "replica/version_attributes.h"
+#include "replica/format/version_attributes.h"
+#include "replica/state/replica_core.h"
 
 namespace godwit::objects {
 namespace {

@@ -4,10 +4,10 @@
 #include <string>
 
 #include "objects/buckets.h"
-#include "objects/xml.h"
+#include "objects/protocol/xml.h"
 
 /// Tags on buckets and on object versions (decision 52). The tags of a write are part of the
-/// object's metadata, and a later change is a system record (replica/version_attributes.h).
+/// object's metadata, and a later change is a system record (replica/format/version_attributes.h).
 /// Errors of all tasks: those of the group. Thread safety: event loop thread only.
 namespace godwit::objects {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "objects/object.h"
-#include "replica/rewritten_keys.h"
+#include "replica/copy/rewritten_keys.h"
 #include "transfer/attributes.h"
 #include "world/failure_log.h"
 #include "world/key_locks.h"

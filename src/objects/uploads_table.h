@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "objects/bucket.h"
-#include "replica/upload_state.h"
+#include "replica/format/upload_state.h"
 
 namespace godwit::objects {
 
-/// Reads and writes the upload state of one group (replica/upload_state.h).
+/// Reads and writes the upload state of one group (replica/format/upload_state.h).
 /// Errors of all calls: those of the group. Use only on the event loop thread.
 class UploadTable {
  public:

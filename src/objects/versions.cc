@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "objects/encryption.h"
-#include "replica/bucket_record.h"
-#include "replica/protection_record.h"
-#include "replica/replica_core.h"
+#include "replica/format/bucket_record.h"
+#include "replica/format/protection_record.h"
+#include "replica/state/replica_core.h"
 
 namespace godwit::objects {
 namespace {

@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "objects/object.h"
-#include "replica/version_attributes.h"
-#include "replica/versioning.h"
+#include "replica/format/version_attributes.h"
+#include "replica/format/versioning.h"
 
-/// S3 versioning and object lock. The primary makes all decisions (replica/versioned_write.h), so
-/// these calls do not depend on this node's copy of any setting. Errors of all calls: those of the
-/// group. Thread safety: event loop thread only.
+/// S3 versioning and object lock. The primary makes all decisions
+/// (replica/write/versioned_write.h), so these calls do not depend on this node's copy of any
+/// setting. Errors of all calls: those of the group. Thread safety: event loop thread only.
 namespace godwit::objects {
 
 using replica::kNullVersion;

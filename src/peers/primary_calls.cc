@@ -8,7 +8,7 @@
 #include "http/calls.h"
 #include "peers/remote_store.h"
 #include "peers/wire.h"
-#include "replica/upload_state.h"
+#include "replica/format/upload_state.h"
 #include "transfer/attributes.h"
 
 namespace godwit::peers {

@@ -4,9 +4,9 @@
 
 #include <deque>
 
-#include "replica/stamp.h"
+#include "replica/format/stamp.h"
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::peers {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "peers/remote_peer.h"
-#include "primary/other_node.h"
+#include "primary/role/other_node.h"
 
 namespace godwit::peers {
 

@@ -9,7 +9,7 @@
 #include "group/metrics.h"
 #include "peers/push_batcher.h"
 #include "peers/remote_store.h"
-#include "replica/peer.h"
+#include "replica/state/peer.h"
 #include "world/signal.h"
 
 namespace godwit::peers {

@@ -5,8 +5,8 @@
 #include "peers/batcher.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::peers {
 namespace {

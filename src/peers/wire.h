@@ -8,8 +8,8 @@
 #include "catalog/tables.h"
 #include "godwit/object.h"
 #include "http/calls.h"
-#include "primary/other_node.h"
-#include "replica/peer.h"
+#include "primary/role/other_node.h"
+#include "replica/state/peer.h"
 #include "store/store.h"
 
 /// The node-to-node protocol in C++ types. wire.proto lists the calls and defines their encoding.

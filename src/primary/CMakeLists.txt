@@ -1,13 +1,19 @@
 godwit_add_library(primary
-  SOURCES bucket_guard.cc commit_gate.cc committer.cc executor.cc inherited_versions.cc members.cc
-          multi_node_lease.cc primary_lease.cc primary_locator.cc primary_monitor.cc
-          primary_mover.cc primary_replica.cc primary_role.cc read_router.cc
-          rejected_guard.cc request_forwarder.cc rollback.cc saved_epoch.cc single_node_lease.cc takeover.cc
-          write_fence.cc write_forwarder.cc write_router.cc
-          local_reads.cc outbox_record.cc outbox_table.cc primary_outbox.cc
+  SOURCES role/members.cc role/multi_node_lease.cc role/primary_lease.cc role/primary_role.cc
+          role/rejected_guard.cc role/saved_epoch.cc role/single_node_lease.cc role/takeover.cc
+          role/write_fence.cc
+          commit/bucket_guard.cc commit/commit_gate.cc commit/committer.cc commit/executor.cc
+          commit/inherited_versions.cc commit/rollback.cc
+          outbox/outbox_record.cc outbox/outbox_table.cc outbox/primary_outbox.cc
+          failover/primary_monitor.cc failover/primary_mover.cc
+          routing/local_reads.cc routing/primary_locator.cc routing/read_router.cc
+          routing/request_forwarder.cc routing/write_forwarder.cc routing/write_router.cc
+          primary_replica.cc
   DEPS coordination group
-  TESTS catalog_failure_test.cc catalog_reads_test.cc cost_test.cc
-        commit_gate_test.cc failover_wait_test.cc initial_sync_test.cc partial_failure_test.cc
-        primary_replica_test.cc primary_role_test.cc
-        prefilled_targets_test.cc dead_letters_test.cc struggling_target_test.cc
+  TESTS role/primary_role_test.cc
+        commit/commit_gate_test.cc
+        routing/failover_wait_test.cc
+        catalog_failure_test.cc catalog_reads_test.cc cost_test.cc dead_letters_test.cc
+        initial_sync_test.cc partial_failure_test.cc prefilled_targets_test.cc
+        primary_replica_test.cc struggling_target_test.cc
   TEST_DEPS repair store_file store_memory store_layers)

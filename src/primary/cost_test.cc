@@ -1,7 +1,7 @@
 // Tests how many requests and downloads replication costs, and what a rejected object harms.
 #include "base/checksum.h"
-#include "replica/upload_state.h"
-#include "replica/versioning.h"
+#include "replica/format/upload_state.h"
+#include "replica/format/versioning.h"
 #include "store/etag.h"
 #include "store/layers/around.h"
 #include "support/primary_fixture.h"

@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
-#include "primary/read_router.h"
-#include "primary/request_forwarder.h"
-#include "primary/rollback.h"
-#include "primary/saved_epoch.h"
-#include "primary/write_router.h"
+#include "primary/commit/rollback.h"
+#include "primary/role/saved_epoch.h"
+#include "primary/routing/read_router.h"
+#include "primary/routing/request_forwarder.h"
+#include "primary/routing/write_router.h"
 
 namespace godwit::primary {
 

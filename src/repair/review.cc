@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "group/ping.h"
-#include "replica/archive.h"
-#include "replica/version_attributes.h"
+#include "replica/format/version_attributes.h"
+#include "replica/state/archive.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
 

@@ -1,14 +1,20 @@
+add_subdirectory(format)
 godwit_add_library(replica
-  SOURCES applier.cc archive.cc catalog_listing.cc
-          checked_listing.cc classify.cc differences.cc exposed_keys.cc
-          external_changes.cc fetcher.cc identity.cc importer.cc
-          installer.cc intent_log.cc newcomer.cc push.cc reader.cc reconciler.cc replica.cc restored.cc
-          rewritten_keys.cc safety_copies.cc scanner.cc stamp.cc store_trust.cc survey.cc tombstone_collector.cc
-          kept_bodies.cc local_peer.cc rejected_keys.cc spool.cc
-          integrity.cc scrubber.cc stored_attributes.cc version_attributes.cc versioned_write.cc
-          version_key.cc history.cc history_listing.cc policy_cache.cc protection_record.cc versioning.cc
-          assembler.cc bucket_record.cc upload_state.cc version_merger.cc writer.cc marker.cc
-  DEPS base world kv store clock crdt catalog coordination transfer
+  SOURCES state/archive.cc state/exposed_keys.cc state/external_changes.cc state/local_peer.cc
+          state/policy_cache.cc state/push.cc state/rejected_keys.cc
+          trust/classify.cc trust/differences.cc trust/identity.cc trust/newcomer.cc
+          trust/restored.cc trust/store_trust.cc trust/survey.cc
+          copy/assembler.cc copy/fetcher.cc copy/integrity.cc copy/kept_bodies.cc
+          copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
+          reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
+          reconcile/reconciler.cc reconcile/safety_copies.cc
+          write/applier.cc write/history.cc write/versioned_write.cc write/writer.cc
+          read/catalog_listing.cc read/checked_listing.cc read/history_listing.cc read/reader.cc
+          upkeep/scanner.cc upkeep/scrubber.cc upkeep/tombstone_collector.cc
+          replica.cc
+  DEPS base world kv store clock crdt catalog coordination transfer replica_format
   LINK nlohmann_json::nlohmann_json
-  TESTS classify_test.cc identity_test.cc replica_test.cc stored_attributes_test.cc
+  TESTS format/stored_attributes_test.cc
+        trust/classify_test.cc trust/identity_test.cc
+        replica_test.cc
   TEST_DEPS store_file store_memory store_layers)

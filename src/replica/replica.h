@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
-#include "replica/local_peer.h"
-#include "replica/reader.h"
-#include "replica/scanner.h"
-#include "replica/scrubber.h"
-#include "replica/tombstone_collector.h"
-#include "replica/writer.h"
+#include "replica/read/reader.h"
+#include "replica/state/local_peer.h"
+#include "replica/upkeep/scanner.h"
+#include "replica/upkeep/scrubber.h"
+#include "replica/upkeep/tombstone_collector.h"
+#include "replica/write/writer.h"
 
 namespace godwit::replica {
 

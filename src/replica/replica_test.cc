@@ -3,15 +3,15 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/sim_engine.h"
-#include "replica/archive.h"
-#include "replica/protection_record.h"
+#include "replica/format/protection_record.h"
+#include "replica/state/archive.h"
 #include "store/memory/memory_store.h"
 #include "support/moved_store.h"
 #include "support/run_task.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 #include "support/store_calls.h"
 #include "world/disk.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::replica {
 namespace {

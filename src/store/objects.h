@@ -11,7 +11,7 @@ namespace godwit {
 
 /// Key prefix of godwit's internal objects, which are not treated as user data.
 inline constexpr std::string_view kOwnKeys = ".godwit/";
-/// Key prefix of the parts of clients' multipart uploads (replica/upload_state.h).
+/// Key prefix of the parts of clients' multipart uploads (replica/format/upload_state.h).
 inline constexpr std::string_view kPartKeys = ".godwit/parts/";
 /// Checks that `key` is valid and not reserved for godwit. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_user_key(std::string_view key);

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::transfer {
 namespace {

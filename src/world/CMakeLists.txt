@@ -3,11 +3,10 @@ godwit_add_library(world
           io_threads.cc rate_limit.cc signal.cc socket_watch.cc window.cc
           real/anchor.cc real/blocking_pool.cc real/command.cc real/directory_watch.cc real/event_loop.cc
           real/no_links.cc real/real_disk.cc real/real_world.cc real/service_manager.cc
-          sim/sim_disk.cc sim/sim_file.cc sim/sim_storage.cc sim/sim_world.cc
   DEPS base
   TESTS blocking_pool_test.cc bulkhead_test.cc command_test.cc condition_test.cc directory_watch_test.cc
         disk_test.cc failure_log_test.cc io_threads_test.cc key_locks_test.cc rate_limit_test.cc
-        sim/sim_disk_test.cc service_manager_test.cc window_test.cc world_test.cc)
+        service_manager_test.cc window_test.cc world_test.cc)
 # Combined with signal.cc, clang-tidy reports that a destructor could throw when out of memory.
 set_source_files_properties(key_locks.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_source_files_properties(real/command.cc command_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

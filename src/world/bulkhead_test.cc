@@ -7,9 +7,9 @@
 #include <map>
 
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit {
 namespace {

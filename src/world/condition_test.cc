@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit {
 namespace {

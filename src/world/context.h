@@ -36,7 +36,7 @@ class RetryBudget {
 };
 
 /// Limits when the writes of a forwarded request may start. The sender can replace the limits while
-/// the request runs; see primary/request_forwarder.h.
+/// the request runs; see primary/routing/request_forwarder.h.
 struct WritePermit {
   std::uint32_t epoch = 0;
   MonoTime deadline{};

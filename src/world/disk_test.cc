@@ -7,8 +7,8 @@
 #include <filesystem>
 #include <random>
 
+#include "support/sim/sim_disk.h"
 #include "world/real/real_disk.h"
-#include "world/sim/sim_disk.h"
 
 namespace godwit {
 namespace {

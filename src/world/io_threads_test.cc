@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "base/checksum.h"
+#include "support/sim/sim_world.h"
 #include "world/real/real_world.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit {
 namespace {

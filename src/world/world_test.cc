@@ -9,13 +9,13 @@
 #include <span>
 
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "world/body.h"
 #include "world/context.h"
 #include "world/real/no_links.h"
 #include "world/real/real_disk.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit {
 namespace {

@@ -7,7 +7,7 @@ endif()
 
 # Defines the program NAME_fuzz, and a test that runs each input in corpus/NAME once.
 function(godwit_add_fuzz name layer)
-  godwit_add_program(${name}_fuzz SOURCES ${name}_fuzz.cc DEPS ${layer})
+  godwit_add_program(${name}_fuzz SOURCES ${name}_fuzz.cc DEPS ${layer} sim_world)
   add_dependencies(fuzz_targets ${name}_fuzz)
   set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
   if(GODWIT_FUZZ)

@@ -2,7 +2,7 @@
 
 #include "config/config.h"
 #include "support/must.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 /// Checks that a configuration is parsed, or rejected with the file name. Every parsed store has a
 /// scheme, and every group is consistent.

@@ -4,7 +4,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include "base/text.h"
-#include "gateway/encryption_headers.h"
+#include "gateway/calls/encryption_headers.h"
 #include "support/must.h"
 
 /// Parses the input as a bucket's default encryption, an envelope, encryption headers and an

@@ -1,7 +1,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "gateway/chunk_decoder.h"
+#include "gateway/protocol/chunk_decoder.h"
 
 namespace {
 

@@ -1,8 +1,8 @@
 #include <cstdint>
 
-#include "gateway/auth.h"
-#include "gateway/call.h"
-#include "gateway/object_headers.h"
+#include "gateway/calls/call.h"
+#include "gateway/protocol/auth.h"
+#include "gateway/protocol/object_headers.h"
 #include "support/must.h"
 
 /// Parses a request into an operation. Checks that authentication fails without the secret, that

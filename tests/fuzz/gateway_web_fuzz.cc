@@ -1,6 +1,6 @@
 #include <cstdint>
 
-#include "gateway/auth.h"
+#include "gateway/protocol/auth.h"
 #include "objects/acl.h"
 #include "objects/cors.h"
 #include "objects/policy.h"

@@ -1,8 +1,8 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "gateway/checksums.h"
-#include "gateway/version_xml.h"
+#include "gateway/protocol/checksums.h"
+#include "gateway/protocol/version_xml.h"
 #include "objects/lifecycle.h"
 #include "store/s3/s3_xml.h"
 #include "support/must.h"

@@ -1,6 +1,6 @@
 #include <cstdint>
 
-#include "gateway/token_service.h"
+#include "gateway/calls/token_service.h"
 #include "objects/policy.h"
 #include "support/must.h"
 

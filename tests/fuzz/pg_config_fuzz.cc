@@ -2,7 +2,7 @@
 
 #include "pg_config/config.h"
 #include "support/must.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 /// Checks that godwit-pg.toml is parsed into valid clusters, or rejected with the file name.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

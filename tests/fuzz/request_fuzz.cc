@@ -3,8 +3,8 @@
 #include "base/checksum.h"
 #include "config/config.h"
 #include "daemon/common/request.h"
-#include "daemon/forwarding.h"
 #include "daemon/front/tunnel.h"
+#include "daemon/service/forwarding.h"
 #include "support/must.h"
 
 /// Matches a request target against every route. An accepted body must have the fields of the

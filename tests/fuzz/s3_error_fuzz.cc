@@ -1,8 +1,8 @@
 #include <cstdint>
 
+#include "base/xml_reader.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_xml.h"
-#include "store/s3/s3_xml_reader.h"
 #include "support/must.h"
 
 /// Checks that XML parsing terminates with balanced tags, and that every error has a message.

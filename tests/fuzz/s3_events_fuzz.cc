@@ -1,6 +1,6 @@
 #include <cstdint>
 
-#include "daemon/s3_events.h"
+#include "daemon/changes/s3_events.h"
 #include "support/must.h"
 
 /// Checks that an accepted event message names a bucket and valid keys.

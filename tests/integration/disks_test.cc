@@ -4,8 +4,8 @@
 #include "store/file/file_store.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "transfer/sync.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::transfer {
 namespace {

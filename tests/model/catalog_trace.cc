@@ -8,7 +8,7 @@
 #include <string>
 
 #include "catalog/tables.h"
-#include "kv/sim_engine.h"
+#include "support/sim/sim_engine.h"
 
 namespace godwit::catalog {
 namespace {

@@ -6,7 +6,7 @@ add_library(godwit_simulation STATIC
   s3_workload.cc scenario.cc source_writer.cc takers.cc witness.cc)
 set_source_files_properties(mover_run.cc primaries_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
-  godwit_node godwit_store_layers godwit_store_memory
+  godwit_node godwit_sim_world godwit_store_layers godwit_store_memory
   godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_simulation)

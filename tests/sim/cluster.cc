@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include "coordination/witness.h"
 #include "node/settings.h"
-#include "replica/marker.h"
+#include "replica/format/marker.h"
 #include "sim/region.h"
 #include "store/layers/etag_fence.h"
 #include "store/layers/shard_view.h"

@@ -10,14 +10,14 @@
 
 #include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
-#include "kv/sim_engine.h"
 #include "node/membership.h"
 #include "peers/links.h"
 #include "sim/network.h"
 #include "sim/node_world.h"
 #include "store/registry.h"
 #include "support/gateway_client.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::sim {
 

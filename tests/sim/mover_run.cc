@@ -14,14 +14,14 @@
 #include "sim/witness.h"
 #include "store/etag.h"
 #include "store/file/file_store.h"
-#include "store/layers/chaos.h"
 #include "store/layers/retry.h"
 #include "store/memory/memory_store.h"
+#include "support/sim/chaos.h"
+#include "support/sim/sim_world.h"
 #include "transfer/gc.h"
 #include "transfer/sync.h"
 #include "transfer/verify.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::sim {
 namespace {

@@ -8,7 +8,7 @@
 #include "sim/history.h"
 #include "sim/scenario.h"
 #include "store/store.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::sim {
 

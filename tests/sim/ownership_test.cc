@@ -7,8 +7,8 @@
 #include <deque>
 
 #include "sim/node_world.h"
+#include "support/sim/sim_world.h"
 #include "world/condition.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::sim {
 namespace {

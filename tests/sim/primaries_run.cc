@@ -6,9 +6,8 @@
 
 #include "base/checksum.h"
 #include "group/group.h"
-#include "kv/sim_engine.h"
 #include "peers/links.h"
-#include "replica/archive.h"
+#include "replica/state/archive.h"
 #include "sim/network.h"
 #include "sim/older_versions.h"
 #include "sim/process.h"
@@ -16,10 +15,11 @@
 #include "sim/register.h"
 #include "sim/takers.h"
 #include "sim/witness.h"
-#include "store/layers/chaos.h"
 #include "store/memory/memory_store.h"
 #include "support/moved_store.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/chaos.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::sim {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "world/sim/sim_disk.h"
+#include "support/sim/sim_disk.h"
 
 namespace godwit::sim {
 

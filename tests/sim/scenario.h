@@ -4,8 +4,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "store/layers/chaos.h"
-#include "world/sim/sim_disk.h"
+#include "support/sim/chaos.h"
+#include "support/sim/sim_disk.h"
 
 namespace godwit::sim {
 

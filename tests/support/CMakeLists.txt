@@ -8,6 +8,8 @@ target_link_libraries(relay PRIVATE godwit_relay)
 # Depends on `base` only for the precompiled header, which all tests share.
 godwit_add_test(relay_test SOURCES relay_test.cc DEPS base LINK godwit_relay)
 
+add_subdirectory(sim)
+
 # Aborts a single-threaded test that starts a thread. A linker could omit a static library.
 add_library(godwit_no_threads OBJECT no_threads.cc)
 

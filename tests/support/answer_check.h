@@ -3,9 +3,9 @@
 #include <optional>
 #include <string>
 
-#include "daemon/api.h"
 #include "daemon/common/request.h"
-#include "daemon/schemas.h"
+#include "daemon/service/api.h"
+#include "daemon/service/schemas.h"
 
 namespace godwit::daemon {
 

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <utility>
 
+#include "support/sim/sim_world.h"
 #include "world/real/real_disk.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::test {
 

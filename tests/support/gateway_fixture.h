@@ -7,14 +7,14 @@
 
 #include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
-#include "kv/sim_engine.h"
 #include "primary/primary_replica.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/gateway_client.h"
 #include "support/run_task.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 #include "support/strict_parts.h"
-#include "world/sim/sim_world.h"
 
 /// A real Gateway over real groups of memory stores, on simulated time.
 namespace godwit::gateway {

@@ -3,11 +3,11 @@
 #include <gtest/gtest.h>
 
 #include "group/group.h"
-#include "kv/sim_engine.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::group {
 

@@ -4,14 +4,14 @@
 #include <gtest/gtest.h>
 
 #include "coordination/local_coordinator.h"
-#include "kv/sim_engine.h"
-#include "objects/restore.h"
+#include "objects/tasks/restore.h"
 #include "primary/primary_replica.h"
 #include "repair/review.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 
 /// A primary and two targets in memory, on simulated time.
 namespace godwit::group {

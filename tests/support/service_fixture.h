@@ -7,7 +7,7 @@
 #include <sstream>
 
 #include <mutex>
-#include "daemon/service.h"
+#include "daemon/service/service.h"
 #include "http/client.h"
 #include "support/answer_check.h"
 #include "support/eventually.h"

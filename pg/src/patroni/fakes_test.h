@@ -11,7 +11,7 @@
 #include "coordination/etcd.h"
 #include "patroni/machines.h"
 #include "support/scripted_transport.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::test {
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::pg {
 namespace {

@@ -3,7 +3,7 @@
 #include <mutex>
 #include <string>
 
-#include "gateway/access_record.h"
+#include "gateway/protocol/access_record.h"
 #include "world/world.h"
 
 namespace godwit::daemon {

@@ -7,11 +7,11 @@
 
 #include "base/integer.h"
 #include "base/text.h"
+#include "daemon/changes/s3_events.h"
 #include "daemon/common/console.h"
 #include "daemon/common/metrics_writer.h"
 #include "daemon/common/serve.h"
 #include "daemon/front/merge.h"
-#include "daemon/s3_events.h"
 #include "http/url.h"
 
 namespace godwit::daemon {

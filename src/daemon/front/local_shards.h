@@ -5,7 +5,7 @@
 #include <ostream>
 
 #include "daemon/front/tunnel.h"
-#include "daemon/service.h"
+#include "daemon/service/service.h"
 #include "http/inlet.h"
 
 namespace godwit::daemon {

@@ -7,7 +7,7 @@
 #include "base/checksum.h"
 #include "base/described.h"
 #include "base/integer.h"
-#include "gateway/forwarded_exchange.h"
+#include "gateway/calls/forwarded_exchange.h"
 
 namespace godwit::daemon {
 namespace {

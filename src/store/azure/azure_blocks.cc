@@ -5,12 +5,12 @@
 #include <algorithm>
 
 #include "base/integer.h"
+#include "base/xml_reader.h"
 #include "store/azure/azure_format.h"
 #include "store/azure/azure_listing.h"
 #include "store/driver.h"
 #include "store/errors.h"
 #include "store/receive.h"
-#include "store/s3/s3_xml_reader.h"
 
 namespace godwit::azure {
 namespace {
@@ -124,13 +124,13 @@ Task<StagedPart> stage(const Context& context, Client& client, const std::string
 /// Returns the sizes of the uncommitted blocks of `blob`, by their decoded IDs.
 Task<std::map<std::string, Bytes>> read_blocks(const Context& context, Client& client,
                                                const std::string& blob) {
-  using Event = s3::XmlReader::Event;
+  using Event = XmlReader::Event;
   const Call call{.blob = blob, .query = {{"comp", "blocklist"}, {"blocklisttype", "uncommitted"}}};
   const Result<std::string> xml = co_await client.send_for_xml(context, call);
   std::map<std::string, Bytes> blocks;
   if (!xml && xml.error().code() == Code::not_found) co_return blocks;
   GODWIT_CO_CHECK(xml);
-  s3::XmlReader reader(*xml);
+  XmlReader reader(*xml);
   std::string id;
   for (Event event = reader.next(); event != Event::finished; event = reader.next()) {
     const bool is_end = event == Event::end;

@@ -4,11 +4,11 @@
 
 #include "base/integer.h"
 #include "base/percent.h"
+#include "base/xml_reader.h"
 #include "store/azure/azure_format.h"
 #include "store/driver.h"
 #include "store/objects.h"
 #include "store/s3/s3_xml.h"
-#include "store/s3/s3_xml_reader.h"
 
 namespace godwit::azure {
 namespace {
@@ -18,7 +18,7 @@ constexpr std::size_t kMaxPageSize = 5000;
 /// Minimum page size of a request that is likely to return entries which must be skipped.
 constexpr std::size_t kSkippingPageSize = 1000;
 
-using Event = s3::XmlReader::Event;
+using Event = XmlReader::Event;
 
 struct BlobPage {
   std::vector<ListEntry> entries;  ///< sorted; the keys are blob names
@@ -30,7 +30,7 @@ std::unexpected<Error> bad_page(const char* why) {
 }
 
 /// Parses the <Blob> or <BlobPrefix> element that has just started in `xml`.
-Result<ListEntry> read_entry(s3::XmlReader& reader, std::string_view xml) {
+Result<ListEntry> read_entry(XmlReader& reader, std::string_view xml) {
   ListEntry entry{.is_prefix = reader.name() == "BlobPrefix"};
   std::map<std::string_view, std::string> properties;
   std::string parts;
@@ -40,7 +40,7 @@ Result<ListEntry> read_entry(s3::XmlReader& reader, std::string_view xml) {
     if (event == Event::start && reader.depth() == 4) section = reader.name();
     if (event == Event::start) continue;
     const std::string_view raw = reader.raw_text();
-    std::optional<std::string> text = s3::resolve_references(raw);
+    std::optional<std::string> text = resolve_references(raw);
     if (event != Event::end || !text) return bad_page("is malformed");
     if (section == "Properties") properties[reader.name()] = *text;
     if (section == "Metadata" && reader.name() == kPartsEtagName) parts = *text;
@@ -68,7 +68,7 @@ Result<ListEntry> read_entry(s3::XmlReader& reader, std::string_view xml) {
 
 /// Parses a List Blobs response. A damaged page must never pass for a short listing.
 Result<BlobPage> parse_page(std::string_view xml) {
-  s3::XmlReader reader(xml);
+  XmlReader reader(xml);
   if (reader.next() != Event::start || reader.name() != "EnumerationResults") {
     return bad_page("is malformed");
   }
@@ -80,7 +80,7 @@ Result<BlobPage> parse_page(std::string_view xml) {
       GODWIT_TRY(ListEntry entry, read_entry(reader, xml));
       page.entries.push_back(std::move(entry));
     } else if (event == Event::end && reader.name() == "NextMarker") {
-      const auto marker = s3::resolve_references(reader.raw_text());
+      const auto marker = resolve_references(reader.raw_text());
       if (!marker) return bad_page("has a malformed marker");
       page.next_marker = *marker;
     }

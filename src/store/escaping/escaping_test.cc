@@ -4,11 +4,11 @@
 
 #include "store/escaping/escaped_name.h"
 #include "store/escaping/escaping_store.h"
-#include "store/layers/chaos.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
+#include "support/sim/chaos.h"
+#include "support/sim/sim_world.h"
 #include "support/store_calls.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::escaping {
 namespace {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "store/file/file_tree.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::file {
 namespace {

@@ -12,9 +12,9 @@
 #include "store/file/file_store.h"
 #include "store/file/file_tree.h"
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "support/store_calls.h"
 #include "world/real/real_world.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::file {
 namespace {

@@ -3,7 +3,7 @@
 #include "store/etag.h"
 #include "store/file/file_tree.h"
 #include "store/file/file_uploads.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit::file {
 namespace {

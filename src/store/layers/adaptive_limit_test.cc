@@ -7,8 +7,8 @@
 
 #include "store/layers/around.h"
 #include "store/memory/memory_store.h"
+#include "support/sim/sim_world.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit {
 namespace {

@@ -6,7 +6,6 @@ namespace godwit {
 
 std::unique_ptr<Store> with_layers(std::unique_ptr<Store> driver, const LayerOptions& options) {
   std::unique_ptr<Store> store = std::move(driver);
-  if (options.faults != nullptr) store = with_chaos(std::move(store), options.faults);
   if (options.calls_per_second) {
     store = with_throttle(std::move(store), *options.calls_per_second);
   }

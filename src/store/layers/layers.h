@@ -3,7 +3,6 @@
 #include <memory>
 #include <optional>
 
-#include "store/layers/chaos.h"
 #include "store/layers/deadline.h"
 #include "store/layers/metrics.h"
 #include "store/layers/retry.h"
@@ -12,17 +11,16 @@
 
 namespace godwit {
 
-/// Configures the wrappers around a store: metrics, timeouts, retries, rate limit, fault injection.
+/// Configures the wrappers around a store: metrics, timeouts, retries and a rate limit.
 struct LayerOptions {
   StoreMetrics* metrics = nullptr;  ///< null disables metrics
   DeadlinePolicy deadline;
   RetryPolicy retry;
   std::optional<double> calls_per_second;  ///< nullopt disables the throttle
   SlowCalls slow;                          ///< logging of slow calls, timed including retries
-  const Faults* faults = nullptr;          ///< null disables fault injection
 };
 
-/// Wraps a backend as slow_calls(metrics(deadline(retry(throttle(chaos(driver)))))). With this
+/// Wraps a backend as slow_calls(metrics(deadline(retry(throttle(driver))))). With this
 /// order, a deadline covers all retries of an operation, each retry is rate-limited, and metrics
 /// count an operation once, however often it is retried.
 [[nodiscard]] std::unique_ptr<Store> with_layers(std::unique_ptr<Store> driver,

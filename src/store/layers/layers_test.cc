@@ -7,7 +7,7 @@
 
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/sim/sim_world.h"
 
 namespace godwit {
 namespace {
@@ -270,8 +270,6 @@ TEST_F(LayersTest, slow_calls_are_logged) {
 
 TEST_F(LayersTest, pages_and_uploads_pass_through_every_layer) {
   options_.calls_per_second = 1e6;
-  const Faults none;
-  options_.faults = &none;
   Store& store = layered();
   ASSERT_TRUE(put(store, "a", 10));
   const auto listing = store.list(ListOptions{});

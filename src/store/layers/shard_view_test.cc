@@ -8,8 +8,8 @@
 #include "store/memory/memory_store.h"
 #include "store/objects.h"
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "support/store_calls.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit {
 namespace {

@@ -6,14 +6,14 @@
 #include <map>
 
 #include "base/bytes.h"
-#include "kv/sim_engine.h"
 #include "store/rocksdb/database_dir.h"
 #include "store/rocksdb/rocks_store.h"
 #include "support/run_task.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
 #include "support/store_calls.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
-#include "world/sim/sim_world.h"
 
 namespace godwit::rocks {
 namespace {

@@ -10,8 +10,8 @@
 #include "base/integer.h"
 #include "base/percent.h"
 #include "base/timestamp.h"
+#include "base/xml_reader.h"
 #include "store/s3/s3_client.h"
-#include "store/s3/s3_xml_reader.h"
 
 namespace godwit::s3 {
 namespace {

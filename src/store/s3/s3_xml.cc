@@ -7,8 +7,8 @@
 
 #include "base/integer.h"
 #include "base/percent.h"
+#include "base/xml_reader.h"
 #include "http/url.h"
-#include "store/s3/s3_xml_reader.h"
 
 namespace godwit::s3 {
 namespace {

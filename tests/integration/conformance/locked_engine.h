@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/sim_engine.h"
+#include "support/sim/sim_engine.h"
 
 namespace godwit::conformance {
 

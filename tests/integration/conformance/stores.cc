@@ -30,8 +30,7 @@ constexpr std::size_t kAttempts = 60;
 std::unique_ptr<Store> layered(std::unique_ptr<Store> driver) {
   LayerOptions options;
   options.retry = {.attempts = kAttempts, .first_pause = 10us, .longest_pause = 100us};
-  options.faults = &transient_faults();
-  return with_layers(std::move(driver), options);
+  return with_layers(with_chaos(std::move(driver), &transient_faults()), options);
 }
 
 std::string new_directory(World& world) {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "http/transport.h"
-#include "store/layers/chaos.h"
 #include "store/spec.h"
 #include "store/store.h"
+#include "support/sim/chaos.h"
 
 namespace godwit::conformance {
 

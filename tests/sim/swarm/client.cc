@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "http/url.h"
-#include "objects/restore.h"
+#include "objects/tasks/restore.h"
 
 namespace godwit::swarm {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "repair/review.h"
-#include "replica/bucket_record.h"
+#include "replica/format/bucket_record.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {

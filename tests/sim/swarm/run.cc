@@ -6,8 +6,8 @@
 #include <array>
 #include <utility>
 
-#include "replica/stamp.h"
-#include "replica/upload_state.h"
+#include "replica/format/stamp.h"
+#include "replica/format/upload_state.h"
 #include "sim/region.h"
 #include "sim/swarm/nemesis.h"
 #include "sim/swarm/subscriber.h"

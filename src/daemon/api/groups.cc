@@ -1,0 +1,315 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/monitoring/attention.h"
+#include "daemon/resources/s3_endpoint.h"
+#include "daemon/service/api.h"
+#include "daemon/service/forwarding.h"
+#include "daemon/service/service.h"
+#include "daemon/service/shapes.h"
+#include "godwit/replication_manager.h"
+#include "node/admin.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// Runs `work` on the group named in the path and returns its result as JSON.
+template <class F>
+Task<Reply> json_reply(Call& call, F work) {
+  GODWIT_CO_TRY(const auto result, co_await call_group(call, std::move(work)));
+  co_return Reply{.body = shape_of(result).json()};
+}
+
+Task<Json> json_of(const ServedGroup& group, const NodeState& node) {
+  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  Json json = shape_of(status, *group.config, group.last_scan_error(), group.drills->last()).json();
+  for (const Attention& problem : attention_of(node, status)) {
+    json["attention"].push_back(shape_of(problem).json());
+  }
+  co_return json;
+}
+
+/// Refreshes the imports, because operators start an import and then poll the status for its end.
+asio::awaitable<NodeState> current_node_state(Service& service) {
+  NodeState state = service.monitor().state();
+  if (service.is_ready() && service.s3() != nullptr) {
+    if (auto imports = co_await service.s3()->imports()) state.imports = *std::move(imports);
+  }
+  co_return state;
+}
+
+Task<Reply> list_groups(Call& call) {
+  const NodeState node = co_await current_node_state(call.service);
+  Reply reply;
+  reply.body["groups"] = Json::array();
+  for (const auto& [name, group] : call.service.groups().all()) {
+    Json json = shape_of_unopened(name, group.failure).json();
+    if (group.host) {
+      GODWIT_CO_TRY(json, co_await json_of(group, node));
+    }
+    reply.body["groups"].push_back(std::move(json));
+  }
+  co_return reply;
+}
+
+Task<Reply> group_status(Call& call) {
+  const NodeState node = co_await current_node_state(call.service);
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(Json body, co_await json_of(*group, node));
+  co_return Reply{.body = std::move(body)};
+}
+
+Task<Reply> group_history(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  World& world = call.service.world();
+  co_return Reply{.body = group->history.to_json(count_argument(call, "after", 0), world.wall_now(),
+                                                 world.mono_now())};
+}
+
+Task<Reply> group_metrics(Call& call) {
+  return json_reply(call, [](node::Session& session) { return session.group().metrics(); });
+}
+
+Task<Reply> group_replication(Call& call) {
+  auto reply = co_await json_reply(call, [](node::Session& session) {
+    return make_replication_status(session.status(), session.group().metrics());
+  });
+  const bool is_closed = !reply && reply.error().code() == Code::precondition_failed;
+  co_return is_closed ? Reply{.body = shape_of(ReplicationStatus()).json()} : std::move(reply);
+}
+
+Task<Reply> group_kpis(Call& call) {
+  return json_reply(call, [](node::Session& session) {
+    return make_kpis(session.status(), session.group().metrics(), {});
+  });
+}
+
+Task<Reply> group_events(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  std::vector<Json> all = group->record->all();
+  if (call.argument("writes") != "false") {
+    GODWIT_CO_TRY(const std::vector<Event> events, co_await group->host->recent_events());
+    for (const Event& event : events) {
+      if (event.type == EventType::write_replicated) all.push_back(shape_of(event).json());
+    }
+    std::ranges::sort(all, {},
+                      [](const Json& event) { return event["number"].get<std::uint64_t>(); });
+  }
+  const std::uint64_t after = count_argument(call, "after", 0);
+  Reply reply;
+  reply.body["events"] = Json::array();
+  for (const Json& event : all) {
+    if (event["number"] > after) reply.body["events"].push_back(event);
+  }
+  co_return reply;
+}
+
+/// Merges the events of all reachable nodes by time.
+Task<Reply> merge_events(Call& call, Handler handler) {
+  if (call.query.contains("after")) {
+    co_return fail(Code::invalid_argument, "'after' needs one node: each node numbers its events");
+  }
+  GODWIT_CO_TRY(Reply merged, co_await handler(call));
+  std::vector<Json> events;
+  const auto add = [&events](Reply& reply, const std::string& store) {
+    for (Json& event : reply.body["events"]) {
+      event["node"] = store;
+      events.push_back(std::move(event));
+    }
+  };
+  add(merged, own_store(call.service, call.path["group"]));
+  const std::vector<NodeRef> nodes = other_nodes(call);
+  std::vector<Reply> replies = co_await forward_to_all(call, nodes);
+  merged.body["unreachable"] = Json::array();
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (replies[i].status != 200) merged.body["unreachable"].push_back(nodes[i].store);
+    add(replies[i], nodes[i].store);
+  }
+  std::ranges::stable_sort(events, {}, [](const Json& event) { return event.value("at_ms", 0.0); });
+  merged.body["events"] = std::move(events);
+  co_return merged;
+}
+
+/// Moves the primary to the store `to`, or to the best target if `to` is empty.
+Task<Reply> move_primary_to(Call& call, MoveKind kind, std::string to) {
+  MoveOptions options{.kind = kind,
+                      .to = std::move(to),
+                      .dry_run = call.body.value("dry_run", true),
+                      .request_id = call.id};
+  GODWIT_CO_TRY(const auto timeout, duration_argument("max_wait", field(call, "max_wait")));
+  if (timeout) options.patience = *timeout;
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  if (!options.dry_run) {
+    call.service.log().line(LogLevel::warning, "primary change requested", group->config->name,
+                            {{"to", options.to}, {"request_id", call.id}});
+  }
+  GODWIT_CO_TRY(const MoveReport report, co_await group->host->call(node::move_primary, options));
+  co_return Reply{.body = shape_of(report, options).json()};
+}
+
+Task<Reply> failover(Call& call) {
+  return move_primary_to(call, MoveKind::failover, field(call, "to"));
+}
+
+Task<Reply> switchover(Call& call) {
+  return move_primary_to(call, MoveKind::switchover, field(call, "to"));
+}
+
+Task<Reply> pause_failover(Call& call) {
+  GODWIT_CO_CHECK(co_await call_group(call, node::pause_failover));
+  co_return Reply{.status = 204};
+}
+
+Task<Reply> resume_failover(Call& call) {
+  GODWIT_CO_CHECK(co_await call_group(call, node::resume_failover));
+  co_return Reply{.status = 204};
+}
+
+/// Health check for load balancers, which read only the status code.
+Task<Reply> store_role(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
+  const std::string role = role_of(status, call.path["target"]);
+  if (role.empty()) {
+    co_return fail(Code::not_found,
+                   fmt::format("the group has no store '{}'", call.path["target"]));
+  }
+  co_return Reply{.status = role == "primary" ? 200U : 503U, .body = {{"role", role}}};
+}
+
+/// Switches over to the configured primary.
+Task<Reply> failback(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  co_return co_await move_primary_to(call, MoveKind::switchover, group->config->primary.name);
+}
+
+Task<Reply> replicate(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(const Priority priority, enum_field(call, "priority", Priority::normal));
+  GODWIT_CO_TRY(const std::uint64_t job,
+                co_await group->host->call(node::replicate, field(call, "key"), priority));
+  const auto job_status = [job](node::Session& session) { return session.jobs().status(job); };
+  GODWIT_CO_TRY(const JobStatus status, co_await group->host->call(job_status));
+  co_return Reply{.status = 202, .body = shape_of(status).json()};
+}
+
+std::vector<Argument> move_fields(const char* to) {
+  std::vector<Argument> fields;
+  if (to != nullptr) fields.push_back({.name = "to", .help = to});
+  fields.push_back({.name = "dry_run",
+                    .type = Type::boolean,
+                    .help = "true (default): report the plan without changing anything"});
+  fields.push_back({.name = "max_wait", .help = "timeout for the new primary, such as 30s"});
+  return fields;
+}
+
+Route move_route(std::string path, Handler handler, std::string summary, const char* to) {
+  return {.method = "POST",
+          .path = std::move(path),
+          .access = Access::operate,
+          .handler = handler,
+          .summary = std::move(summary),
+          .response = "Moved",
+          .input = Input::json,
+          .fields = move_fields(to)};
+}
+
+/// Routes that report or change the primary.
+std::vector<Route> primary_routes(const std::string& base) {
+  const char* to = "the target to promote (default: the best candidate)";
+  return {
+      move_route(base + "/failover", failover,
+                 "Promotes a target even if the primary is unreachable", to),
+      move_route(base + "/switchover", switchover, "Promotes a target after it has caught up", to),
+      move_route(base + "/failback", failback, "Switches back to the configured primary", nullptr),
+      {.method = "POST",
+       .path = base + "/failover/pause",
+       .access = Access::operate,
+       .handler = pause_failover,
+       .summary = "Pauses automatic failover"},
+      {.method = "POST",
+       .path = base + "/failover/resume",
+       .access = Access::operate,
+       .handler = resume_failover,
+       .summary = "Resumes automatic failover, if enabled in the config"},
+      {.method = "GET",
+       .path = "/primary/{group}/{target}",
+       .access = Access::open,
+       .handler = store_role,
+       .summary = "Returns 200 if the store accepts writes, otherwise 503; for load balancers",
+       .response = "StoreRole",
+       .error_status_with_body = 503}};
+}
+
+}  // namespace
+
+std::vector<Route> group_routes() {
+  const std::string base = "/api/v1/groups/{group}";
+  const Argument key{.name = "key", .required = true, .help = "key of the object on the primary"};
+  const Argument priority{.name = "priority", .help = "urgent or normal"};
+  const Argument after{
+      .name = "after", .type = Type::count, .help = "return only entries with a higher number"};
+  const Argument writes{.name = "writes",
+                        .type = Type::boolean,
+                        .help = "false: omit write_replicated events (one per write)"};
+  std::vector<Route> routes = {
+      {.method = "GET",
+       .path = "/api/v1/groups",
+       .handler = list_groups,
+       .summary = "Lists all groups with their status",
+       .response = "Groups"},
+      {.method = "GET",
+       .path = base,
+       .handler = group_status,
+       .placement = at_this_node,
+       .summary = "Returns the status of a group",
+       .response = "Group"},
+      {.method = "GET",
+       .path = base + "/metrics",
+       .handler = group_metrics,
+       .placement = at_this_node,
+       .summary = "Returns the counters of a group since it was opened",
+       .response = "Metrics"},
+      {.method = "GET",
+       .path = base + "/replication",
+       .handler = group_replication,
+       .placement = at_this_node,
+       .summary = "Returns the queue, workers and lag of all targets combined",
+       .response = "Replication"},
+      {.method = "GET",
+       .path = base + "/kpis",
+       .handler = group_kpis,
+       .placement = at_this_node,
+       .summary = "Returns lag, success rate, queue length and throughput, with their limits",
+       .response = "Kpis"},
+      {.method = "GET",
+       .path = base + "/history",
+       .handler = group_history,
+       .placement = at_this_node,
+       .summary = "Returns lag, queue and throughput per target for the last hour (5 s samples)",
+       .response = "History",
+       .query = {after}},
+      {.method = "GET",
+       .path = base + "/events",
+       .handler = group_events,
+       .placement = at_this_node,
+       .at_all = merge_events,
+       .summary = "Lists recent events",
+       .response = "Events",
+       .query = {after, writes}},
+      {.method = "POST",
+       .path = base + "/replicate",
+       .access = Access::operate,
+       .handler = replicate,
+       .placement = at_primary,
+       .summary = "Replicates an object from the primary to all targets, including external writes",
+       .response = "Requested",
+       .input = Input::json,
+       .fields = {key, priority}}};
+  std::ranges::move(primary_routes(base), std::back_inserter(routes));
+  return routes;
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,184 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/integer.h"
+#include "base/suggest.h"
+#include "daemon/service/api.h"
+#include "daemon/service/forwarding.h"
+#include "daemon/service/service.h"
+#include "daemon/service/shapes.h"
+
+namespace godwit::daemon {
+namespace {
+
+Result<JobRequest> job_request_of(const Call& call) {
+  JobRequest request{.target = field(call, "target"), .prefix = field(call, "prefix")};
+  request.number = call.body.value("number", 0U);
+  GODWIT_TRY(request.kind, enum_field(call, "kind", JobKind::verify));
+  GODWIT_TRY(request.level, enum_field(call, "level", VerifyLevel::checksum));
+  GODWIT_TRY(request.extra, enum_field(call, "extra", Extra::keep));
+  if (call.body.contains("max_delete")) {
+    request.max_delete = call.body["max_delete"].get<std::uint64_t>();
+  }
+  GODWIT_TRY(const auto timeout, duration_argument("timeout", field(call, "timeout")));
+  const bool is_drill = request.kind == JobKind::drill;
+  request.timeout = timeout.value_or(is_drill ? DrillOptions().timeout : request.timeout);
+  const bool compares = request.kind == JobKind::verify || request.kind == JobKind::repair;
+  if (compares && request.target.empty()) {
+    return fail(Code::invalid_argument, "'target' is missing");
+  }
+  if (!compares && !request.prefix.empty()) {
+    return fail(Code::invalid_argument, "'prefix' applies only to verify and repair");
+  }
+  if (is_drill && !request.target.empty()) {
+    return fail(Code::invalid_argument,
+                "'target' does not apply to a drill, which tests all stores");
+  }
+  return request;
+}
+
+/// Rejects an unknown target immediately, instead of starting a job that will fail.
+Task<void> check_target(const ServedGroup& group, const JobRequest& request) {
+  const std::string& target = request.target;
+  const bool is_per_node = request.kind == JobKind::sync && !group.config->remote_stores().empty();
+  if (target.empty() && is_per_node) {
+    co_return fail(
+        Error(Code::invalid_argument, "'target' is missing")
+            .with_hint("with several nodes, start one sync per store, the primary first"));
+  }
+  if (target.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  if (is_per_node && target == status.primary) co_return Result<void>();
+  std::vector<std::string> names;
+  for (const TargetStatus& other : status.targets) names.push_back(other.name);
+  if (std::ranges::find(names, target) != names.end()) co_return Result<void>();
+  co_return fail(Error(Code::not_found, fmt::format("there is no target '{}'", target))
+                     .with_hint(target == status.primary ? "that store is the primary"
+                                                         : suggest(target, names)));
+}
+
+/// Returns a job. Each node numbers its own jobs, so a forwarded call also learns the job's node.
+Result<Json> visible_job(const Call& call, Result<Json> job) {
+  if (!job || call.via_group.empty()) return job;
+  if (job->value("group", "") != call.via_group)
+    return fail(Code::not_found, "there is no such job");
+  (*job)["at"] = NodeRef{call.via_group, own_store(call.service, call.via_group)}.text();
+  return job;
+}
+
+Task<Reply> start_job(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(JobRequest request, job_request_of(call));
+  GODWIT_CO_CHECK(co_await check_target(*group, request));
+  request.group = group->config->name;
+  GODWIT_CO_TRY(const std::uint64_t number, call.service.jobs().start(*group, request));
+  Reply reply{.status = 202};
+  GODWIT_CO_TRY(reply.body, visible_job(call, call.service.jobs().find(number)));
+  reply.headers.set("Location", fmt::format("/api/v1/jobs/{}", number));
+  co_return reply;
+}
+
+Task<Reply> at_job_target(Call& call, Handler handler) {
+  GODWIT_CO_TRY(Reply reply, co_await at_store(call, handler, field(call, "target")));
+  if (reply.body.contains("at")) {
+    reply.headers.set("Location", fmt::format("/api/v1/jobs/{}?at={}", reply.body.value("id", 0),
+                                              reply.body.value("at", "")));
+  }
+  co_return reply;
+}
+
+Task<Reply> list_jobs(Call& call) {
+  Reply reply;
+  Json& jobs = reply.body["jobs"] = Json::array();
+  for (const Json& job : call.service.jobs().list()) {
+    auto visible = visible_job(call, Result<Json>(std::in_place, job));
+    if (visible) jobs.push_back(*std::move(visible));
+  }
+  co_return reply;
+}
+
+/// Appends the jobs of the other nodes.
+Task<Reply> merge_jobs(Call& call, Handler handler) {
+  GODWIT_CO_TRY(Reply merged, co_await handler(call));
+  const std::vector<NodeRef> nodes = other_nodes(call);
+  std::vector<Reply> replies = co_await forward_to_all(call, nodes);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (replies[i].status != 200) merged.body["unreachable"].push_back(nodes[i].store);
+    for (const Json& job : replies[i].body["jobs"]) merged.body["jobs"].push_back(job);
+  }
+  co_return merged;
+}
+
+Result<std::uint64_t> number_of(const Call& call) {
+  const std::string text = call.path.at("job");
+  if (const auto number = parse_integer<std::uint64_t>(text)) return *number;
+  return fail(Error(Code::not_found, fmt::format("there is no job '{}'", text))
+                  .with_hint("use a job number, as listed by godwit jobs"));
+}
+
+Task<Reply> get_job(Call& call) {
+  GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
+  GODWIT_CO_TRY(Json body, visible_job(call, call.service.jobs().find(number)));
+  co_return Reply{.body = std::move(body)};
+}
+
+Task<Reply> cancel_job(Call& call) {
+  GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
+  GODWIT_CO_CHECK(visible_job(call, call.service.jobs().find(number)));
+  GODWIT_CO_CHECK(call.service.jobs().cancel(number));
+  GODWIT_CO_TRY(Json body, visible_job(call, call.service.jobs().find(number)));
+  co_return Reply{.status = 202, .body = std::move(body)};
+}
+
+}  // namespace
+
+std::vector<Route> job_routes() {
+  return {
+      {.method = "POST",
+       .path = "/api/v1/groups/{group}/jobs",
+       .access = Access::operate,
+       .handler = start_job,
+       .placement = at_job_target,
+       .summary = "Starts a sync, verify, repair or drill; the Location header has the job's URL",
+       .response = "Job",
+       .input = Input::json,
+       .fields = {{.name = "kind", .required = true, .help = "sync, verify, repair or drill"},
+                  {.name = "target",
+                   .help = "target name; optional for a sync on a single node (default: all)"},
+                  {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
+                  {.name = "number",
+                   .type = Type::count,
+                   .help = "the job's number (default: the next)"},
+                  {.name = "level", .help = "listing, checksum or content"},
+                  {.name = "extra", .help = "how a repair handles extra objects: keep or remove"},
+                  {.name = "max_delete",
+                   .type = Type::count,
+                   .help = "with extra=remove: remove nothing if there are more extra objects "
+                           "(default: half of the target's objects)"},
+                  {.name = "timeout",
+                   .help = "default: 1h; for a drill, the timeout for replicating the object "
+                           "and again for its removal (default: 5m)"}}},
+      {.method = "GET",
+       .path = "/api/v1/jobs",
+       .handler = list_jobs,
+       .placement = merge_jobs,
+       .summary = "Lists the jobs of each node, newest first",
+       .response = "Jobs"},
+      {.method = "GET",
+       .path = "/api/v1/jobs/{job}",
+       .handler = get_job,
+       .placement = at_this_node,
+       .summary = "Returns a job with its first 1000 findings",
+       .response = "Job"},
+      {.method = "DELETE",
+       .path = "/api/v1/jobs/{job}",
+       .access = Access::operate,
+       .handler = cancel_job,
+       .placement = at_this_node,
+       .summary = "Cancels a job; store operations in flight are completed",
+       .response = "Job"}};
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/common/checks.h"
+#include "daemon/common/json.h"
+#include "daemon/monitoring/attention.h"
+#include "daemon/monitoring/node_state.h"
+#include "godwit/config.h"
+#include "godwit/status.h"
+#include "json/shape.h"
+#include "world/disk.h"
+
+// Checks the daemon's configuration and state against best practices. Does no I/O: the caller
+// gathers the facts.
+namespace godwit::daemon {
+
+/// The inputs for checking a group.
+struct GroupFacts {
+  ReplicationConfig config;
+  bool detects = false;  ///< external change detection is enabled
+  bool open = true;      ///< if false, the fields below are not set
+  GroupStatus status;
+  std::string last_scan_error;          ///< from `ChangeDetector::last_scan_error`
+  Json last_drill;                      ///< from `DrillRecord::last`
+  std::vector<StoreProbe> probes;       ///< empty unless the stores were probed
+  std::optional<Result<void>> witness;  ///< set if the group has a witness, and it was probed
+};
+
+/// The inputs for all checks.
+struct Facts {
+  NodeFacts node;
+  std::vector<GroupFacts> groups;
+  std::vector<CheckResult> exposure = {};  ///< the findings of exposure.h
+  NodeState state = {};
+};
+
+/// Runs all checks. Returns the results, including passes, most severe first.
+[[nodiscard]] std::vector<CheckResult> examine(const Facts& facts);
+
+}  // namespace godwit::daemon

@@ -1,0 +1,306 @@
+#include "daemon/resources/groups.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/suggest.h"
+#include "node/admin.h"
+#include "world/disk.h"
+#include "world/real/real_thread.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// Returns the log level for an event.
+LogLevel level_of(EventType type) {
+  switch (type) {
+    case EventType::write_replicated: return LogLevel::debug;
+    case EventType::target_healthy:
+    case EventType::sync_started:
+    case EventType::sync_completed: return LogLevel::info;
+    default: return LogLevel::warning;
+  }
+}
+
+/// Returns `config` with `target` added or replaced. The configured primary keeps its entry even
+/// while another store is primary, because a failback returns to it.
+ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
+  if (target.name == config.primary.name) {
+    config.primary = {.name = std::move(target.name),
+                      .url = std::move(target.url),
+                      .region = std::move(target.region),
+                      .secrets = std::move(target.secrets),
+                      .catalog = std::move(target.catalog)};
+    return config;
+  }
+  std::erase_if(config.targets,
+                [&](const ReplicaTarget& other) { return other.name == target.name; });
+  config.targets.push_back(std::move(target));
+  return config;
+}
+
+void forget_target(ServedGroup& group, const std::string& target) {
+  auto config = std::make_shared<ReplicationConfig>(*group.config);
+  std::erase_if(config->targets, [&](const ReplicaTarget& other) { return other.name == target; });
+  group.config = std::move(config);
+}
+
+/// Adds and removes the remote entries of `stores`, so that their names are those in `wanted`.
+template <class S>
+void match_remote(std::vector<S>& stores, const std::vector<S>& wanted) {
+  const auto is_missing = [](const S& store, const std::vector<S>& list) {
+    return !store.node.empty() && std::ranges::count(list, store.name, &S::name) == 0;
+  };
+  std::erase_if(stores, [&](const S& store) { return is_missing(store, wanted); });
+  for (const S& store : wanted) {
+    if (is_missing(store, stores)) stores.push_back(store);
+  }
+}
+
+void warn_if_failed(LogSink& log, std::string_view message, const Result<void>& result) {
+  if (!result) log.write(LogLevel::warning, message, {{"error", result.error().to_string()}});
+}
+
+asio::awaitable<void> close_group(ServedGroup& group, Duration drain, GroupClosing& closing) {
+  if (group.detector) group.detector->stop();
+  closing.report = co_await group.host->close(drain);
+  if (group.detector) co_await group.detector->join();
+}
+
+}  // namespace
+
+asio::awaitable<void> Groups::open_group(ServedGroup& group) {
+  const std::shared_ptr<const ReplicationConfig> config = group.config;
+  LogSink& log = *config->log;
+  warn_if_failed(log, "cannot load earlier events",
+                 co_await run_blocking(world_, [&group] { return group.record->load(); }));
+  node::Hosting hosting = hosting_;
+  hosting.listen = port_.factory_of(config->name, hosting_.listen);
+  auto host = std::make_unique<node::Host>(*config, std::move(hosting));
+  Result<void> opened;
+  auto find_shards = [&] { return world_.disk().stat(config->data_dir + "/shards"); };
+  if (co_await run_blocking(world_, find_shards))  // the setting has been removed
+    opened = co_await node::check_sharding(Context(world_), *config, 1);
+  if (opened) opened = co_await host->open(*config);
+  warn_if_failed(log, "cannot load the last drill report", co_await group.drills->load());
+  if (!opened) {
+    group.failure = std::move(opened).error();
+    co_return;
+  }
+  co_await publish_events(*host, group);
+  group.host = std::move(host);
+  if (group.detect.any()) {
+    group.detector =
+        std::make_unique<ChangeDetector>(world_, *group.host, group.detect, config->log);
+  }
+  log.write(LogLevel::info, "group is open",
+            {{"primary", config->primary.url},
+             {"targets", config->targets.size() + config->replicas.size()}});
+}
+
+/// Sends the group's events to the subscribers, the event file and the log. The handler has its
+/// own thread, so a slow disk or log delays no event loop.
+asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup& group) {
+  auto publish = [log = group.config->log, events = events_, name = group.config->name,
+                  record = group.record](const Event& event) {
+    events->publish(name, event);
+    warn_if_failed(*log, "cannot persist an event", record->append(event));
+    const LogLevel level = level_of(event.type);
+    if (!log->wants(level)) return;
+    log->write(level, to_string(event.type),
+               {{"target", event.target}, {"key", event.key}, {"what", event.message}});
+  };
+  (void)host.handlers().add(std::move(publish));  // fails only on a closed group
+  // Record the events that occurred before the handler was registered.
+  const Result<std::vector<Event>> earlier = co_await host.recent_events();
+  if (!earlier) co_return;
+  auto persist = [&]() -> Result<void> {
+    for (const Event& event : *earlier) GODWIT_CHECK(group.record->append(event));
+    return {};
+  };
+  warn_if_failed(*group.config->log, "cannot persist an event",
+                 co_await run_blocking(world_, persist));
+}
+
+/// Creates the group objects and assigns them round-robin to shared event loops, since most groups
+/// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
+Result<void> Groups::prepare(const config::Config& config) {
+  GODWIT_CHECK(check_places(config.groups, config.node.data_dir));
+  data_dir_ = config.node.data_dir;
+  const std::size_t max_loops = RealThread::hardware_threads();
+  std::vector<std::shared_ptr<EventLoop>> loops(max_loops);
+  std::size_t turn = config.s3 ? 1 : 0;
+  for (const ReplicationConfig& configured : config.groups) {
+    const bool has_buckets = config.s3 && config.s3->gateway.uses(configured.name);
+    std::shared_ptr<EventLoop>& loop = loops[has_buckets ? 0 : turn++ % max_loops];
+    if (!loop) loop = make_event_loop();
+    ServedGroup& group = groups_[configured.name];
+    auto prepared = std::make_shared<ReplicationConfig>(configured);
+    prepared->log = std::make_shared<GroupLog>(log_, configured.name);
+    prepared->event_loop = loop;
+    group.config = std::move(prepared);
+    if (const auto found = config.detect.find(configured.name); found != config.detect.end()) {
+      group.detect = found->second;
+    }
+    group.drills = std::make_unique<DrillRecord>(world_, configured.data_dir);
+    group.record = std::make_shared<EventRecord>(world_, configured.data_dir);
+  }
+  return {};
+}
+
+/// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
+/// because each group protects its own subdirectory.
+asio::awaitable<void> make_data_dir_private(World& world, const config::Config& config) {
+  std::vector<std::string> own;
+  for (const ReplicationConfig& group : config.groups) own.push_back(group.data_dir);
+  if (own.empty()) co_return;
+  auto protect = [&disk = world.disk(), &directory = config.node.data_dir, own = std::move(own)] {
+    return make_private_directory(disk, directory, own);
+  };
+  (void)co_await run_blocking(world, std::move(protect));
+}
+
+Task<void> Groups::open(const config::Config& config) {
+  for (const ReplicationConfig& group : config.groups) {
+    for (const std::string& key : config::ineffective_keys(config, group)) {
+      log_.line(LogLevel::warning,
+                "this setting has no effect in a group where all stores accept writes", group.name,
+                {{"key", key}});
+    }
+  }
+  GODWIT_CO_CHECK(port_.open(world_, config.groups, log_));
+  co_await make_data_dir_private(world_, config);
+  TaskGroup openings(world_.executor());
+  for (auto& [name, group] : groups_) openings.spawn(open_group(group));
+  co_await openings.join();
+  const auto failed = [](const auto& entry) { return entry.second.failure.has_value(); };
+  if (!groups_.empty() && std::ranges::all_of(groups_, failed)) {
+    const auto& [name, group] = *groups_.begin();
+    co_return fail(Error(*group.failure).with_context("group " + name));
+  }
+  for (const auto& [name, group] : groups_) {
+    if (!group.failure) continue;
+    log_.line(LogLevel::error, "group is not served", name,
+              {{"error", group.failure->to_string()}});
+  }
+  co_return Result<void>();
+}
+
+asio::awaitable<std::vector<GroupClosing>> Groups::close(Duration drain) {
+  std::vector<GroupClosing> closings;
+  closings.reserve(groups_.size());
+  TaskGroup tasks(world_.executor());
+  for (auto& [name, group] : groups_) {
+    if (!group.host) continue;
+    closings.push_back({.name = name, .report = CloseReport()});
+    tasks.spawn(close_group(group, drain, closings.back()));
+  }
+  co_await tasks.join();
+  co_await port_.close();
+  co_return closings;
+}
+
+asio::awaitable<void> Groups::sample_history() {
+  for (auto& [name, group] : groups_) {
+    if (!group.host) continue;
+    const Result<GroupStatus> status = co_await group.host->status();
+    if (status) group.history.add_sample(world_.mono_now(), *status);
+  }
+}
+
+/// Checks that adding `target` to `group` would not overlap a store of any group.
+Result<void> Groups::check_location(const ServedGroup& group, const ReplicaTarget& target) const {
+  std::vector<ReplicationConfig> configs;
+  for (const auto& [name, other] : groups_) {
+    configs.push_back(&other == &group ? with_target(*other.config, target) : *other.config);
+  }
+  return check_places(configs, data_dir_);
+}
+
+Task<void> Groups::add_target(ServedGroup& group, ReplicaTarget target) {
+  GODWIT_CO_CHECK(check_location(group, target));
+  GODWIT_CO_TRY(StoreSpec spec, parse_store_url(target.url, "/"));
+  GODWIT_CO_CHECK(co_await group.host->call(node::add_target, target));
+  if (group.detector) group.detector->add_store(target.name, spec);
+  group.detect.places[target.name] = std::move(spec);
+  group.config = std::make_shared<ReplicationConfig>(with_target(*group.config, std::move(target)));
+  co_return Result<void>();
+}
+
+Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) {
+  GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
+  forget_target(group, target);
+  co_return Result<void>();
+}
+
+Task<void> Groups::retire_target(ServedGroup& group, const std::string& target) {
+  GODWIT_CO_CHECK(co_await group.host->call(node::retire_target, target));
+  forget_target(group, target);
+  co_return Result<void>();
+}
+
+Task<void> Groups::set_configured_primary(ServedGroup& group, const StoreConfig& primary,
+                                          std::optional<ReplicaTarget> former) {
+  const auto set_roles = [&](node::Session& session) -> Result<void> {
+    if (former) GODWIT_CHECK(node::set_role(session, *former));
+    return node::set_role(session, {.name = primary.name});
+  };
+  GODWIT_CO_CHECK(co_await group.host->call(set_roles));
+  auto config = std::make_shared<ReplicationConfig>(*group.config);
+  config->primary = primary;
+  std::erase_if(config->targets,
+                [&](const ReplicaTarget& target) { return target.name == primary.name; });
+  if (former) config->targets.push_back(*std::move(former));
+  group.config = std::move(config);
+  co_return Result<void>();
+}
+
+Task<void> Groups::set_remote_stores(ServedGroup& group, const ReplicationConfig& wanted) {
+  auto config = std::make_shared<ReplicationConfig>(*group.config);
+  match_remote(config->targets, wanted.targets);
+  match_remote(config->replicas, wanted.replicas);
+  // Other settings, such as min_sync_replicas, keep their running values and must still fit.
+  GODWIT_CO_CHECK(config->validate());
+  const auto change = [&config](node::Session& session) {
+    return session.membership().change_to(*config);
+  };
+  GODWIT_CO_CHECK(co_await group.host->call(change));
+  group.config = std::move(config);
+  co_return Result<void>();
+}
+
+Task<void> Groups::renew_nodes(ServedGroup& group, const NodeLink& link) {
+  if (!link.listen.empty()) GODWIT_CO_CHECK(port_.renew(link));
+  co_return co_await group.host->call(node::renew_nodes, link);
+}
+
+Result<ServedGroup*> Groups::find(const std::string& name) {
+  const auto found = groups_.find(name);
+  if (found == groups_.end()) {
+    std::vector<std::string> names;
+    for (const auto& [other, group] : groups_) names.push_back(other);
+    return fail(
+        Error(Code::not_found, fmt::format("there is no group '{}'", name))
+            .with_hint(names.empty() ? "the config defines no groups" : suggest(name, names)));
+  }
+  const std::optional<Error>& failure = found->second.failure;
+  if (failure) {
+    return fail(Error(Code::unavailable,
+                      fmt::format("group '{}' is not served: {}", name, failure->to_string()))
+                    .with(Retry::never)
+                    .with_hint("fix this error, then restart the daemon"));
+  }
+  if (found->second.host) return &found->second;
+  return fail(Error(Code::unavailable, fmt::format("group '{}' is not open yet", name))
+                  .with(Retry::later)
+                  .with_retry_after(std::chrono::seconds(1)));
+}
+
+bool Groups::all_open() const {
+  return std::ranges::all_of(groups_,
+                             [](const auto& entry) { return entry.second.host != nullptr; });
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,104 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/changes/change_detector.h"
+#include "daemon/common/event_hub.h"
+#include "daemon/common/event_record.h"
+#include "daemon/common/line_log.h"
+#include "daemon/monitoring/drill.h"
+#include "daemon/monitoring/history.h"
+#include "daemon/resources/shared_port.h"
+#include "node/host.h"
+
+namespace godwit::daemon {
+
+/// The daemon's state for one group.
+struct ServedGroup {
+  std::shared_ptr<const ReplicationConfig> config;  ///< immutable; replaced on every change
+  config::DetectConfig detect;
+  std::unique_ptr<node::Host> host;          ///< null until the group is open
+  std::optional<Error> failure;              ///< why opening failed; cleared only by a restart
+  std::unique_ptr<ChangeDetector> detector;  ///< null if change detection is off
+  History history;
+  std::unique_ptr<DrillRecord> drills;
+  std::shared_ptr<EventRecord> record;
+
+  /// See `ChangeDetector::last_scan_error`.
+  [[nodiscard]] std::string last_scan_error() const {
+    return detector ? detector->last_scan_error() : std::string();
+  }
+};
+
+/// The result of closing one group.
+struct GroupClosing {
+  std::string name;
+  Result<CloseReport> report;
+};
+
+/// Creates `node.data_dir`, or restricts it to its owner. `Groups::open` also does so.
+[[nodiscard]] asio::awaitable<void> make_data_dir_private(World& world,
+                                                          const config::Config& config);
+
+/// Opens and owns all configured groups. Use only on the main event loop. Each group runs
+/// on another event loop, and is reached through its `host`.
+class Groups {
+ public:
+  /// `world` and `log` must outlive this object.
+  Groups(World& world, LineLog& log, std::shared_ptr<EventHub> events, node::Hosting hosting = {})
+      : world_(world), log_(log), events_(std::move(events)), hosting_(std::move(hosting)) {}
+
+  /// Lists the configured groups as "not open yet". Call first. Errors: those of `check_places`.
+  [[nodiscard]] Result<void> prepare(const config::Config& config);
+  /// Opens all groups concurrently. Logs the groups that fail and serves the rest.
+  /// Errors: if no group opens, the error of the first group by name.
+  [[nodiscard]] Task<void> open(const config::Config& config);
+  /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
+  /// until `destroy_groups`, because requests and jobs may still refer to them.
+  [[nodiscard]] asio::awaitable<std::vector<GroupClosing>> close(Duration drain);
+  /// Adds a sample to the history of each open group. Must not overlap with `close`.
+  [[nodiscard]] asio::awaitable<void> sample_history();
+  void destroy_groups() { groups_.clear(); }
+
+  // These methods change an open group and its `config`. They return the errors of the functions
+  // in node/admin.h; `add_target` also those of `check_places`.
+  [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
+  [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
+  /// Like `remove_target`, but the store stays until the mode is satisfied without it.
+  [[nodiscard]] static Task<void> retire_target(ServedGroup& group, const std::string& target);
+  /// Makes the target `primary.name` the configured primary, and the configured primary the target
+  /// `former`, unless that store has been removed. Does not move the primary.
+  [[nodiscard]] static Task<void> set_configured_primary(ServedGroup& group,
+                                                         const StoreConfig& primary,
+                                                         std::optional<ReplicaTarget> former);
+  /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
+  [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
+  /// Renews the token and the certificate for other nodes, but leaves `config` unchanged.
+  [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& link);
+
+  /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
+  [[nodiscard]] Result<ServedGroup*> find(const std::string& name);
+  [[nodiscard]] const std::map<std::string, ServedGroup>& all() const { return groups_; }
+  [[nodiscard]] bool all_open() const;
+
+ private:
+  [[nodiscard]] Result<void> check_location(const ServedGroup& group,
+                                            const ReplicaTarget& target) const;
+  [[nodiscard]] asio::awaitable<void> open_group(ServedGroup& group);
+  [[nodiscard]] asio::awaitable<void> publish_events(node::Host& host, const ServedGroup& group);
+
+  World& world_;
+  LineLog& log_;
+  std::shared_ptr<EventHub> events_;
+  const node::Hosting hosting_;
+  SharedPort port_;
+  std::map<std::string, ServedGroup> groups_;
+  std::string data_dir_;  ///< parent of the groups' data directories
+};
+
+}  // namespace godwit::daemon

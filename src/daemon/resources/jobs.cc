@@ -1,0 +1,230 @@
+#include "daemon/resources/jobs.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/monitoring/drill.h"
+#include "daemon/resources/groups.h"
+#include "node/json_shapes.h"
+#include "node/stop_scope.h"
+#include "repair/sync.h"
+#include "repair/verify.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// A job's report as JSON, and whether the report shows no remaining problems.
+struct JobOutcome {
+  Json report;
+  bool complete = false;
+};
+
+/// The inputs of a running job. Its callbacks run on the group's thread.
+struct JobInputs {
+  const JobRequest& request;
+  std::string name;  ///< for logs, such as "job-7"
+  std::stop_token stop;
+  repair::FindingSink sink = {};
+  ProgressSink progress = {};
+};
+
+Task<JobOutcome> verify_job(node::Session& session, const JobInputs& job) {
+  const JobRequest& request = job.request;
+  const node::StopScope scope(session.context(request.timeout, job.name), job.stop);
+  const VerifyOptions options{
+      .level = request.level, .prefix = request.prefix, .progress = job.progress};
+  GODWIT_CO_TRY(const RepairReport report,
+                co_await repair::verify(scope.context(), session.stores(), request.target, options,
+                                        job.sink));
+  co_return JobOutcome{shape_of(report.found).json(), report.found.is_consistent()};
+}
+
+Task<JobOutcome> repair_job(node::Session& session, const JobInputs& job) {
+  const JobRequest& request = job.request;
+  const node::StopScope scope(session.context(request.timeout, job.name), job.stop);
+  const RepairOptions options{.level = request.level,
+                              .extra = request.extra,
+                              .max_delete = request.max_delete,
+                              .prefix = request.prefix,
+                              .progress = job.progress};
+  GODWIT_CO_TRY(const RepairReport report,
+                co_await repair::repair(scope.context(), session.stores(), request.target, options,
+                                        job.sink));
+  co_return JobOutcome{shape_of(report).json(), report.is_complete()};
+}
+
+Task<JobOutcome> sync_job(node::Session& session, const JobInputs& job) {
+  const node::StopScope scope(session.context(job.request.timeout, "sync"), job.stop);
+  GODWIT_CO_TRY(
+      const SyncAllReport report,
+      co_await repair::sync(scope.context(), session.stores(), job.request.target, job.progress));
+  co_return JobOutcome{shape_of(report).json(), report.is_complete()};
+}
+
+Task<JobOutcome> drill_job(node::Session& session, const JobInputs& job) {
+  const node::StopScope scope(session.streaming_context({}, job.name), job.stop);
+  const DrillOptions options{.timeout = job.request.timeout, .progress = job.progress};
+  GODWIT_CO_TRY(const DrillReport report, co_await run_drill(scope.context(), session, options));
+  const bool proven = report.proof() == Proof::proven;
+  session.log().write(proven ? LogLevel::info : LogLevel::warning, "drill finished",
+                      {{"result", std::string(enum_name(report.proof()))}});
+  co_return JobOutcome{shape_of(report).json(), proven};
+}
+
+Task<JobOutcome> perform_job(node::Session& session, const JobInputs& job) {
+  switch (job.request.kind) {
+    case JobKind::sync: return sync_job(session, job);
+    case JobKind::verify: return verify_job(session, job);
+    case JobKind::repair: return repair_job(session, job);
+    case JobKind::drill: return drill_job(session, job);
+  }
+  std::unreachable();
+}
+
+std::unexpected<Error> no_such_job(std::uint64_t number) {
+  return fail(Code::not_found, fmt::format("there is no job {}", number));
+}
+
+}  // namespace
+
+Result<void> Jobs::check_start(const JobRequest& request) const {
+  for (const auto& [number, job] : jobs_) {
+    if (job.state != State::running) continue;
+    if (request.kind != JobKind::drill || job.request.kind != JobKind::drill) continue;
+    if (request.group != job.request.group) continue;
+    return fail(Error(Code::precondition_failed,
+                      fmt::format("drill {} of the group is already running", number))
+                    .with_hint(fmt::format(
+                        "wait for the drill to finish, or run godwit jobs cancel {}", number)));
+  }
+  if (running() < kMaxRunning) return {};
+  return fail(Error(Code::limit_exceeded, fmt::format("{} jobs are already running", kMaxRunning))
+                  .with(Retry::later));
+}
+
+Result<std::uint64_t> Jobs::start(ServedGroup& group, const JobRequest& request) {
+  GODWIT_CHECK(check_start(request));
+  erase_old_jobs();
+  const std::uint64_t number = request.number == 0 ? last_number_ + 1 : request.number;
+  if (number <= last_number_)
+    return fail(Code::precondition_failed, fmt::format("the job number {} is taken", number));
+  last_number_ = number;
+  Job& job = jobs_[number];
+  job.request = request;
+  job.began = world_.wall_now();
+  tasks_.spawn(run(group, number));
+  return number;
+}
+
+Result<void> Jobs::cancel(std::uint64_t number) {
+  const auto found = jobs_.find(number);
+  if (found == jobs_.end()) return no_such_job(number);
+  if (found->second.state != State::running) {
+    return fail(Code::precondition_failed, fmt::format("job {} has ended", number));
+  }
+  found->second.stop.request_stop();
+  return {};
+}
+
+void Jobs::cancel_all() {
+  for (auto& [number, job] : jobs_) job.stop.request_stop();
+}
+
+/// Counts `finding`, and keeps the first `kMaxFindings` findings. Runs on the group's thread.
+Task<void> Jobs::add_finding(Job& job, Finding finding) {
+  const std::lock_guard lock(job.mutex);
+  if (++job.finding_count <= kMaxFindings) job.findings.push_back(std::move(finding));
+  co_return Result<void>();
+}
+
+asio::awaitable<void> Jobs::run(ServedGroup& group, std::uint64_t number) {
+  // The reference stays valid because running jobs are never erased.
+  Job& job = jobs_.at(number);
+  JobInputs inputs{job.request, fmt::format("job-{}", number), job.stop.get_token()};
+  inputs.sink = [&job](Finding finding) { return add_finding(job, std::move(finding)); };
+  inputs.progress = [&job](const WorkProgress& progress) {
+    const std::lock_guard lock(job.mutex);
+    job.progress = progress;
+  };
+  Result<JobOutcome> outcome = co_await group.host->call(perform_job, inputs);
+  if (outcome && job.request.kind == JobKind::drill) {
+    if (const auto saved = co_await group.drills->save(outcome->report); !saved) {
+      group.config->log->write(LogLevel::error, "cannot save the drill report",
+                               {{"error", saved.error().to_string()}});
+    }
+  }
+  job.ended = world_.wall_now();
+  job.state = outcome ? State::completed : State::failed;
+  if (outcome) {
+    job.report = std::move(outcome->report);
+    job.complete = outcome->complete;
+  } else {
+    job.error = outcome.error().to_string();
+  }
+  // A job that finished its work before noticing the cancellation still counts as completed.
+  if (job.stop.stop_requested() && !job.complete) job.state = State::cancelled;
+}
+
+/// Erases the oldest finished jobs beyond the limit.
+void Jobs::erase_old_jobs() {
+  std::size_t ended = jobs_.size() - running();
+  for (auto job = jobs_.begin(); job != jobs_.end() && ended >= kMaxRetained;) {
+    const bool has_ended = job->second.state != State::running;
+    job = has_ended ? jobs_.erase(job) : std::next(job);
+    if (has_ended) --ended;
+  }
+}
+
+Shape Jobs::shape(std::uint64_t number, const Job& job, WallTime now, Findings findings) {
+  const std::lock_guard lock(job.mutex);
+  const bool is_running = job.state == State::running;
+  const WorkProgress progress = job.progress.value_or(WorkProgress());
+  const JsonValue report(job.report, "VerifyReport|RepairReport|SyncReport|Drill");
+  return {"Job",
+          {{"id", number},
+           {"at", if_any(std::string()), "for another node's job: the `at` parameter for its URL"},
+           {"kind", job.request.kind},
+           {"group", job.request.group},
+           {"target", job.request.target, "\"\" for all targets"},
+           {"state", job.state},
+           {"began", job.began},
+           {"elapsed_ms", (is_running ? now : job.ended) - job.began},
+           {"findings_count", job.finding_count},
+           {"prefix", if_any(job.request.prefix)},
+           {"done", only_if(job.progress.has_value(), progress.done)},
+           {"total", progress.total},
+           {"total_is_estimate", only_if(progress.total_is_estimate, true)},
+           {"percent", progress.percent()},
+           {"cancelling", only_if(is_running && job.stop.stop_requested(), true)},
+           {"all_well", only_if(job.state == State::completed, job.complete),
+            "present when the job has completed"},
+           {"report", only_if(!job.report.is_null(), report)},
+           {"error", if_any(job.error)},
+           {"findings", findings == Findings::include ? std::optional(job.findings) : std::nullopt,
+            "the first 1000; omitted from job lists"}}};
+}
+
+Shape Jobs::shape() { return shape(0, Job(), WallTime(), Findings::omit); }
+
+Result<Json> Jobs::find(std::uint64_t number) const {
+  const auto found = jobs_.find(number);
+  if (found == jobs_.end()) return no_such_job(number);
+  return shape(number, found->second, world_.wall_now(), Findings::include).json();
+}
+
+Json Jobs::list() const {
+  Json all = Json::array();
+  for (auto job = jobs_.rbegin(); job != jobs_.rend(); ++job) {
+    all.push_back(shape(job->first, job->second, world_.wall_now(), Findings::omit).json());
+  }
+  return all;
+}
+
+std::size_t Jobs::running() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      jobs_, [](const auto& job) { return job.second.state == State::running; }));
+}
+
+}  // namespace godwit::daemon

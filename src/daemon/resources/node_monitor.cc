@@ -1,0 +1,183 @@
+#include "daemon/resources/node_monitor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/resources/groups.h"
+#include "daemon/resources/s3_endpoint.h"
+#include "world/disk.h"
+
+namespace godwit::daemon {
+namespace {
+
+constexpr Duration kNodeCheckInterval = std::chrono::seconds(2);
+constexpr Duration kCertificateCheckInterval = std::chrono::minutes(1);
+constexpr Duration kDiskCallTimeout = std::chrono::seconds(5);
+constexpr Bytes kMaxCertificateFileSize = 4 * kMiB;
+/// Keeps the tests independent of how full the machine's own disk is. Not a setting.
+constexpr const char* kTestAmpleSpaceVariable = "GODWIT_TEST_AMPLE_SPACE";
+
+/// A PEM file that the config names.
+struct CertificateFile {
+  std::string group;  ///< empty if the whole node depends on the file
+  std::string setting;
+  std::string path;
+  /// The config key whose reload makes a server load the file. Empty for the files of clients,
+  /// which follow changes by themselves.
+  std::string loaded_with = {};
+  bool is_ca = false;
+};
+
+/// Returns this node's stores in a group, by name.
+std::map<std::string, StoreSpec> local_specs(const ReplicationConfig& group) {
+  std::map<std::string, StoreSpec> specs;
+  const auto add = [&specs](const auto& store) {
+    if (!store.node.empty() || store.url.empty()) return;
+    if (auto spec = parse_store_url(store.url, "/")) specs[store.name] = *std::move(spec);
+  };
+  add(group.primary);
+  std::ranges::for_each(group.targets, add);
+  std::ranges::for_each(group.replicas, add);
+  return specs;
+}
+
+std::vector<CertificateFile> certificate_files(const config::Config& config, const Groups& groups) {
+  const std::string api = "api.certificate_file";
+  const std::string s3 = "s3.certificate_file";
+  std::vector<CertificateFile> files{
+      {"", api, config.api.certificate_file, api},
+      {"", s3, config.s3 ? config.s3->certificate_file : "", s3},
+      {.setting = "node.ca_file", .path = config.node.ca_file, .is_ca = true}};
+  for (const auto& [name, served] : groups.all()) {
+    const ReplicationConfig& group = *served.config;
+    const std::string table = fmt::format("groups.{}.", name);
+    const std::string nodes = table + "nodes_certificate";
+    files.push_back({name, nodes, group.nodes.certificate_file, nodes});
+    files.push_back(
+        {name, table + "nodes_client_ca", group.nodes.client_ca_file, nodes, /*is_ca=*/true});
+    files.push_back({name, table + "etcd_certificate", group.etcd.certificate_file});
+    for (auto& [store, spec] : local_specs(group)) {
+      const std::string options = fmt::format("{}{}.", table, store);
+      files.push_back({name, options + "client_cert", spec.options["client_cert"]});
+      files.push_back({name, options + "ca_file", spec.options["ca_file"], "", /*is_ca=*/true});
+    }
+  }
+  std::erase_if(files, [](const CertificateFile& file) { return file.path.empty(); });
+  return files;
+}
+
+/// Publishes the IDs of this node's secrets. Returns a store of each node whose secrets differ.
+std::vector<std::string> exchange_secret_ids(node::Session& session,
+                                             const std::vector<std::string>& ids) {
+  session.links().set_secret_ids(ids);
+  std::vector<std::string> stores;
+  for (const peers::NodeInfo& other : session.links().descriptions()) {
+    if (other.secret_ids.empty() || objects::accept_each_other(ids, other.secret_ids)) continue;
+    if (std::ranges::count(stores, other.store) == 0) stores.push_back(other.store);
+  }
+  return stores;
+}
+
+}  // namespace
+
+asio::awaitable<void> NodeMonitor::run(Context context, S3Endpoint* s3) {
+  if (const std::optional<std::string> text = world_.environment(kTestAmpleSpaceVariable))
+    state_.ample_space = parse_bytes(*text).value_or(state_.ample_space);
+  MonoTime certificates_due = world_.mono_now() + kCertificateCheckInterval;
+  do {
+    co_await check_secret(s3);
+    if (s3 != nullptr) {
+      if (auto imports = co_await s3->imports()) state_.imports = *std::move(imports);
+    }
+    co_await check_disks(context);
+    if (world_.mono_now() >= certificates_due) {
+      certificates_due = world_.mono_now() + kCertificateCheckInterval;
+      co_await check_certificates();
+    }
+    log_new_problems();
+  } while (co_await context.sleep(kNodeCheckInterval));
+}
+
+asio::awaitable<void> NodeMonitor::check_certificates(std::vector<std::string> reloaded) {
+  const std::vector<CertificateFile> files = certificate_files(config_, groups_);
+  std::vector<http::CertificateInfo> presented;
+  for (const CertificateFile& file : files) {
+    if (file.loaded_with.empty() || certificates_[file.setting].empty() ||
+        std::ranges::count(reloaded, file.loaded_with) > 0) {
+      auto read = [&disk = world_.disk(),
+                   path = file.path]() -> Result<std::vector<http::CertificateInfo>> {
+        GODWIT_TRY(const std::string pem, read_file(disk, path, kMaxCertificateFileSize));
+        return http::parse_certificates(pem);
+      };
+      const Context limited = Context(world_).with_timeout(kDiskCallTimeout);
+      const BlockingCall call{.names = {file.path}};
+      auto found = co_await threads_.run(limited, call, std::move(read));
+      // A client also keeps its certificates while their file is unreadable.
+      if (found && !found->empty()) certificates_[file.setting] = *std::move(found);
+    }
+    if (!file.is_ca) std::ranges::copy(certificates_[file.setting], std::back_inserter(presented));
+  }
+  state_.certificates.clear();
+  for (const CertificateFile& file : files) {
+    const std::vector<http::CertificateInfo>& found = certificates_[file.setting];
+    if (found.empty()) continue;
+    const WallTime expires =
+        file.is_ca ? http::expiry_of_cas(found, presented) : http::expiry_of_chain(found);
+    state_.certificates.push_back({file.group, file.setting, file.path, expires});
+  }
+}
+
+// The calls fail only if their thread is overloaded or stopping. The last results then stay.
+asio::awaitable<void> NodeMonitor::check_secret(S3Endpoint* s3) {
+  if (s3 == nullptr) co_return;
+  const auto count = [](objects::Registry& registry) -> Task<objects::SecretUse> {
+    co_return registry.secret_use();
+  };
+  if (const auto use = co_await s3->call(count)) state_.unreadable_records = use->unreadable;
+  const std::vector<std::string> ids = objects::secret_ids(config_.node.cluster_secret);
+  for (const auto& [name, group] : groups_.all()) {
+    if (!group.host || !config_.s3->gateway.uses(name)) continue;
+    auto stores = co_await group.host->call(exchange_secret_ids, ids);
+    if (stores) state_.other_secrets[name] = *std::move(stores);
+  }
+}
+
+asio::awaitable<void> NodeMonitor::check_disks(const Context& context) {
+  std::vector<DiskUse> disks{{.path = config_.node.data_dir}};
+  for (const auto& [name, group] : groups_.all()) {
+    for (const auto& [store, spec] : local_specs(*group.config)) {
+      if (!spec.on_disk()) continue;
+      disks.push_back({name, store, spec.scheme == "file" ? spec.prefix : spec.name});
+    }
+  }
+  std::vector<DiskUse> measured;
+  for (DiskUse& each : disks) {
+    auto measure = [&disk = world_.disk(), path = each.path] { return disk.space(path); };
+    const Context limited = context.with_timeout(kDiskCallTimeout);
+    const BlockingCall call{.names = {each.path}};
+    const Result<DiskSpace> space = co_await threads_.run(limited, call, std::move(measure));
+    // The group reports a disk that is missing or hung. Some network file systems have no size.
+    if (!space || space->total == 0) continue;
+    each.space = *space;
+    measured.push_back(std::move(each));
+  }
+  state_.disks = std::move(measured);
+}
+
+void NodeMonitor::log_new_problems() {
+  std::set<std::string> current;
+  for (const auto& [name, group] : groups_.all()) {
+    for (const Attention& problem : attention_of(state_, {.name = name, .at = world_.wall_now()})) {
+      // The message is left out, because its numbers change.
+      const std::string id = problem.kind + problem.target + problem.todo;
+      if (!current.insert(id).second || logged_.contains(id)) continue;
+      const std::string subject = problem.target.empty() ? "" : problem.target + " ";
+      log_.line(LogLevel::warning, subject + problem.message, name, {{"remedy", problem.todo}});
+    }
+  }
+  logged_ = std::move(current);
+}
+
+}  // namespace godwit::daemon

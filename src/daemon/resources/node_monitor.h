@@ -1,0 +1,53 @@
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+#include "daemon/monitoring/node_state.h"
+#include "http/certificates.h"
+#include "world/bulkhead.h"
+
+namespace godwit::daemon {
+
+class Groups;
+class LineLog;
+class S3Endpoint;
+
+/// Measures the `NodeState`, and logs each new problem. Use only on the main event loop.
+class NodeMonitor {
+ public:
+  /// All arguments must outlive this object. `config` is the running config.
+  NodeMonitor(World& world, const config::Config& config, const Groups& groups, LineLog& log)
+      : world_(world), config_(config), groups_(groups), log_(log), threads_(world) {}
+
+  /// Returns the last measurements. Does no I/O, so a hung disk cannot delay the status.
+  [[nodiscard]] const NodeState& state() const { return state_; }
+
+  /// Repeats all checks until `context` ends. `s3` is null without [s3].
+  [[nodiscard]] asio::awaitable<void> run(Context context, S3Endpoint* s3);
+  /// Reads the certificates. A server keeps its certificate until a reload, so that file is read
+  /// again only if `reloaded` has its config key.
+  [[nodiscard]] asio::awaitable<void> check_certificates(std::vector<std::string> reloaded = {});
+  /// Compares the cluster secret with the stored records and with the other nodes' secrets.
+  [[nodiscard]] asio::awaitable<void> check_secret(S3Endpoint* s3);
+  /// Waits for the calls that a hung disk still blocks. Await this before destruction.
+  [[nodiscard]] asio::awaitable<void> join() const { return threads_.join(); }
+
+ private:
+  [[nodiscard]] asio::awaitable<void> check_disks(const Context& context);
+  void log_new_problems();
+
+  World& world_;
+  const config::Config& config_;
+  const Groups& groups_;
+  LineLog& log_;
+  Bulkhead threads_;
+  NodeState state_;
+  std::map<std::string, std::vector<http::CertificateInfo>> certificates_;  ///< by config key
+  std::set<std::string> logged_;  ///< identifies the problems of the last check
+};
+
+}  // namespace godwit::daemon

@@ -1,0 +1,416 @@
+#include "daemon/resources/reload.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/admin.h"
+
+namespace godwit::daemon {
+namespace {
+
+std::string path_of(const std::string& group) { return fmt::format("groups.{}.", group); }
+
+std::string path_of(const std::string& group, const std::string& target) {
+  return fmt::format("groups.{}.targets.{}.", group, target);
+}
+
+/// Extracts the target names from keys of the form "groups.G.targets.NAME.KEY".
+std::set<std::string> targets_of(const std::set<std::string>& keys, const std::string& group) {
+  const std::string all = path_of(group) + "targets.";
+  std::set<std::string> names;
+  for (const std::string& key : keys) {
+    const std::size_t end = key.rfind('.');
+    if (key.starts_with(all) && end > all.size()) {
+      names.insert(key.substr(all.size(), end - all.size()));
+    }
+  }
+  return names;
+}
+
+std::set<std::string> remote_names(const ReplicationConfig& group) {
+  std::set<std::string> names;
+  for (const StoreConfig& store : group.remote_stores()) names.insert(store.name);
+  return names;
+}
+
+std::set<std::string> local_names(const ReplicationConfig& group) {
+  std::set<std::string> names{group.primary.name};
+  for (const ReplicaTarget& target : group.targets) names.insert(target.name);
+  for (const StoreConfig& replica : group.replicas) names.insert(replica.name);
+  for (const std::string& remote : remote_names(group)) names.erase(remote);
+  return names;
+}
+
+const ReplicaTarget* find(const ReplicationConfig& group, const std::string& target) {
+  const auto found = std::ranges::find(group.targets, target, &ReplicaTarget::name);
+  return found == group.targets.end() ? nullptr : &*found;
+}
+
+/// Returns the entry of `store` in `group`. The configured primary has a target's default settings.
+std::optional<ReplicaTarget> as_target(const ReplicationConfig& group, const std::string& store) {
+  if (const ReplicaTarget* const target = find(group, store)) return *target;
+  const StoreConfig& primary = group.primary;
+  if (primary.name != store) return std::nullopt;
+  return ReplicaTarget{.name = store,
+                       .url = primary.url,
+                       .region = primary.region,
+                       .secrets = primary.secrets,
+                       .node = primary.node,
+                       .catalog = primary.catalog};
+}
+
+/// Returns why the new `primary` setting of `wanted` needs a restart, or an empty string.
+std::string why_primary_needs_restart(const ServedGroup& group, const ReplicationConfig& wanted) {
+  const ReplicationConfig& running = *group.config;
+  if (running.topology != wanted.topology) return "requires a restart";
+  if (group.detect.any()) {
+    return "requires a restart, because `detect_changes` watches the configured primary";
+  }
+  for (const std::string& store : {running.primary.name, wanted.primary.name}) {
+    const auto before = as_target(running, store);
+    const auto after = as_target(wanted, store);
+    if (!before || !after) continue;
+    if (before->url != after->url || before->node != after->node ||
+        before->region != after->region || before->is_read_replica != after->is_read_replica) {
+      return fmt::format(
+          "requires a restart, because the URL, region or `is_read_replica` of '{}' changes too",
+          store);
+    }
+  }
+  return "";
+}
+
+}  // namespace
+
+Reload::Reload(const Components& running, const config::Config& new_config, ReloadMode mode)
+    : CommonReload(running.config, new_config, running.api, mode),
+      running_(running),
+      new_config_(new_config) {}
+
+asio::awaitable<ReloadReport> Reload::run() {
+  apply_common();
+  co_await apply_s3();
+  co_await apply_cluster_secret();
+  co_await apply_providers();
+  running_.config.node.drain_timeout = new_config_.node.drain_timeout;
+  mark_applied("node.drain_timeout");
+  apply_credential_files();
+  co_await apply_unused_nodes();
+  apply_definitions("nodes.");
+  apply_definitions("stores.");
+  running_.config.stores.insert(new_config_.stores.begin(), new_config_.stores.end());
+  for (const ReplicationConfig& group : new_config_.groups) {
+    co_await apply_group(group);
+  }
+  // Groups that still use a deleted store are unaffected.
+  std::erase_if(running_.config.stores,
+                [this](const auto& store) { return !new_config_.stores.contains(store.first); });
+  co_return finish();
+}
+
+asio::awaitable<void> Reload::apply_s3() {
+  if (running_.s3 == nullptr) co_return;
+  if (!new_config_.s3) {
+    // The port stays open until a restart, but accepts no key.
+    running_.config.s3->gateway.keys.clear();
+    const auto revoked = co_await perform(running_.s3->set_keys(running_.config.s3->gateway.keys));
+    co_return mark_result("s3.keys.", revoked);
+  }
+  // Permissions name buckets, so new permissions must not apply to the old buckets.
+  const bool have_buckets_changed = has_changed("s3.buckets.") || has_changed("s3.new_buckets_in");
+  std::vector<objects::AccessKey>& current = running_.config.s3->gateway.keys;
+  std::vector<objects::AccessKey> keys = new_config_.s3->gateway.keys;
+  if (have_buckets_changed) keys = objects::without_new_rights(current, keys);
+  const auto taken = co_await perform(running_.s3->set_keys(keys));
+  if (taken) current = std::move(keys);
+  if (taken && have_buckets_changed) {
+    mark_for_restart("s3.keys.",
+                     "new keys and rights require a restart, because the buckets have changed too; "
+                     "new secrets and revocations are in effect");
+  }
+  mark_result("s3.keys.", taken);
+  const http::TlsOptions wanted{.certificate_file = new_config_.s3->certificate_file,
+                                .key_file = new_config_.s3->key_file};
+  if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
+  const auto renewed = co_await perform(running_.s3->renew_certificate(wanted));
+  if (renewed) running_.config.s3->certificate_file = wanted.certificate_file;
+  // Always reload the certificate: the file's content may have changed even if its name has not.
+  changed_.insert("s3.certificate_file");
+  mark_result("s3.certificate_file", renewed);
+  mark_result("s3.key_file", renewed);
+}
+
+asio::awaitable<void> Reload::apply_cluster_secret() {
+  std::string& current = running_.config.node.cluster_secret;
+  const std::string& wanted = new_config_.node.cluster_secret;
+  // Enabling or disabling the run-time access keys needs a restart.
+  if (current.empty() || wanted.empty()) co_return;
+  Result<void> set;
+  if (running_.s3 != nullptr) set = co_await perform(running_.s3->set_cluster_secret(wanted));
+  if (set) current = wanted;
+  mark_result("node.cluster_secret", set);
+}
+
+asio::awaitable<void> Reload::apply_providers() {
+  // The first cluster secret needs a restart, and so do the providers that depend on it.
+  if (running_.config.node.cluster_secret.empty()) co_return;
+  running_.config.providers = new_config_.providers;
+  Result<void> set;
+  if (running_.s3 != nullptr)
+    set = co_await perform(running_.s3->set_providers(new_config_.providers));
+  mark_result("identity.", set);
+}
+
+/// Reports rotated credential files as applied, since stores reread those files themselves.
+void Reload::apply_credential_files() {
+  for (const auto& [name, spec] : new_config_.stores) {
+    const auto store = running_.config.stores.find(name);
+    if (store == running_.config.stores.end()) continue;
+    for (const auto& [secret, file] : spec.secrets) {
+      const auto before = store->second.secrets.find(secret);
+      const bool is_same = before != store->second.secrets.end() && before->second == file;
+      if (!secret.ends_with("_file") || !is_same) continue;
+      mark_applied(fmt::format("stores.{}.{}", name, secret.substr(0, secret.rfind('_'))));
+    }
+  }
+}
+
+/// Marks the URLs of the other nodes that no running group uses as applied. A group reads a node's
+/// URL when a store of that node joins. Call before changing the stores or the groups.
+asio::awaitable<void> Reload::apply_unused_nodes() {
+  if (!has_changed("nodes.")) co_return;
+  std::set<std::string> stores;
+  for (const auto& [name, group] : running_.groups.all()) {
+    stores.merge(remote_names(*group.config));
+    if (!group.host) continue;
+    // A leaving store is no longer configured, but its link keeps the old URL.
+    const Result<GroupStatus> status = co_await group.host->status();
+    if (!status) co_return;  // any node may be in use, so the changes need a restart
+    for (const TargetStatus& target : status->targets) stores.insert(target.name);
+  }
+  const auto& settings = running_.config.settings;
+  std::set<std::string> used{"nodes." + running_.config.node.name};
+  for (const std::string& store : stores) {
+    const auto node = settings.find(fmt::format("stores.{}.node", store));
+    if (node != settings.end()) used.insert("nodes." + node->second);
+  }
+  for (const std::string& key : std::set(changed_)) {
+    if (key.starts_with("nodes.") && !used.contains(key.substr(0, key.rfind('.'))))
+      mark_applied(key);
+  }
+}
+
+/// Marks the tables of `section` that are new or deleted as applied. Such a table takes effect only
+/// through a group that uses it.
+void Reload::apply_definitions(const std::string& section) {
+  for (const std::string& key : std::set(changed_)) {
+    if (!key.starts_with(section)) continue;
+    const std::string table = key.substr(0, key.rfind('.') + 1);
+    const auto wanted = new_config_.settings.lower_bound(table);
+    const bool is_wanted = wanted != new_config_.settings.end() && wanted->first.starts_with(table);
+    if (is_wanted != was_configured(table)) mark_applied(table);
+  }
+}
+
+asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
+  const auto group = running_.groups.find(wanted.name);
+  // A new group needs a restart.
+  if (!group) co_return;
+  apply_hook_secret(**group, wanted.name);
+  co_await apply_nodes(**group, wanted);
+  if (!co_await apply_primary(**group, wanted)) co_return;
+  co_await apply_regions(**group, wanted);
+  co_await apply_targets(**group, wanted);
+}
+
+void Reload::apply_hook_secret(ServedGroup& group, const std::string& name) {
+  const auto detect = new_config_.detect.find(name);
+  if (detect == new_config_.detect.end()) return;
+  if (!is_dry_run_) group.detect.hook_secret = detect->second.hook_secret;
+  mark_applied(path_of(name) + "hook_secret");
+}
+
+asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
+  const std::string path = path_of(wanted.name);
+  // The token and the certificate suit only the port that they were validated for.
+  const NodeLink running = group.config->nodes;
+  const bool is_same_port =
+      running.listen == wanted.nodes.listen && !has_changed(path + "nodes_client_ca") &&
+      running.certificate_file.empty() == wanted.nodes.certificate_file.empty();
+  // As a client, this node keeps reading the files that it started with.
+  const bool keeps_client_files = running.client_ca_file.empty() ||
+                                  (running.certificate_file == wanted.nodes.certificate_file &&
+                                   running.key_file == wanted.nodes.key_file);
+  if (!is_same_port || !keeps_client_files) co_return;
+  const auto renewed = co_await perform(running_.groups.renew_nodes(group, wanted.nodes));
+  if (renewed && !is_dry_run_) {  // links to nodes that are added later need the new token too
+    auto config = std::make_shared<ReplicationConfig>(*group.config);
+    config->nodes = wanted.nodes;
+    group.config = std::move(config);
+  }
+  // Always reload the certificate: the file's content may have changed even if its name has not.
+  if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
+  for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
+    mark_result(path + key, renewed);
+  }
+}
+
+/// Applies the `primary` setting. Returns false if the setting is refused, together with the list
+/// of targets, which is only valid with that setting.
+asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const ReplicationConfig& wanted) {
+  if (group.config->primary.name == wanted.primary.name) co_return true;
+  const std::string path = path_of(wanted.name);
+  if (const std::string why = why_primary_needs_restart(group, wanted); !why.empty()) {
+    mark_for_restart(path + "primary", why);
+    co_return false;
+  }
+  const Result<void> changed = co_await change_primary(group, wanted);
+  mark_result(path + "primary", changed);
+  if (!changed) mark_refused(path + "targets.", "the new `primary` was refused");
+  co_return changed.has_value();
+}
+
+/// Swaps the entries of the old and the new configured primary. If `wanted` omits the old one, that
+/// store becomes a target for `apply_regions` or `apply_targets` to remove.
+Task<void> Reload::change_primary(ServedGroup& group, const ReplicationConfig& wanted) {
+  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  const std::shared_ptr<const ReplicationConfig> running = group.config;
+  const std::string& old = running->primary.name;
+  const std::string& name = wanted.primary.name;
+  if (find(*running, name) == nullptr) {
+    co_return fail(Error(Code::precondition_failed, fmt::format("'{}' is not a target", name))
+                       .with_hint("add the store as a target and switch over first"));
+  }
+  // In the first epoch, all nodes must have the same setting; see node::update_settings.
+  if (status.epoch <= catalog::kFirstEpoch || !as_target(wanted, status.primary)) {
+    co_return fail(
+        Error(Code::precondition_failed, fmt::format("'{}' is the primary", status.primary))
+            .with_hint(fmt::format("run `godwit switchover {}`, then reload again", name)));
+  }
+  // The API of a single daemon may have removed the old store already.
+  const auto is_old = [&](const TargetStatus& each) {
+    return each.name == old && !each.is_leaving;
+  };
+  const bool is_member = !running->remote_stores().empty() || status.primary == old ||
+                         std::ranges::any_of(status.targets, is_old);
+  const bool is_kept = find(wanted, old) != nullptr;
+  std::optional<ReplicaTarget> former;
+  if (is_member) former = as_target(is_kept ? wanted : *running, old);
+  GODWIT_CO_CHECK(co_await perform(Groups::set_configured_primary(group, wanted.primary, former)));
+  mark_applied(path_of(wanted.name, name));
+  if (is_member && is_kept) mark_applied(path_of(wanted.name, old));
+  if (is_member && !is_kept) {
+    const std::string key = path_of(wanted.name, old) + "store";
+    running_.config.settings[key] = old;  // so that the next reload repeats a removal that fails
+    changed_.insert(key);
+  }
+  co_return Result<void>();
+}
+
+/// Adds and removes the stores of other nodes.
+asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const ReplicationConfig& wanted) {
+  std::vector<std::string> changed;
+  std::ranges::set_symmetric_difference(remote_names(*group.config), remote_names(wanted),
+                                        std::back_inserter(changed));
+  if (changed.empty()) co_return;
+  const ReplicationConfig& running = *group.config;
+  // The quorums of a leaderless group depend on its size. `listen` differs if the group changes
+  // between one node and several.
+  const bool is_reloadable =
+      running.topology == wanted.topology && wanted.topology != Topology::leaderless &&
+      running.nodes.listen == wanted.nodes.listen && local_names(running) == local_names(wanted);
+  Result<void> set;
+  if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
+  std::vector<std::string> keys{path_of(wanted.name) + "replicas"};
+  for (const std::string& store : changed) {
+    if (is_reloadable && set && !remote_names(wanted).contains(store))
+      note_departure(wanted.name, store);
+    keys.push_back(path_of(wanted.name, store));
+  }
+  for (const std::string& key : keys) {
+    if (is_reloadable) {
+      mark_result(key, set);
+    } else {
+      mark_for_restart(key);
+    }
+  }
+}
+
+/// Adds targets before removing any, so that a replacement keeps enough targets at all times. If an
+/// addition fails, the old targets stay, since one of them may hold the only copy.
+asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const ReplicationConfig& wanted) {
+  std::vector<std::string> old;
+  std::string missing;
+  for (const std::string& name : targets_of(changed_, wanted.name)) {
+    if (const ReplicaTarget* target = find(wanted, name)) {
+      const std::size_t refusals = report_.refused.size();
+      co_await apply_target(group, *target);
+      if (report_.refused.size() > refusals && find(*group.config, name) == nullptr) missing = name;
+    } else {
+      old.push_back(name);
+    }
+  }
+  for (const std::string& name : old) {
+    const std::string path = path_of(wanted.name, name);
+    if (!as_target(*group.config, name)) {
+      mark_applied(path);  // already removed through the API
+    } else if (!missing.empty()) {
+      mark_refused(path, fmt::format("the target is kept until '{}' is a target", missing));
+    } else {
+      const auto removed = co_await perform(Groups::retire_target(group, name));
+      mark_result(path, removed);
+      if (removed) note_departure(wanted.name, name);
+    }
+  }
+}
+
+asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarget& wanted) {
+  const std::string path = path_of(group.config->name, wanted.name);
+  const ReplicaTarget* served = find(*group.config, wanted.name);
+  const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
+  if (!wanted.node.empty()) {
+    // The target's own node applies these limits.
+    mark_applied(path + "workers");
+    mark_applied(path + "bandwidth");
+  } else if (served == nullptr && same != group.config->targets.end()) {
+    mark_refused(path, fmt::format("the store is already in this group as '{}'; keep that name",
+                                   same->name));
+  } else if (served == nullptr) {
+    const auto added = co_await perform(running_.groups.add_target(group, wanted));
+    mark_result(path, added);
+  } else if (was_configured(path)) {
+    co_await apply_limits(group, wanted);
+  } else if (wanted.url != served->url) {
+    mark_refused(path, "a target of that name was added with another store");
+  } else {
+    mark_applied(path);  // already added through the API
+  }
+}
+
+asio::awaitable<void> Reload::apply_limits(ServedGroup& group, const ReplicaTarget& wanted) {
+  const std::string path = path_of(group.config->name, wanted.name);
+  if (has_changed(path + "bandwidth")) {
+    const auto set =
+        co_await perform(group.host->call(node::set_bandwidth, wanted.name, wanted.bandwidth));
+    mark_result(path + "bandwidth", set);
+  }
+  if (!has_changed(path + "workers")) co_return;
+  const auto set =
+      co_await perform(group.host->call(node::set_workers, wanted.name, wanted.workers));
+  mark_result(path + "workers", set);
+}
+
+void Reload::note_departure(const std::string& group, const std::string& store) {
+  report_.notes.push_back(fmt::format(
+      "'{}' stays in the group '{}' until it is not needed; keep it while `godwit status` lists it",
+      store, group));
+}
+
+Task<void> Reload::perform(Task<void> change) const {
+  if (is_dry_run_) co_return Result<void>();
+  co_return co_await std::move(change);
+}
+
+}  // namespace godwit::daemon

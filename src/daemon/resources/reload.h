@@ -1,0 +1,61 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+#include "daemon/common/reload.h"
+#include "daemon/resources/groups.h"
+#include "daemon/resources/s3_endpoint.h"
+
+namespace godwit::daemon {
+
+/// Applies the config changes that do not need a restart. See "Start, stop, reload" in
+/// docs/guides/daemon.md. Use only on the main event loop.
+class Reload : private CommonReload {
+ public:
+  /// The parts of the service that a reload updates. `config` is the running config.
+  struct Components {
+    config::Config& config;
+    ApiComponents api;
+    Groups& groups;
+    S3Endpoint* s3;  ///< null without [s3]
+  };
+
+  /// A dry run changes only `running.config`, so pass a copy of the running config. A dry run
+  /// assumes that the other components would accept each change.
+  Reload(const Components& running, const config::Config& new_config, ReloadMode mode);
+
+  /// Applies the changes and reports any that were refused. Call once.
+  [[nodiscard]] asio::awaitable<ReloadReport> run();
+
+ private:
+  [[nodiscard]] asio::awaitable<void> apply_s3();
+  [[nodiscard]] asio::awaitable<void> apply_cluster_secret();
+  [[nodiscard]] asio::awaitable<void> apply_providers();
+  void apply_credential_files();
+  [[nodiscard]] asio::awaitable<void> apply_unused_nodes();
+  void apply_definitions(const std::string& section);
+  [[nodiscard]] asio::awaitable<void> apply_group(const ReplicationConfig& wanted);
+  void apply_hook_secret(ServedGroup& group, const std::string& name);
+  [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group,
+                                                  const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<bool> apply_primary(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
+  [[nodiscard]] Task<void> change_primary(ServedGroup& group, const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_regions(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group,
+                                                    const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_limits(ServedGroup& group, const ReplicaTarget& wanted);
+
+  void note_departure(const std::string& group, const std::string& store);
+  /// Runs `change`, except in a dry run.
+  [[nodiscard]] Task<void> perform(Task<void> change) const;
+
+  Components running_;
+  const config::Config& new_config_;
+};
+
+}  // namespace godwit::daemon

@@ -1,0 +1,95 @@
+#include "daemon/service/api.h"
+
+#include <fmt/format.h>
+#include <utility>
+
+#include "daemon/common/request.h"
+#include "daemon/common/serve.h"
+#include "daemon/service/forwarding.h"
+#include "daemon/service/schemas.h"
+#include "daemon/service/service.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// A group's node token authorizes only the routes with a placement, and only for that group.
+Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
+  const http::RequestHead& head = call.exchange.head();
+  GODWIT_CO_TRY(RequestTarget target, parse_target(head.target));
+  GODWIT_CO_TRY(RouteMatch found, find_route(route_infos(), head.method, target.path));
+  const bool is_foreign = found.path.contains("group") && found.path["group"] != call.via_group;
+  if (!found.index || routes()[*found.index].placement == nullptr || is_foreign) {
+    co_return fail(Code::unsupported, target.path + " cannot be forwarded to this node");
+  }
+  const Route& route = routes()[*found.index];
+  record.operation = fmt::format("{} {}", route.method, route.path);
+  call.path = std::move(found.path);
+  call.query = std::move(target.query);
+  GODWIT_CO_CHECK(co_await read_arguments(call, route_infos()[*found.index]));
+  co_return co_await dispatch(call, route);
+}
+
+}  // namespace
+
+asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchange,
+                                       const std::string& group, const std::string& caller) {
+  const MonoTime began = service.world().mono_now();
+  const http::RequestHead& head = exchange.head();
+  ApiRequest request{.exchange = exchange, .id = request_id_of(service, head), .caller = caller};
+  Call call{std::move(request), service, group};
+  gateway::AccessRecord record{.time = service.world().wall_now(),
+                               .request_id = call.id,
+                               .address = head.peer,
+                               .key = caller,
+                               .object = without_secret(head.target)};
+  Result<Reply> result = co_await run_forwarded(call, record);
+  Reply reply = result ? *std::move(result) : error_reply(result.error(), call.id);
+  record.status = reply.status;
+  record.bytes_received = exchange.body_size().value_or(0);
+  record.duration = service.world().mono_now() - began;
+  service.outermost().access_log().add(record);
+  service.log().line(head.method == "GET" ? LogLevel::debug : LogLevel::info, "forwarded request",
+                     group,
+                     {{"request_id", call.id},
+                      {"caller", caller},
+                      {"peer", head.peer},
+                      {"method", head.method},
+                      {"target", record.object},
+                      {"status", reply.status}});
+  co_return reply;
+}
+
+const std::vector<Route>& routes() {
+  static const std::vector<Route> all = [] {
+    std::vector<Route> routes;
+    for (auto&& subject :
+         {system_routes(), group_routes(), target_routes(), review_routes(), version_routes(),
+          object_routes(), upload_routes(), bucket_routes(), key_routes(), job_routes(),
+          doctor_routes(), login_routes(), console_routes(), hook_routes()}) {
+      routes.insert(routes.end(), subject.begin(), subject.end());
+    }
+    for (Route& route : routes) {
+      if (route.placement == nullptr) continue;
+      route.query.push_back({.name = "at", .help = "run on the node of this STORE or GROUP/STORE"});
+      if (route.at_all != nullptr) route.query.back().help += "; `all`: on all nodes";
+    }
+    return routes;
+  }();
+  return all;
+}
+
+const std::vector<RouteInfo>& route_infos() {
+  static const std::vector<RouteInfo> all = [] {
+    std::vector<RouteInfo> infos;
+    for (const Route& route : routes()) {
+      infos.push_back({route.method, route.path, route.access, route.summary, route.response,
+                       route.error_status_with_body, route.query, route.input, route.fields});
+    }
+    return infos;
+  }();
+  return all;
+}
+
+std::string openapi() { return openapi_document(kGodwit.name, route_infos(), schemas()); }
+
+}  // namespace godwit::daemon

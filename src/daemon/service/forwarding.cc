@@ -1,0 +1,242 @@
+#include "daemon/service/forwarding.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "daemon/service/service.h"
+
+namespace godwit::daemon {
+namespace {
+
+constexpr std::array<std::pair<const char*, std::string ForwardedRequest::*>, 7> kForwardedFields{
+    {{"method", &ForwardedRequest::method},
+     {"target", &ForwardedRequest::target},
+     {"body", &ForwardedRequest::body},
+     {"request_id", &ForwardedRequest::request_id},
+     {"caller", &ForwardedRequest::caller},
+     {"address", &ForwardedRequest::address},
+     {"from", &ForwardedRequest::from}}};
+
+/// Presents a forwarded request to a handler. Routes with a placement return their response as a
+/// `Reply`, so this exchange cannot stream.
+class ForwardedExchange final : public http::Exchange {
+ public:
+  explicit ForwardedExchange(const ForwardedRequest& request)
+      : head_{.method = request.method, .target = request.target, .peer = request.address},
+        body_(request.body) {
+    head_.headers.set("X-Request-Id", request.request_id);
+  }
+
+  const http::RequestHead& head() const override { return head_; }
+  std::optional<Bytes> body_size() const override { return body_.size(); }
+  Task<std::string> read_body(Bytes /*limit*/) override { co_return body_; }
+  bool has_responded() const override { return false; }
+  const CancelToken& stopping() const override { return never_.token(); }
+  const CancelToken& abandoned() const override { return never_.token(); }
+  bool evict_if_slow() override { return false; }
+  void set_response_deadline(MonoTime /*deadline*/) override {}
+  void abort_body() override {}
+
+  Task<void> log_in(const http::Login& /*login*/) override { return refuse<void>(); }
+  Task<std::size_t> read(MutableByteSpan /*into*/) override { return refuse<std::size_t>(); }
+  Task<void> respond(http::ServerResponse /*response*/) override { return refuse<void>(); }
+  Task<void> begin(http::ServerResponse /*head*/, http::ResponseLength /*size*/) override {
+    return refuse<void>();
+  }
+  Task<void> send(ByteSpan /*bytes*/) override { return refuse<void>(); }
+  Task<void> end() override { return refuse<void>(); }
+
+ private:
+  template <class T>
+  static Task<T> refuse() {
+    co_return fail(Code::internal, "a forwarded request has no connection");
+  }
+
+  http::RequestHead head_;
+  std::string body_;
+  CancelSource never_;
+};
+
+std::string encode_request(const Call& call, const std::string& group) {
+  const http::RequestHead& head = call.exchange.head();
+  const ForwardedRequest request{.method = head.method,
+                                 .target = head.target,
+                                 .body = call.body.is_null() ? "" : dump(call.body),
+                                 .request_id = call.id,
+                                 .caller = call.caller,
+                                 .address = head.peer,
+                                 .from = own_store(call.service, group)};
+  Json json;
+  for (const auto& [name, member] : kForwardedFields) json[name] = request.*member;
+  return dump(json);
+}
+
+Result<Reply> decode_reply(const std::string& text) {
+  Json json = Json::parse(text, nullptr, false);
+  const bool is_valid = json.is_object() && json["status"].is_number_unsigned() &&
+                        json["status"] >= 200 && json["status"] < 600 &&
+                        (json["body"].is_object() || json["status"] == 204);
+  if (!is_valid) return fail(Error(Code::corrupted, "malformed response").with(Outcome::unknown));
+  Reply reply{.status = json["status"].get<unsigned>()};
+  reply.body = std::move(json["body"]);
+  return reply;
+}
+
+Task<std::string> send_to_node(node::Session& session, const std::string& store,
+                               const std::string& request) {
+  // The receiver applies the operation's own timeout, and the link detects a silent node.
+  const Context context = session.streaming_context({}, "forward");
+  co_return co_await session.links().admin(context, store, request);
+}
+
+Task<Reply> try_forward(const Call& call, const NodeRef& node) {
+  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(node.group));
+  const std::string request = encode_request(call, node.group);
+  GODWIT_CO_TRY(const std::string response,
+                co_await group->host->call(send_to_node, node.store, request));
+  co_return decode_reply(response);
+}
+
+Task<std::string> receive_forwarded(Service& service, std::string group, std::string text) {
+  if (!service.is_ready()) co_return fail(Code::unavailable, "the node is starting or stopping");
+  GODWIT_CO_TRY(const ForwardedRequest request, parse_forwarded(text));
+  ForwardedExchange exchange(request);
+  const std::string caller = fmt::format("{} via {}", request.caller, request.from);
+  Reply reply = co_await serve_forwarded(service, exchange, group, caller);
+  Json response;
+  response["status"] = reply.status;
+  response["body"] = std::move(reply.body);
+  co_return dump(response);
+}
+
+/// Returns the configs of the call's group, or of all open groups if the call names none.
+std::vector<const ReplicationConfig*> groups_in_scope(const Call& call) {
+  const std::string only =
+      call.path.contains("group") ? call.path.at("group") : call.argument("group");
+  std::vector<const ReplicationConfig*> configs;
+  for (const auto& [name, group] : call.service.groups().all()) {
+    if (group.host && (only.empty() || only == name)) configs.push_back(group.config.get());
+  }
+  return configs;
+}
+
+/// Returns the node that `at` names as STORE or GROUP/STORE, or nullopt for this node.
+Result<std::optional<NodeRef>> find_node(const Call& call, const std::string& at) {
+  std::vector<std::optional<NodeRef>> matches;
+  for (const ReplicationConfig* const group : groups_in_scope(call)) {
+    const auto consider = [&](const auto& store) {
+      const NodeRef node{.group = group->name, .store = store.name};
+      if (at != node.store && at != node.text()) return;
+      matches.push_back(store.node.empty() ? std::nullopt : std::optional(node));
+    };
+    consider(group->primary);
+    std::ranges::for_each(group->targets, consider);
+    std::ranges::for_each(group->replicas, consider);
+  }
+  if (matches.size() == 1) return matches.front();
+  if (matches.empty())
+    return fail(Code::not_found, fmt::format("'at': there is no store '{}'", at));
+  return fail(
+      Error(Code::invalid_argument, fmt::format("'at': several groups have a store '{}'", at))
+          .with_hint("use GROUP/STORE"));
+}
+
+}  // namespace
+
+Result<ForwardedRequest> parse_forwarded(std::string_view text) {
+  // An ordered_json copies its values while it parses, so deep nesting would overflow the stack.
+  const auto json = nlohmann::json::parse(text, nullptr, false);
+  ForwardedRequest request;
+  for (const auto& [name, member] : kForwardedFields) {
+    if (!json.contains(name) || !json[name].is_string()) {
+      return fail(Code::invalid_argument, fmt::format("the forwarded request has no '{}'", name));
+    }
+    request.*member = json[name].get<std::string>();
+  }
+  return request;
+}
+
+std::string own_store(Service& service, const std::string& group) {
+  const ReplicationConfig& config = *service.groups().all().at(group).config;
+  const auto is_local = [](const auto& store) { return store.node.empty(); };
+  if (!config.replicas.empty()) return std::ranges::find_if(config.replicas, is_local)->name;
+  if (is_local(config.primary)) return config.primary.name;
+  return std::ranges::find_if(config.targets, is_local)->name;
+}
+
+std::vector<NodeRef> other_nodes(const Call& call) {
+  std::vector<NodeRef> nodes;
+  for (const ReplicationConfig* const group : groups_in_scope(call)) {
+    std::set<std::string> urls;
+    for (const StoreConfig& store : group->remote_stores()) {
+      if (urls.insert(store.node).second) nodes.push_back({group->name, store.name});
+    }
+  }
+  return nodes;
+}
+
+asio::awaitable<Reply> forward_to(const Call& call, NodeRef node) {
+  Result<Reply> reply = co_await try_forward(call, node);
+  if (reply) co_return *std::move(reply);
+  co_return error_reply(std::move(reply).error().with_context("the node of " + node.store),
+                        call.id);
+}
+
+asio::awaitable<std::vector<Reply>> forward_to_all(const Call& call, std::vector<NodeRef> nodes) {
+  std::vector<Reply> replies(nodes.size());
+  TaskGroup tasks(call.service.world().executor());
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    tasks.spawn(store_result(forward_to(call, nodes[i]), replies[i]));
+  }
+  co_await tasks.join();
+  co_return replies;
+}
+
+Task<Reply> at_store(Call& call, Handler handler, std::string store) {
+  // The handler reports an unknown store.
+  const std::optional<NodeRef> node = find_node(call, store).value_or(std::nullopt);
+  if (!node) co_return co_await handler(call);
+  co_return co_await forward_to(call, *node);
+}
+
+Task<Reply> at_this_node(Call& call, Handler handler) { return handler(call); }
+
+Task<Reply> at_primary(Call& call, Handler handler) {
+  if (other_nodes(call).empty()) co_return co_await handler(call);
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
+  co_return co_await at_store(call, handler, status.primary);
+}
+
+Task<Reply> at_target(Call& call, Handler handler) {
+  return at_store(call, handler, call.path.at("target"));
+}
+
+Task<Reply> dispatch(Call& call, const Route& route) {
+  if (route.placement == nullptr || !call.via_group.empty()) co_return co_await route.handler(call);
+  const std::string at = call.argument("at");
+  if (at.empty()) co_return co_await route.placement(call, route.handler);
+  if (at == "all" && route.at_all != nullptr) co_return co_await route.at_all(call, route.handler);
+  GODWIT_CO_CHECK(find_node(call, at));
+  co_return co_await at_store(call, route.handler, at);
+}
+
+Task<void> accept_forwarded(Service& service) {
+  for (const auto& entry : service.groups().all()) {
+    if (!entry.second.host) continue;
+    const peers::AdminHandler handler = [&service, group = entry.first](std::string request) {
+      return node::run_on(service.world(), receive_forwarded(service, group, std::move(request)));
+    };
+    const auto install = [&handler](node::Session& session) -> Result<void> {
+      session.links().set_admin_handler(handler);
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await entry.second.host->call(install));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/service/api.h"
+
+// Lets any node execute any admin request. The node that the client called authenticates the client
+// and sends the request over the group's node link. The receiver runs the route's handler, never
+// forwards the request again, and logs it under the client's identity. See decision 0055.
+// Use only on the main event loop.
+namespace godwit::daemon {
+
+/// Another node, identified by a store that it serves.
+struct NodeRef {
+  std::string group;
+  std::string store;
+
+  /// Returns the value of the `at` parameter that selects this node.
+  [[nodiscard]] std::string text() const { return group + "/" + store; }
+  bool operator==(const NodeRef&) const = default;
+};
+
+/// An API request between nodes. Encoded as a JSON object, in which unknown fields are ignored.
+struct ForwardedRequest {
+  std::string method;
+  std::string target;
+  std::string body;
+  std::string request_id;
+  std::string caller;   ///< how the client logged in, such as "operate token"
+  std::string address;  ///< of the client
+  std::string from;     ///< the store of the node that the client called
+};
+/// Errors: invalid_argument.
+[[nodiscard]] Result<ForwardedRequest> parse_forwarded(std::string_view text);
+
+/// Returns the name of this node's first store in `group`, which must exist.
+[[nodiscard]] std::string own_store(Service& service, const std::string& group);
+/// Returns the other nodes of the call's group, or of all open groups if the call names none.
+[[nodiscard]] std::vector<NodeRef> other_nodes(const Call& call);
+
+/// Executes `call` on `node`. Every failure is returned as an error reply.
+[[nodiscard]] asio::awaitable<Reply> forward_to(const Call& call, NodeRef node);
+/// Executes `call` on all `nodes` concurrently, and returns the replies in the same order.
+[[nodiscard]] asio::awaitable<std::vector<Reply>> forward_to_all(const Call& call,
+                                                                 std::vector<NodeRef> nodes);
+/// Executes `call` on the node that serves `store`, or here if no other node does.
+[[nodiscard]] Task<Reply> at_store(Call& call, Handler handler, std::string store);
+
+// Values of `Route::placement`.
+[[nodiscard]] Task<Reply> at_this_node(Call& call, Handler handler);
+/// In a group without a primary, executes the call here.
+[[nodiscard]] Task<Reply> at_primary(Call& call, Handler handler);
+/// Executes the call on the node of the path's {target}.
+[[nodiscard]] Task<Reply> at_target(Call& call, Handler handler);
+
+/// Executes `call` where its `at` parameter or the route's placement says.
+[[nodiscard]] Task<Reply> dispatch(Call& call, const Route& route);
+/// Makes all open groups accept forwarded requests. Errors: those of `node::Host::call`.
+[[nodiscard]] Task<void> accept_forwarded(Service& service);
+
+}  // namespace godwit::daemon

@@ -1,0 +1,156 @@
+#include "daemon/service/shapes.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <utility>
+
+#include "base/duration.h"
+#include "base/integer.h"
+#include "objects/records/import_state.h"
+#include "objects/registry.h"
+#include "objects/tasks/restore.h"
+#include "repair/locations.h"
+
+namespace godwit::repair {
+
+Shape shape_of(const ObjectLocation& location) {
+  return {"Location",
+          {{"store", location.store},
+           {"region", location.region},
+           {"state", location.state, "unknown: the store did not respond"}}};
+}
+
+}  // namespace godwit::repair
+
+namespace godwit::objects {
+
+Shape shape_of(const DeletedPage& page) {
+  return {"Deleted",
+          {{"objects", page.objects, "the last version of each deleted key"},
+           {"folders", page.folders, "subfolders that have deleted keys"},
+           {"next", page.next, "empty on the last page; otherwise pass as `start_after`"}}};
+}
+
+Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& versioning) {
+  constexpr std::array kStates{"off", "enabled", "suspended"};
+  constexpr std::array kModes{"none", "governance", "compliance"};
+  const replica::DefaultRetention& retention = versioning.retention;
+  JsonValue documents(JsonValue::Json::object(), "{string}");
+  for (const char* name : {"acl", "cors", "lifecycle", "policy", "tagging"}) {
+    const auto found = settings.fields.find(name);
+    if (found != settings.fields.end()) documents.json[name] = found->second;
+  }
+  return {
+      "BucketSettings",
+      {{"versioning",
+        JsonValue(kStates.at(std::to_underlying(versioning.state)), "off|enabled|suspended")},
+       {"object_lock", versioning.has_lock},
+       {"retention_mode",
+        JsonValue(kModes.at(std::to_underlying(retention.mode)), "none|governance|compliance"),
+        "the default for new versions"},
+       {"retention_days", retention.days},
+       {"retention_years", retention.years},
+       {"policy_unreadable", settings.is_policy_unreadable,
+        "the policy is damaged, and denies all"},
+       {"documents", documents, "those of acl, cors, lifecycle, policy and tagging that are set"}}};
+}
+
+Shape shape_of(const BucketInfo& bucket) {
+  const group::Usage usage = bucket.usage.value_or(group::Usage());
+  const BucketSettings& settings = bucket.settings;
+  return {"Bucket",
+          {{"name", bucket.name},
+           {"group", bucket.location.group},
+           {"prefix", bucket.location.prefix},
+           {"configured", bucket.is_configured, "true if the config file defines the bucket"},
+           {"public", settings.is_public(), "the policy or the ACL allows something to everyone"},
+           {"public_objects", settings.has_public_objects, "some object has had a public ACL"},
+           {"created", only_if(settings.created != WallTime(), settings.created)},
+           {"objects", only_if(bucket.usage.has_value(), usage.objects), "absent if unknown"},
+           {"bytes", only_if(bucket.usage.has_value(), usage.bytes)},
+           {"max_objects", settings.quota.max_objects, "0: no limit"},
+           {"max_bytes", settings.quota.max_bytes, "0: no limit"},
+           {"not_imported", not_imported_of(settings.fields),
+            "what was not carried over from an adopted S3 service"}}};
+}
+
+Shape shape_of(const KeyInfo& info, const std::string& new_secret) {
+  return {"AccessKey",
+          {{"name", info.key.id, "the access key ID"},
+           {"secret", if_any(new_secret), "only in the response that generates the secret"},
+           {"configured", info.is_configured, "true if the config file defines the key"},
+           {"read", info.key.read},
+           {"write", info.key.write},
+           {"delete", info.key.remove},
+           {"list", info.key.list},
+           {"error", if_any(info.error), "why this node cannot use the key"}}};
+}
+
+}  // namespace godwit::objects
+
+namespace godwit::daemon {
+
+Shape shape_of(const LastMove& move) {
+  return {"LastMove",
+          {{"kind", move.kind},
+           {"from", move.from, "the former primary"},
+           {"at", move.at},
+           {"fenced", move.is_fenced, "`from` has not rejoined since the failover"},
+           {"at_risk", or_null(move.at_risk), "writes that only `from` held; null if unknown"}}};
+}
+
+Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
+  return shape_of(target).with({{"note", summary_of(target, status), "the target's status as text"},
+                                {"compared", comparison_of(target, status.at),
+                                 "time and result of the last comparison as text"}});
+}
+
+Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
+               const std::string& last_scan_error, const Json& last_drill) {
+  const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
+  const std::vector<StoreConfig> remote = config.remote_stores();
+  const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
+  return shape_of(status).with(
+      {{"targets", JsonValue::list_of(status.targets, with_summary)},
+       {"configured_primary", config.primary.name},
+       {"mode", config.mode, "the default for writes"},
+       {"min_sync_replicas", config.min_sync_replicas, "targets that a semi_sync write needs"},
+       {"may_degrade", config.on_insufficient_acks == OnInsufficientAcks::degrade,
+        "writes succeed even if too few targets acknowledge them"},
+       {"automatic_failover", config.failover.automatic, "as configured; see `failover_paused`"},
+       {"keep_versions_ms", config.keep_versions, "0: off"},
+       {"last_move",
+        only_if(status.last_move.has_value(), shape_of(status.last_move.value_or(LastMove())))},
+       {"primary_remote", is_remote, "another node serves the primary"},
+       {"attention", attention_of(status, config, last_scan_error),
+        "problems that need an operator"},
+       {"open", true},
+       {"last_drill", {last_drill, "Drill?"}}});
+}
+
+Result<std::optional<Duration>> duration_argument(const std::string& name,
+                                                  const std::string& text) {
+  if (text.empty()) return std::nullopt;
+  auto duration = parse_duration(text);
+  if (!duration) return fail(std::move(duration).error().with_context(fmt::format("'{}'", name)));
+  return *duration;
+}
+
+Result<std::optional<Version>> version_argument(const std::string& name, const std::string& text) {
+  if (text.empty()) return std::nullopt;
+  auto version = Version::parse(text);
+  if (!version) return fail(std::move(version).error().with_context(fmt::format("'{}'", name)));
+  return *std::move(version);
+}
+
+std::uint64_t count_argument(const Call& call, const std::string& name, std::uint64_t fallback) {
+  return parse_integer<std::uint64_t>(call.argument(name)).value_or(fallback);
+}
+
+std::string field(const Call& call, const std::string& name) {
+  const auto found = call.body.find(name);
+  return found == call.body.end() ? std::string() : found->get<std::string>();
+}
+
+}  // namespace godwit::daemon

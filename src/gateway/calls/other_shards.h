@@ -1,0 +1,48 @@
+#pragma once
+
+#include "gateway/calls/call.h"
+#include "gateway/calls/forwarded_exchange.h"
+#include "http/calls.h"
+#include "objects/registry.h"
+#include "store/shard.h"
+
+namespace godwit::gateway {
+
+/// The calls that one shard's gateway makes to the other shards of its region (decision 69).
+/// Errors: those of the other shard, and of `http::RpcClient`. Use only on the event loop thread.
+class OtherShards {
+ public:
+  /// Opens the source of the copy that `exchange` requests. The headers go into the response.
+  using OpenSourceFor = std::function<S3Task<OpenSource>(
+      ForwardedExchange& exchange, std::optional<ByteRange> range, http::Headers& headers)>;
+
+  /// `transport` takes the port of a request as the index of a shard. The references must outlive
+  /// this object. REQUIRES: `registry` has exactly one group.
+  OtherShards(Shard own, http::Transport& transport, Registry& registry, OpenSourceFor open);
+
+  [[nodiscard]] const Shard& own() const { return own_; }
+  /// Adds the names and creation times of the other shards' buckets, and sorts all by name.
+  [[nodiscard]] Task<void> add_buckets(std::vector<BucketInfo>& buckets) const;
+  /// Executes `open_copy_source` at the shard of `bucket`, which checks the signature again.
+  [[nodiscard]] S3Task<OpenSource> open_source(const Call& call, const std::string& bucket,
+                                               std::optional<ByteRange> range) const;
+  /// Serves a call of another shard.
+  [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
+
+ private:
+  [[nodiscard]] Task<std::string> ask(Context context, std::uint32_t shard, std::string call,
+                                      std::string arguments) const;
+  [[nodiscard]] Task<group::RecordChanges> key_changes(const Context& context,
+                                                       const group::RecordQuery& query) const;
+  [[nodiscard]] Task<std::string> answer_keys(const std::string& arguments, CancelToken stopping);
+  [[nodiscard]] Task<std::string> answer_buckets();
+  [[nodiscard]] Task<void> answer_source(http::Exchange& link, const std::string& arguments);
+
+  const Shard own_;
+  http::Transport& transport_;
+  Registry& registry_;
+  const objects::Group& group_;
+  const OpenSourceFor open_;
+};
+
+}  // namespace godwit::gateway

@@ -1,0 +1,127 @@
+#include "gateway/protocol/xml.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "base/utf8.h"
+#include "base/xml_reader.h"
+#include "gateway/protocol/checksums.h"
+#include "store/s3/s3_headers.h"
+#include "store/s3/s3_xml.h"
+
+namespace godwit::gateway {
+namespace {
+
+constexpr std::size_t kMaxDeleteKeys = 1000;
+
+/// A parsed child of the root element, or a grandchild if `is_inner` is set.
+struct Element {
+  std::string_view name;
+  bool is_inner = false;
+  std::string text;
+};
+
+std::unexpected<S3Error> malformed(const std::string& why) { return refuse(kMalformedXml, why); }
+
+/// Calls `on_element` at the end of each child and grandchild of the element `root`.
+S3Result<void> read_elements(std::string_view xml, const std::string& root,
+                             const std::function<S3Result<void>(Element)>& on_element) {
+  using Event = XmlReader::Event;
+  XmlReader reader(xml);
+  if (reader.next() != Event::start || reader.name() != root) {
+    return malformed(fmt::format("the root element must be <{}>", root));
+  }
+  for (Event event = reader.next(); event != Event::finished; event = reader.next()) {
+    auto text = resolve_references(reader.raw_text());
+    if (event == Event::broken || !text || reader.depth() > 3) {
+      return malformed(fmt::format("the <{}> is not well-formed", root));
+    }
+    if (event != Event::end || reader.depth() == 1) continue;
+    GODWIT_CHECK(on_element({reader.name(), reader.depth() == 3, *std::move(text)}));
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string error_document(const S3Error& error, std::string_view request_id) {
+  // The message may quote client input, so replace bytes that are invalid in XML.
+  std::string message = error.message;
+  const bool is_text = is_utf8(message);
+  for (char& c : message) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte < ' ' || (byte >= 0x80 && !is_text)) c = '?';
+  }
+  XmlWriter xml("Error");
+  xml.add("Code", error.code.name).add("Message", message).add("RequestId", request_id);
+  return xml.finish();
+}
+
+S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
+  DeleteRequest request;
+  Deletion object;
+  const auto on_element = [&](Element element) -> S3Result<void> {
+    if (element.is_inner && element.name == "Key") {
+      object.key = std::move(element.text);
+    } else if (element.is_inner && element.name == "VersionId") {
+      object.version_id = std::move(element.text);
+    } else if (element.is_inner && element.name == "ETag") {
+      object.etag = std::move(element.text);
+    } else if (element.is_inner && element.name == "Size") {
+      object.size = std::move(element.text);
+    } else if (element.is_inner && element.name == "LastModifiedTime") {
+      object.modified = std::move(element.text);
+    } else if (element.is_inner) {
+      return malformed(fmt::format("an <Object> cannot contain <{}>", element.name));
+    } else if (element.name == "Quiet") {
+      request.is_quiet = element.text == "true";
+    } else if (element.name == "Object" && !object.key.empty()) {
+      request.objects.push_back(std::exchange(object, {}));
+    } else {
+      return malformed("an <Object> has no <Key>, or an element is unknown");
+    }
+    return {};
+  };
+  GODWIT_CHECK(read_elements(xml, "Delete", on_element));
+  if (request.objects.empty() || request.objects.size() > kMaxDeleteKeys) {
+    return malformed("a <Delete> must have 1 to 1,000 objects");
+  }
+  return request;
+}
+
+S3Result<Completion> parse_completion(std::string_view xml) {
+  constexpr std::string_view kChecksum = "Checksum";
+  Completion completion;
+  std::vector<PartInfo>& parts = completion.parts;
+  PartInfo part;
+  Attributes checksum;
+  const auto on_element = [&](const Element& element) -> S3Result<void> {
+    if (element.name == "ETag") part.etag = s3::unquote(element.text);
+    if (element.name == "PartNumber") {
+      const Bytes number = s3::to_size(element.text).value_or(0);
+      part.number = number <= kMaxPartNumber ? static_cast<std::uint32_t>(number) : 0;
+    }
+    if (element.name.starts_with(kChecksum) && !element.text.empty()) {
+      GODWIT_TRY(checksum, parse_checksum(element.name.substr(kChecksum.size()), element.text));
+    }
+    if (element.is_inner) return {};
+    if (element.name != "Part" || part.number == 0 || part.etag.empty()) {
+      return malformed("a <Part> must have an <ETag> and a <PartNumber> from 1 to 10,000");
+    }
+    if (!parts.empty() && part.number <= parts.back().number) {
+      return refuse(kInvalidPartOrder, "the parts are not in ascending order");
+    }
+    if (!checksum.digest.empty())
+      completion.part_checksums[part.number] = std::exchange(checksum, {});
+    parts.push_back(std::exchange(part, {}));
+    return {};
+  };
+  GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", on_element));
+  if (parts.empty()) return malformed("an upload must have at least one part");
+  return completion;
+}
+
+}  // namespace godwit::gateway

@@ -1,0 +1,120 @@
+#include "objects/tasks/inventory.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "objects/acl.h"
+#include "objects/cors.h"
+#include "objects/encryption.h"
+#include "objects/lifecycle.h"
+#include "objects/notifications.h"
+#include "objects/policy.h"
+#include "objects/public_access.h"
+#include "objects/records/access_keys.h"
+#include "objects/records/cluster_secret.h"
+#include "objects/records/data_keys.h"
+#include "objects/tags.h"
+#include "replica/format/bucket_record.h"
+#include "replica/format/stamp.h"
+#include "replica/format/system_record.h"
+
+namespace godwit::objects {
+namespace {
+
+/// Reads folders of system records, and omits the records that a rebuilt catalog would reject.
+struct RecordReader {
+  Store& store;
+  const std::string& group;
+  std::size_t stamped = 0;
+  std::size_t unstamped = 0;
+  std::uint32_t epoch = 0;
+
+  /// Returns the values of the records below `prefix`, by the rest of their keys.
+  Task<Fields> read(const Context& context, const std::string& prefix) {
+    Fields values;
+    const GetOptions whole;
+    const std::unique_ptr<Listing> listing = store.list({.prefix = prefix});
+    while (true) {
+      GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+      if (page.empty()) co_return values;
+      for (const ListEntry& entry : page) {
+        GODWIT_CO_TRY(const GetResult got, co_await store.get(context, entry.key, whole));
+        const auto stamp = replica::stamp_of(got.info.metadata, {group, entry.key});
+        ++(stamp ? stamped : unstamped);
+        if (!stamp) continue;
+        epoch = std::max(epoch, stamp->version.epoch);
+        GODWIT_CO_TRY(std::string value,
+                      co_await read_all(*got.body, replica::kMaxSystemRecordSize));
+        values[entry.key.substr(prefix.size())] = std::move(value);
+      }
+    }
+  }
+};
+
+void add_bucket_to(Inventory& inventory, const std::string& name, const std::string& record,
+                   const std::string& cluster_secret) {
+  std::vector<std::string>& settings = inventory.buckets[name];
+  const auto parsed = BucketSettings::parse(record);
+  if (!parsed) return;
+  if (parsed->fields.contains(replica::kPointerField)) settings.emplace_back("in another group");
+  if (parsed->quota != Quota()) settings.emplace_back("quota");
+  for (const BucketSetting& setting :
+       {kAclSetting, kCorsSetting, kLifecycle, kPolicySetting, kBucketTags, kAccessBlockSetting,
+        kOwnershipSetting, kEncryptionSetting, kNotificationSetting}) {
+    const char* const field = setting.field;
+    const auto value = parsed->fields.find(field);
+    if (value == parsed->fields.end()) continue;
+    settings.emplace_back(field);
+    const auto mac = parsed->fields.find(value->first + "_mac");
+    if (mac == parsed->fields.end()) continue;
+    if (mac->second == grant_mac(cluster_secret, name, field, value->second)) {
+      ++inventory.accepted;
+    } else {
+      inventory.rejected.push_back(fmt::format("the {} of the bucket '{}'", field, name));
+    }
+  }
+}
+
+}  // namespace
+
+Task<void> add_to_inventory(const Context& context, Store& store, const std::string& group,
+                            const std::string& cluster_secret, Inventory& inventory) {
+  RecordReader reader{.store = store, .group = group};
+  const std::string bucket_folder = replica::bucket_key("");
+  const std::string policy_prefix = replica::policy_key("/");
+  const std::string key_folder = fmt::format("{}keys/", replica::kSystemKeys);
+  GODWIT_CO_TRY(const Fields buckets, co_await reader.read(context, bucket_folder));
+  GODWIT_CO_TRY(const Fields policies, co_await reader.read(context, policy_prefix));
+  GODWIT_CO_TRY(const Fields keys, co_await reader.read(context, key_folder));
+  const std::string data_folder = fmt::format("{}{}/", replica::kSystemKeys, kDataKeyFolder);
+  GODWIT_CO_TRY(const Fields data_keys, co_await reader.read(context, data_folder));
+
+  if (reader.stamped == 0 && reader.unstamped > 0) inventory.lacks_metadata = true;
+  inventory.epoch = std::max(inventory.epoch, reader.epoch);
+  for (const auto& [name, record] : policies) {
+    const auto policy = replica::VersioningPolicy::parse(record);
+    if (policy.state != replica::Versioning::off) inventory.buckets[name] = {"versioning"};
+    if (policy.has_lock) inventory.buckets[name].emplace_back("object_lock");
+  }
+  for (const auto& [name, record] : buckets) add_bucket_to(inventory, name, record, cluster_secret);
+  for (const auto& [id, record] : keys) {
+    const KeyRecordState state = check_key_record(cluster_secret, id, record);
+    if (state == KeyRecordState::usable) {
+      inventory.keys.push_back(id);
+      ++inventory.accepted;
+    } else if (state == KeyRecordState::undecryptable) {
+      inventory.rejected.push_back(fmt::format("the access key '{}'", id));
+    }
+  }
+  for (const auto& [id, record] : data_keys) {
+    if (decrypt_data_key(cluster_secret, id, record).secret == ProtectedBy::none) {
+      inventory.rejected.push_back(fmt::format("the objects encrypted with the data key {}", id));
+    } else {
+      ++inventory.accepted;
+    }
+  }
+  co_return Result<void>();
+}
+
+}  // namespace godwit::objects

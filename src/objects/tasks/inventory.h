@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/store.h"
+
+namespace godwit::objects {
+
+/// The buckets and access keys in one store's system records, read without a catalog.
+struct Inventory {
+  /// The names of each bucket's settings, such as "versioning" or "policy", by bucket.
+  std::map<std::string, std::vector<std::string>> buckets;
+  std::vector<std::string> keys;  ///< the IDs of the access keys that the cluster secret decrypts
+  std::size_t accepted = 0;       ///< the keys, policies and ACLs that match the cluster secret
+  std::vector<std::string> rejected;  ///< describes each of those that does not match
+  /// The records have lost their metadata, so a rebuilt catalog would accept none of them.
+  bool lacks_metadata = false;
+  std::uint32_t epoch = 0;  ///< the latest epoch in which one of the records was written
+};
+
+/// Adds the system records that `group` wrote to `store`, which may be one shard's view, to
+/// `inventory`. Writes nothing. Errors: store errors.
+[[nodiscard]] Task<void> add_to_inventory(const Context& context, Store& store,
+                                          const std::string& group,
+                                          const std::string& cluster_secret, Inventory& inventory);
+
+}  // namespace godwit::objects

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "primary/commit/commit_gate.h"
+#include "primary/failover/primary_mover.h"
+
+namespace godwit::primary {
+
+/// Tracks the primary's health, emits events about the primary, and starts automatic failovers.
+/// Thread safety: engine executor only.
+class PrimaryMonitor {
+ public:
+  /// All arguments must outlive this object.
+  PrimaryMonitor(const LocalNode& node, PrimaryLease& lease, const CommitGate& gate)
+      : node_(node), role_(node.role), lease_(lease), gate_(gate) {}
+
+  /// Checks the primary, and has `mover` replace it when it is lost, until `context` ends.
+  [[nodiscard]] asio::awaitable<void> run(Context context, PrimaryMover& mover);
+  /// Starts to monitor the current primary if the epoch has changed, and emits events for `move`.
+  void record_move(const MoveReport& move);
+  /// Records the result of a put to the local `primary`, to detect a store that rejects writes.
+  void record_put(const Member& primary, const Result<Receipt>& result);
+
+  /// Returns true if the current primary is lost and cannot be replaced automatically.
+  [[nodiscard]] bool is_failover_held() const { return hold_ && is_current(); }
+  /// Fills in the fields about the primary's health and about failovers.
+  void add_to(GroupStatus& status) const;
+  /// Returns the number of failovers that this node has observed since it started.
+  [[nodiscard]] std::uint64_t failovers() const { return failovers_; }
+
+ private:
+  /// Returns false between a change of the primary and the following `record_move`.
+  [[nodiscard]] bool is_current() const { return monitored_.epoch == role_.epoch(); }
+  void check_primary(const Context& context);
+  void check_blockage(const Member* local_primary);
+  void check_coordinator();
+  [[nodiscard]] Result<void> check_speed() const;
+  [[nodiscard]] Result<void> check_failover_policy() const;
+  [[nodiscard]] asio::awaitable<void> fail_over(const Context& context, PrimaryMover& mover);
+  void emit(EventType type, const std::string& store, std::string message);
+
+  const LocalNode& node_;
+  PrimaryRole& role_;
+  PrimaryLease& lease_;
+  const CommitGate& gate_;
+  GroupState monitored_;  ///< the next four fields describe `monitored_.primary`
+  group::HealthTracker health_;
+  bool is_lost_ = false;
+  std::optional<LastMove> last_move_;
+  std::optional<FailoverHold> hold_;  ///< why a lost primary is not being replaced
+  std::optional<Refusal> refusal_;    ///< set if the last put was rejected
+  std::optional<Refusal> blockage_;   ///< see `check_blockage`
+  MonoTime blocked_since_{};
+  MonoTime overloaded_until_ = MonoTime::min();  ///< shortly after the last throttled put
+  group::HealthTracker coordinator_health_;
+  std::uint64_t failovers_ = 0;
+};
+
+}  // namespace godwit::primary

@@ -1,0 +1,427 @@
+#include "primary/failover/primary_mover.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "base/duration.h"
+#include "group/catch_up.h"
+#include "group/follower.h"
+
+namespace godwit::primary {
+namespace {
+
+/// Maximum number of keys per page of the primary's change feed.
+constexpr std::size_t kFeedPageSize = 1000;
+/// A report does not list the keys at risk if the candidate's initial sync lacks more than this.
+constexpr std::uint64_t kMaxUncopiedToList = 1000;
+/// Nor does it if the candidate has more unread keys than this, because all writes wait meanwhile.
+constexpr std::size_t kMaxUnreadToList = 5000;
+/// How long a failover waits for the cancelled writes to the old primary to end.
+constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
+/// Polling interval while waiting for catalog commits. Some awaited events cause no commit: a write
+/// of unknown outcome being resolved, or a target reporting its ID.
+constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
+/// How long a switchover delays new large writes before it lets them pass a slow upload.
+constexpr Duration kLargeWritePause = std::chrono::seconds(4);
+
+/// Waits for the next commit of a local `primary`, but at most for kRecheckInterval.
+Task<void> wait_for_progress(const Context& context, PrimaryLocation primary) {
+  if (primary.local == nullptr) return context.sleep(kRecheckInterval);
+  return primary.local->replica->wait_for_commit(context, kRecheckInterval);
+}
+
+/// Waits until `target` has finished its initial sync and has everything that the primary has now.
+Task<void> until_caught_up(const Context& context, PrimaryLocation primary,
+                           const replica::Peer& target) {
+  replica::Peer& source = primary.peer();
+  GODWIT_CO_TRY(const auto feed, co_await source.read_feed(context, catalog::kEndOfFeed, 1));
+  const auto is_complete = [&] { return target.self().stage != catalog::SyncStage::copying; };
+  while (!is_complete() ||
+         catalog::position_of(source.self().read_by, target.self().id) < feed.end) {
+    const Result<void> waited = co_await wait_for_progress(context, primary);
+    if (waited) continue;
+    if (!is_complete()) {
+      co_return fail(Error(waited.error().code(),
+                           fmt::format("'{}' has not caught up (initial sync): nothing was changed",
+                                       target.name()))
+                         .with_hint("`godwit status` shows the progress of the sync"));
+    }
+    co_return fail(
+        Error(waited.error().code(),
+              fmt::format("'{}' has not caught up ({} writes): nothing was changed", target.name(),
+                          target.self().clock.lacks_of(source.self().clock)))
+            .with_hint("try again when the target's lag is small, or allow more time"));
+  }
+  co_return Result<void>();
+}
+
+/// Announces the switchover to the node of `store`, which then delays new streamed writes. Waits
+/// until the node has forwarded its current streams, or is unreachable, but not beyond `latest`.
+asio::awaitable<void> await_forwarded_streams(Context context, PrimaryLease& lease,
+                                              std::string store, MonoTime latest) {
+  if (!lease.node_of(store).knows_epoch) co_return;
+  while (context.world().mono_now() < latest) {
+    co_await lease.refresh(context, store);
+    if (!lease.node_of(store).forwards_streams) co_return;
+    if (!co_await context.sleep(kRecheckInterval)) co_return;
+  }
+}
+
+/// Waits for a moment without large writes, and interrupts the uploads that outlast `deadline`.
+///
+/// New large writes pause meanwhile. If a pause does not suffice, they are admitted until the slow
+/// uploads have ended, and then pause again. An idle upload therefore delays no other key for long.
+Task<void> drain_uploads(const Context& context, PrimaryRole& role, PrimaryLease& lease,
+                         const ReplicaSet& replicas, MonoTime deadline) {
+  World& world = context.world();
+  const Context patient = context.with_deadline(deadline);
+  while (true) {
+    const bool is_last = world.mono_now() + 2 * kLargeWritePause >= deadline;
+    const MonoTime end = is_last ? deadline : world.mono_now() + kLargeWritePause;
+    TaskGroup nodes(world.executor());
+    for (const replica::RemoteReplica* const remote : replicas.options().remote) {
+      nodes.spawn(await_forwarded_streams(patient, lease, remote->name(), end));
+    }
+    if (nodes.running() > 0) co_await nodes.join();
+    if (is_last) break;
+    const Context pause = context.with_deadline(end);
+    Result<void> drained = pause.check();
+    if (drained) drained = co_await role.until_no_large_writes(pause);
+    if (drained) break;
+    GODWIT_CO_CHECK(co_await role.admit_large_writes(context, deadline - kLargeWritePause));
+  }
+  const Duration left = std::max(deadline - world.mono_now(), Duration());
+  co_return co_await role.drain_large_writes(context, left);
+}
+
+/// Returns the keys that `target` has not yet read from the primary's change feed, and the keys
+/// being written, each with the time of its change. Stops after more than kMaxUnreadToList keys.
+Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
+                                                  const replica::Peer& target, HybridTime now) {
+  std::map<std::string, HybridTime> keys;
+  for (const auto& [key, write] : primary.status().pending) keys[key] = now;
+  catalog::FeedPage page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
+  while (!page.is_last && keys.size() <= kMaxUnreadToList) {
+    GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kFeedPageSize));
+    for (const auto& entry : page.offers) keys[entry.key] = HybridTime{entry.position};
+  }
+  co_return keys;
+}
+
+/// Returns true if `store` responds and holds the key's versions in `record`, or newer ones.
+asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
+                                  const std::string& key, const catalog::Record& record) {
+  const auto entry = co_await store.read_key(context, key);
+  co_return entry && entry->stored.gap == catalog::Gap::none && !is_news(record, entry->record);
+}
+
+}  // namespace
+
+Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& options) {
+  GODWIT_CO_CHECK(replicas_.check_membership());
+  // Only a manual switchover or failover is forwarded: the protocol does not carry `automatic`.
+  if (!options.automatic) co_await lease_.refresh(context, role_.primary());
+  OtherNode* const node = lease_.locate_primary().remote;
+  if (node != nullptr && !options.automatic) {
+    Result<void> usable = check_remote_primary();
+    if (usable) {
+      auto moved = co_await node->move_primary(context, role_.state(), options);
+      co_await lease_.refresh(context, node->replica().name());
+      co_return moved;
+    }
+    if (options.kind == MoveKind::switchover) {
+      co_return fail(std::move(usable).error().with_hint(
+          "`godwit failover` does not need the current primary"));
+    }
+  }
+  if (options.dry_run) co_return co_await move_locally(context, options);
+  if (const auto error = lease_.coordinator_error()) {
+    co_return fail(Code::unavailable, "the coordinator is unreachable: " + error->to_string());
+  }
+  if (!options.automatic) GODWIT_CO_CHECK(co_await await_automatic_move(context));
+  if (role_.is_reconfiguring()) {
+    co_return fail(Code::precondition_failed, "another switchover or failover is in progress");
+  }
+  role_.begin_reconfiguration();
+  is_moving_automatically_ = options.automatic;
+  auto moved = co_await move_locally(context, options);
+  is_moving_automatically_ = false;
+  if (moved) on_moved_(*moved);
+  role_.end_reconfiguration();
+  co_return moved;
+}
+
+/// Waits for the end of an automatic attempt, which repeats for as long as no target is eligible.
+Task<void> PrimaryMover::await_automatic_move(const Context& context) const {
+  const std::uint32_t epoch = role_.epoch();
+  while (is_moving_automatically_) GODWIT_CO_CHECK(co_await context.sleep(kRecheckInterval));
+  if (epoch != role_.epoch()) co_return already_promoted(role_.primary());
+  co_return Result<void>();
+}
+
+/// Checks that the primary's node is able to perform the switchover or failover itself.
+Result<void> PrimaryMover::check_remote_primary() const {
+  GODWIT_CHECK(lease_.check_serving());
+  if (lease_.node_of(role_.primary()).can_use_coordinator) return {};
+  return fail(Code::unavailable,
+              fmt::format("the primary {} cannot use the coordinator", role_.primary()));
+}
+
+/// Performs the switchover or failover on this node. The caller must unblock writes afterwards.
+Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOptions& options) {
+  const bool is_failover = options.kind == MoveKind::failover;
+  MoveReport report{.from = role_.primary(),
+                    .epoch = role_.epoch() + 1,
+                    .kind = options.kind,
+                    .automatic = options.automatic};
+  const StoreNames unreachable = co_await lease_.unreachable_targets(context, options);
+  if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  const std::vector<MemberState> members = role_.state().members;
+  if (options.automatic) {
+    if (unreachable.size() == replicas_.peers().size() - 1) {
+      co_return fail(Code::unavailable, "no target is reachable either");
+    }
+    GODWIT_CO_CHECK(lease_.check_quorum(unreachable, ""));
+  }
+  GODWIT_CO_TRY(replica::Peer* const to, choose_candidate(options, unreachable));
+  report.to = to->name();
+  if (options.dry_run) {
+    GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
+    // A switchover would wait for the missing writes, so none are at risk.
+    if (!is_failover) report.at_risk.clear();
+    co_return report;
+  }
+  if (is_failover && lease_.locate_primary().local != nullptr) {
+    role_.abandon_primary();
+    // A write may be stuck on a slow client. After a timeout, its key is reported as possibly lost.
+    std::ignore = co_await role_.block_writes(context.with_timeout(kAbandonTimeout));
+  }
+  if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
+  if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
+  if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  if (options.automatic && role_.state().members != members) co_return members_changed();
+  GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
+  co_return report;
+}
+
+/// Returns `options.to`, or if that is empty the most complete and up-to-date eligible target.
+/// Priority breaks ties.
+Result<replica::Peer*> PrimaryMover::choose_candidate(const MoveOptions& options,
+                                                      const StoreNames& unreachable) const {
+  const std::string& wanted = options.to;
+  std::vector<replica::Peer*> stores = replicas_.peers();
+  if (!wanted.empty()) {
+    const auto found = std::ranges::find(stores, wanted, &replica::Peer::name);
+    if (found == stores.end()) return std::unexpected(replicas_.find(wanted).error());
+    const std::string objection = objection_to(**found, options, unreachable);
+    if (objection.empty()) return *found;
+    return fail(Error(Code::precondition_failed, fmt::format("'{}' {}", wanted, objection))
+                    .with_hint("`godwit status` shows each store"));
+  }
+  catalog::VersionVector all_writes;
+  for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
+  std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
+    return std::tuple(group::sync_progress_of(replicas_, *store).has_value(),
+                      !role_.state().member(store->name()).is_in_sync(),
+                      !lease_.check_quorum(unreachable, store->name()),
+                      store->self().clock.lacks_of(all_writes),
+                      replicas_.role_of(store->name()).priority, store->name());
+  });
+  std::vector<std::string> objections;
+  for (replica::Peer* const store : stores) {
+    if (store->name() == role_.primary()) continue;
+    const std::string objection = objection_to(*store, options, unreachable);
+    if (objection.empty()) return store;
+    objections.push_back(fmt::format("{} {}", store->name(), objection));
+  }
+  return fail(Code::unavailable,
+              fmt::format("no target can become primary: {}", fmt::join(objections, "; ")));
+}
+
+/// Returns why `target` cannot become the primary, or an empty string if it can.
+std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOptions& options,
+                                       const StoreNames& unreachable) const {
+  if (target.name() == role_.primary()) return "is the primary already";
+  if (replicas_.role_of(target.name()).is_read_replica) return "is a read replica";
+  const MemberState& state = role_.state().member(target.name());
+  if (target.self().is_paused || state.is_paused) return "is paused";
+  if (unreachable.contains(target.name())) return "is unreachable";
+  const auto member = replicas_.find(target.name());
+  // Some nodes may not know a store that joins or leaves, so such a store is the last resort.
+  const auto is_alternative = [&](const MemberState& other) {
+    return other.name != role_.primary() && other.is_in_sync() && !other.is_leaving &&
+           !replicas_.role_of(other.name).is_read_replica;
+  };
+  if (std::ranges::any_of(role_.state().members, is_alternative)) {
+    if (state.is_leaving) return "is leaving the group";
+    if (state.standing == Standing::joining && !replicas_.options().remote.empty())
+      return "is still joining the group";
+  }
+  if (member && (*member)->health.health() == Health::unhealthy) return "is not healthy";
+  const NodeView node = lease_.node_of(target.name());
+  if (!node.can_use_coordinator) return "cannot use the coordinator";
+  if (node.is_stopping) return "is stopping";
+  if (!options.automatic) return "";
+  // A former primary cannot know how many writes its successor has acknowledged without it.
+  if (state.is_former) return "has not caught up since it was replaced";
+  if (state.is_behind()) return "is behind: it may lack acknowledged writes";
+  const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
+  if (!is_complete || !state.is_in_sync()) return "is still syncing";
+  if (!lease_.check_quorum(unreachable, target.name()))
+    return "cannot reach another target that may hold acknowledged writes";
+  const auto is_out_of_space = [](const group::Follower* follower) {
+    return follower->queue().is_store_full();
+  };
+  if (member && std::ranges::any_of(replicas_.followers_of(**member), is_out_of_space)) {
+    return "is out of space";
+  }
+  if (missing_span(target) <= max_lag_) return "";
+  return fmt::format("lacks more than {} of changes (max_failover_lag)", format_duration(max_lag_));
+}
+
+/// Returns the time from the oldest change that `target` lacks to the primary's last known change.
+/// Unlike the lag, this span does not grow while the primary is down.
+Duration PrimaryMover::missing_span(const replica::Peer& target) const {
+  const PrimaryLocation primary = lease_.locate_primary();
+  const catalog::ReplicaState& source = primary.peer().self();
+  if (target.self().clock.covers(source.clock)) return {};
+  const WallTime last = HybridTime{source.last}.wall();
+  if (const auto member = replicas_.find(target.name())) {
+    return replicas_.follower(**member, primary.peer()).lag(last, group::Rejected::ignored);
+  }
+  // The primary's node knows what each target has yet to read. Other nodes use the target's report.
+  OtherNode* const node = lease_.node_of(target.name()).remote;
+  const catalog::FeedPosition unread =
+      std::max(catalog::position_of(source.missing, target.self().id),
+               node == nullptr ? 0 : node->replica().report().rejected_until);
+  if (unread != 0) return last - HybridTime{unread}.wall();
+  const WallTime since = node == nullptr ? WallTime() : node->replica().report().lacks_since;
+  return since == WallTime() ? Duration() : last - since;
+}
+
+/// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
+Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& options,
+                                  replica::Peer& to) {
+  const PrimaryLocation primary = lease_.locate_primary();
+  const auto still_in_flight = [](const Error& error) {
+    return fail(Error(error.code(), "a write is still in flight: nothing was changed")
+                    .with_hint("try again, or allow more time"));
+  };
+  // Large uploads and the backlog can take a long time, so do not block other calls yet.
+  World& world = context.world();
+  const MonoTime deadline = world.mono_now() + options.patience;
+  Result<void> drained = co_await drain_uploads(context, role_, lease_, replicas_, deadline);
+  if (!drained) co_return still_in_flight(drained.error());
+  // The uploads may have used up the patience, so allow a little time to copy the last of them.
+  const Duration extra = std::min<Duration>(options.patience, std::chrono::seconds(5));
+  Context limited = context.with_deadline(std::max(deadline, world.mono_now() + extra));
+  GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
+  GODWIT_CO_CHECK(co_await until_merged(limited, to));
+  catalog::FeedPosition sent = 0;
+  co_await send_parts(limited, to, sent);
+
+  limited = context.with_timeout(options.patience);
+  drained = co_await role_.block_writes(limited);
+  while (drained && primary.peer().uncommitted_writes() > 0) {
+    drained = co_await wait_for_progress(limited, primary);
+  }
+  if (!drained) co_return still_in_flight(drained.error());
+  co_await send_parts(limited.with_timeout(extra / 2), to, sent);
+  co_return co_await until_caught_up(limited, primary, to);
+}
+
+/// Sends the parts of open uploads, so that the uploads outlive the old primary. After an error,
+/// the completion of an upload fetches the remaining parts from that store.
+asio::awaitable<void> PrimaryMover::send_parts(Context context, const replica::Peer& to,
+                                               catalog::FeedPosition& sent) {
+  const Member* const primary = lease_.locate_primary().local;
+  if (primary == nullptr) co_return;
+  replicas_.failures().report({"hand over the parts of uploads", to.name()},
+                              co_await writes_.send_parts(context, *primary, to, sent));
+}
+
+/// Waits until the primary has accepted or rolled back all that `to` holds from earlier epochs.
+/// Otherwise failed writes would take effect. Does not wait for the objects that the primary cannot
+/// store. REQUIRES: `to` has caught up, which can move its own versions into their histories.
+Task<void> PrimaryMover::until_merged(const Context& context, replica::Peer& to) const {
+  const Member* const primary = lease_.locate_primary().local;
+  if (primary == nullptr || role_.epoch() == catalog::kFirstEpoch) co_return Result<void>();
+  GODWIT_CO_TRY(const auto feed, co_await to.read_feed(context, catalog::kEndOfFeed, 1));
+  const group::Follower& follower = replicas_.follower(*primary, to);
+  const auto is_merged = [&] {
+    const group::ReplicationQueue& queue = follower.queue();
+    if (!queue.empty() && queue.size() == queue.dead_letter_count())
+      return follower.has_tried_up_to(feed.end);
+    // `to` can finish this primary's takeover only if it reaches the stores with the commits.
+    if (role_.state().inherits_commits && !lease_.check_quorum({}, to.name())) return false;
+    return !role_.state().member(to.name()).is_former && follower.has_all_up_to(feed.end);
+  };
+  while (!is_merged()) {
+    const Result<void> waited = co_await context.sleep(kRecheckInterval);
+    if (waited) continue;
+    co_return fail(
+        Error(waited.error().code(),
+              fmt::format("'{}' has not caught up (after a failover): nothing was changed",
+                          to.name()))
+            .with_hint("try again when `godwit status` shows the store as in sync"));
+  }
+  co_return Result<void>();
+}
+
+/// Adds to `report` the writes that `to` lacks and that no reachable target can supply.
+Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
+                                      const StoreNames& unreachable, MoveReport& report) const {
+  const PrimaryLocation location = lease_.locate_primary();
+  report.sync = group::sync_progress_of(replicas_, to);
+  const std::uint64_t uncopied =
+      report.sync ? report.sync->total_objects - report.sync->objects : 0;
+  // A single daemon keeps all catalogs in one data_dir, so it gains nothing by not waiting.
+  const bool is_catalog_lost =
+      !replicas_.options().remote.empty() && detector_.is_catalog_suspect();
+  const bool may_list =
+      location.remote == nullptr && !is_catalog_lost && uncopied <= kMaxUncopiedToList;
+  std::map<std::string, HybridTime> unread;
+  if (may_list) {
+    const HybridTime now = replicas_.clock().last();
+    GODWIT_CO_TRY(unread, co_await unread_by(context, *location.local->replica, to, now));
+  }
+  if (!may_list || unread.size() > kMaxUnreadToList) {
+    // Only the failed catalog lists the keys that `to` lacks, or they are too many, so count them.
+    report.lacking = std::max(uncopied, to.self().clock.lacks_of(location.peer().self().clock));
+    report.exact = false;
+    co_return Result<void>();
+  }
+  replica::Replica& primary = *location.local->replica;
+  std::vector<replica::Peer*> others = replicas_.peers();
+  std::erase_if(others, [&](const replica::Peer* peer) {
+    return peer == &primary || peer == &to || unreachable.contains(peer->name());
+  });
+  const Context limited = context.with_deadline(lease_.query_deadline());
+  for (const auto& [key, changed] : unread) {
+    if (!catalog::kind_of(key).is_user_data) continue;
+    GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
+    bool is_safe = co_await has_applied(limited, to, key, record);
+    if (is_safe) continue;
+    ++report.lacking;
+    for (replica::Peer* const other : others) {
+      if (!is_safe) is_safe = co_await has_applied(limited, *other, key, record);
+    }
+    if (is_safe) continue;
+    const auto* const last = chosen(ConflictPolicy::last_write_wins, record.versions);
+    const catalog::Version removal{.dot = {}, .time = changed};
+    const catalog::Version& version = last == nullptr ? removal : *last;
+    report.at_risk.push_back({.key = key,
+                              .version = replica::public_version(version, primary.region()),
+                              .removal = last == nullptr});
+  }
+  report.backfilled = report.lacking - report.at_risk.size();
+  report.lacking = std::max(report.lacking, uncopied);
+  report.exact = !report.sync && (report.at_risk.empty() || limited.check().has_value());
+  co_return Result<void>();
+}
+
+}  // namespace godwit::primary

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "primary/role/primary_lease.h"
+
+namespace godwit::primary {
+
+/// Performs switchovers and failovers: chooses the new primary, lets it catch up or lists the
+/// writes it has missed, and promotes it. Thread safety: engine executor only.
+class PrimaryMover {
+ public:
+  /// Runs after this node has promoted a store, before writes are unblocked.
+  using OnMoved = std::function<void(const MoveReport&)>;
+  /// All references must outlive this object.
+  PrimaryMover(const LocalNode& node, PrimaryLease& lease, OnMoved on_moved)
+      : replicas_(node.group.replicas()),
+        writes_(node.group.writes()),
+        role_(node.role),
+        detector_(node.detector),
+        lease_(lease),
+        max_lag_(node.failover.max_lag),
+        on_moved_(std::move(on_moved)) {}
+
+  /// Performs a switchover or failover. Forwards a manual request to a reachable remote primary.
+  [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
+
+ private:
+  [[nodiscard]] Result<void> check_remote_primary() const;
+  [[nodiscard]] Task<void> await_automatic_move(const Context& context) const;
+  [[nodiscard]] Task<MoveReport> move_locally(const Context& context, const MoveOptions& options);
+  [[nodiscard]] Result<replica::Peer*> choose_candidate(const MoveOptions& options,
+                                                        const StoreNames& unreachable) const;
+  [[nodiscard]] std::string objection_to(const replica::Peer& target, const MoveOptions& options,
+                                         const StoreNames& unreachable) const;
+  [[nodiscard]] Duration missing_span(const replica::Peer& target) const;
+  [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
+                                    replica::Peer& to);
+  [[nodiscard]] asio::awaitable<void> send_parts(Context context, const replica::Peer& to,
+                                                 catalog::FeedPosition& sent);
+  [[nodiscard]] Task<void> until_merged(const Context& context, replica::Peer& to) const;
+  [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
+                                        const StoreNames& unreachable, MoveReport& report) const;
+
+  ReplicaSet& replicas_;
+  group::WritePath& writes_;
+  PrimaryRole& role_;
+  const group::FailureDetector& detector_;
+  PrimaryLease& lease_;
+  const Duration max_lag_;
+  OnMoved on_moved_;
+  bool is_moving_automatically_ = false;
+};
+
+}  // namespace godwit::primary

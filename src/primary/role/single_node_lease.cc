@@ -1,0 +1,103 @@
+#include <tuple>
+
+#include "group/ping.h"
+#include "primary/role/primary_lease.h"
+
+namespace godwit::primary {
+namespace {
+
+/// See `make_single_node_lease`.
+class SingleNodeLease final : public PrimaryLease {
+ public:
+  explicit SingleNodeLease(const LocalNode& node) : node_(node) {}
+
+  /// Pings the targets, so that a second process sees that the stores are in use even if it cannot
+  /// reach the primary. The failure detector pings the primary.
+  asio::awaitable<void> run(Context context) override {
+    while (context.check()) {
+      const MonoTime next = node_.world.mono_now() + 2 * node_.failover.check_interval;
+      TaskGroup pings(node_.world.executor());
+      for (Member* const member : node_.group.replicas().members()) {
+        if (member == &primary() || group::may_skip_ping(*member, node_.world.mono_now())) continue;
+        pings.spawn(ping(context, *member));
+      }
+      co_await pings.join();
+      if (!co_await node_.world.sleep_until(next, context.cancel())) break;
+    }
+  }
+
+  PrimaryLocation locate_primary() const override { return {.local = &primary()}; }
+  NodeView node_of(const std::string& /*store*/) const override { return {}; }
+  asio::awaitable<void> refresh(const Context& /*context*/, const std::string& /*store*/) override {
+    co_return;
+  }
+  Heartbeat receive(const Heartbeat& /*heartbeat*/) override { return {}; }
+  Result<void> check_serving() const override { return {}; }
+  bool is_confirmed(MonoTime /*time*/) const override { return true; }
+  Task<void> confirm(const Context& /*context*/, MonoTime /*time*/) override {
+    co_return Result<void>();
+  }
+  bool is_own(const ClockReading& /*reading*/) const override { return false; }
+  bool may_read_primary() const override { return true; }
+  std::optional<Error> coordinator_error() const override { return std::nullopt; }
+
+  std::optional<Result<void>> assess_primary() override { return node_.assess(primary()); }
+  Health provisional_health() const override {
+    return node_.detector.last_success() == MonoTime() ? Health::unknown : Health::healthy;
+  }
+  bool is_primary_lost() const override { return node_.detector.is_lost(); }
+
+  Result<void> check_automatic_failover() const override { return {}; }
+  asio::awaitable<StoreNames> unreachable_targets(const Context& context,
+                                                  const MoveOptions& options) override {
+    // A switchover to a named store does not depend on the other targets.
+    const std::string named = options.kind == MoveKind::switchover ? options.to : "";
+    StoreNames unreachable = co_await node_.ping_targets(context, named);
+    if (named.empty() || !unreachable.empty()) co_return unreachable;
+    const auto member = node_.group.replicas().find(named);
+    if (member) co_await until_recovered(context, **member);
+    co_return unreachable;
+  }
+  // All catalogs are on this node, so even an unreachable store's writes are known at failover.
+  Result<void> check_quorum(const StoreNames& /*unreachable*/,
+                            const std::string& /*successor*/) const override {
+    return {};
+  }
+  MonoTime query_deadline() const override { return kNoDeadline; }
+  Task<void> promote(const Context& context, const std::string& to,
+                     const MoveOptions& options) override {
+    return node_.role.move(context, node_.role.state(), to, options);
+  }
+  void set_nodes(const std::vector<OtherNode*>& /*nodes*/) override {}
+  Result<void> check_targets_may_change() const override { return {}; }
+  asio::awaitable<void> leave(const Context& /*context*/,
+                              std::function<asio::awaitable<void>()> /*switch_over*/) override {
+    co_return;
+  }
+
+ private:
+  Member& primary() const { return **node_.group.replicas().find(node_.role.primary()); }
+
+  /// Ignores the result, because a failed ping triggers the store's health check.
+  asio::awaitable<void> ping(Context context, Member& member) const {
+    std::ignore = co_await group::ping(context, member, node_.failover.check_timeout);
+  }
+
+  /// Waits until a store that responds again is marked healthy, which takes two health checks.
+  static asio::awaitable<void> until_recovered(const Context& context, const Member& store) {
+    const Context limited = context.with_timeout(std::chrono::seconds(5));
+    while (store.health.health() == Health::unhealthy) {
+      if (!co_await limited.sleep(std::chrono::milliseconds(5))) break;
+    }
+  }
+
+  const LocalNode& node_;
+};
+
+}  // namespace
+
+std::unique_ptr<PrimaryLease> make_single_node_lease(const LocalNode& node) {
+  return std::make_unique<SingleNodeLease>(node);
+}
+
+}  // namespace godwit::primary

@@ -1,0 +1,161 @@
+#include "primary/routing/write_router.h"
+
+#include <utility>
+
+#include "primary/role/write_fence.h"
+#include "primary/routing/request_forwarder.h"
+#include "primary/routing/stream_watch.h"
+#include "replica/format/bucket_record.h"
+
+namespace godwit::primary {
+namespace {
+
+/// Returns true if a retry supersedes an attempt of unknown outcome. Otherwise, the retry would
+/// evaluate a condition a second time, or add a second version.
+asio::awaitable<bool> is_idempotent(const Member& primary, const group::ClientWrite& write) {
+  if (write.options.expected || !replica::is_any<replica::Put, replica::Delete>(write.operation))
+    co_return false;
+  const Result<bool> is_versioned = co_await primary.replica->is_versioned(write.key);
+  co_return is_versioned && !*is_versioned;
+}
+
+Result<void> check_options(const WriteOptions& options) {
+  if (!options.region.empty()) {
+    return fail(
+        Error(Code::unsupported, "the primary accepts all writes, so a write cannot name a region")
+            .with_hint("omit the region, or use the multi_primary topology"));
+  }
+  if (options.time) {
+    return fail(Error(Code::unsupported, "the primary assigns the time of each write")
+                    .with_hint("omit the time, or use the multi_primary topology"));
+  }
+  if (options.merge) {
+    return fail(Error(Code::unsupported, "a group with a primary does not support merging puts")
+                    .with_hint("omit merge, or use a topology without a primary"));
+  }
+  return {};
+}
+
+}  // namespace
+
+Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& write) {
+  constexpr int kMaxRetries = 16;
+  GODWIT_CO_CHECK(check_options(write.options));
+  Outcome outcome = Outcome::not_applied;  // of all attempts so far
+  // A failed attempt waits for the failover even if it has consumed the stream, so that the
+  // client's own retry finds the next primary.
+  const StreamWatch stream(write);
+  for (int retries = 0;; ++retries) {
+    auto primary = co_await until_writable(context, write);
+    if (!primary) co_return fail(std::move(primary).error().with(outcome));
+    auto attempting = primary->local != nullptr
+                          ? attempt(context, *primary->local, write, latest_start(context))
+                          : forwarder_.forward(context, *primary->remote, write, retries);
+    WriteAttempt last = co_await std::move(attempting);
+    if (last.result || last.result.error().outcome() == Outcome::applied) {
+      co_return std::move(last.result);
+    }
+    Error error = std::move(last.result).error();
+    if (error.outcome() == Outcome::unknown) outcome = Outcome::unknown;
+    if (!last.should_retry || stream.is_consumed() || retries == kMaxRetries || !context.check()) {
+      const bool is_abandoned = error.code() == Code::cancelled && context.check();
+      if (is_abandoned) error = Error(Code::unavailable, "the primary was lost during the write");
+      co_return fail(std::move(error).with(outcome));
+    }
+    node_.world.mark("a write is made at the next primary");
+  }
+}
+
+asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& context,
+                                                           group::ClientWrite& write,
+                                                           std::uint32_t epoch,
+                                                           ClockReading deadline) {
+  const auto is_stale = [&] { return epoch != role_.epoch() || !lease_.is_own(deadline); };
+  Result<PrimaryLocation> primary;
+  if (!is_stale()) {
+    // A switchover first waits for the streams that other nodes have begun to forward.
+    const bool is_awaited = write.is_streamed() && !role_.is_draining();
+    auto waiting = is_awaited ? locator_.until_serving(context) : until_writable(context, write);
+    primary = co_await std::move(waiting);
+  }
+  WriteAttempt rejected{.result = fail(primary_changed()), .should_retry = true};
+  if (is_stale() || (primary && primary->local == nullptr)) co_return rejected;
+  if (!primary) co_return WriteAttempt{.result = std::unexpected(primary.error())};
+  co_return co_await attempt(context, *primary->local, write, MonoTime(deadline.time));
+}
+
+/// Waits for a serving primary. A large write also waits while a switchover delays such writes,
+/// because the switchover would otherwise have to wait for the write. A write of a forwarded
+/// request also waits for a permit of the primary's epoch.
+Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
+                                                  const group::ClientWrite& write) {
+  while (write.is_large() &&
+         (role_.delays_large_writes() || lease_.node_of(role_.primary()).is_reconfiguring)) {
+    GODWIT_CO_CHECK(co_await role_.availability().wait(context));
+  }
+  while (true) {
+    if (context.permit() != nullptr) GODWIT_CO_CHECK(co_await until_permitted(context, role_));
+    GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
+    if (context.permit() == nullptr || context.permit()->epoch == role_.epoch()) co_return primary;
+  }
+}
+
+/// Tries the write once at the local primary. A failover cancels the attempt.
+asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Member& primary,
+                                                   group::ClientWrite& write, MonoTime deadline) {
+  const std::uint32_t epoch = role_.epoch();
+  const WriteFence fence(node_, lease_, write, deadline);
+  const CancelScope until_abandoned(context, role_.abandoned());
+  WriteAttempt attempt;
+  attempt.result = co_await commit(until_abandoned.context(), primary, write);
+  if (attempt.result && role_.epoch() == epoch) co_return attempt;
+  if (attempt.result) {
+    // The targets may have acknowledged the state that the new primary's rollback has left.
+    attempt.result = fail(Error(Code::unavailable, "the primary was replaced during the write")
+                              .with(Outcome::applied));
+  }
+  if (!fence.has_started()) {
+    attempt.result = fail(Error(attempt.result.error()).with(Outcome::not_applied));
+  }
+  const Error& error = attempt.result.error();
+
+  if (replica::is_bucket_gone(error)) co_return attempt;
+  bool is_harmless = error.outcome() == Outcome::not_applied;
+  if (error.outcome() == Outcome::unknown) is_harmless = co_await is_idempotent(primary, write);
+
+  attempt.should_retry = fence.has_rejected() && is_harmless;
+  if (!attempt.should_retry && is_harmless) {
+    attempt.should_retry = co_await locator_.should_retry(context, error, epoch);
+  }
+  co_return attempt;
+}
+
+/// Writes to the local primary, and waits for the acknowledgements that the mode requires.
+Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
+                                  group::ClientWrite& write) {
+  const PrimaryRole::WriteInFlight in_flight(role_, write);
+  node_.detector.record_use();
+  const CommitGate::Observation observed{.epoch = role_.epoch()};
+  const Mode mode = write.options.mode.value_or(node_.group.options().mode);
+  GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
+  GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));
+  write.may_miss_versions = takeover_.may_miss_writes();
+  const bool is_watched = !write.is_large();
+  if (is_watched) node_.detector.client_writes().begin();
+  auto executing = write.options.subscriptions.empty() ? executor_.execute(context, primary, write)
+                                                       : outbox_.execute(context, primary, write);
+  auto written = co_await std::move(executing);
+  if (is_watched) node_.detector.client_writes().end(written);
+  node_.detector.record_write(primary, written);
+  // A store that refuses parts may still have room for other writes.
+  if (write.body() != nullptr && !catalog::kind_of(write.key).has_draft)
+    monitor_.record_put(primary, written);
+  // A failed condition reveals the key's state, like a read.
+  if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {
+    GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
+    GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
+  }
+  co_return written;
+}
+
+}  // namespace godwit::primary

@@ -1,0 +1,149 @@
+#include "replica/copy/version_merger.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "crdt/merge.h"
+#include "replica/copy/integrity.h"
+#include "replica/state/archive.h"
+
+namespace godwit::replica {
+namespace {
+
+/// Number of archive entries per listing page.
+constexpr std::size_t kArchivePageSize = 1000;
+/// Archive entries younger than this are kept, because the catalog may not list their version yet.
+constexpr Duration kMinDropAge = std::chrono::hours(1);
+
+/// Reads one input of a merge. If the object is itself a merge result, uses its saved version.
+Task<MergeSide> side_of(ReadResult& got) {
+  GODWIT_CO_TRY(std::string body, co_await read_all(*got.object.body, kLargestMergeBody));
+  MergeSide side{.body = std::move(body), .version = got.version};
+  const Metadata& metadata = got.object.info.metadata;
+  const auto record = metadata.user.find(kMergedMetadata);
+  if (record != metadata.user.end()) side = as_merged(std::move(side), record->second);
+  co_return side;
+}
+
+Task<ReadResult> range_of(const GetOptions& options, ReadResult complete, std::string body) {
+  complete.object.info.size = body.size();
+  GODWIT_CO_TRY(const ByteRange range, resolve_range(options, body.size()));
+  complete.object.body = std::make_unique<MemoryBody>(body.substr(range.offset, range.size));
+  co_return complete;
+}
+
+std::unexpected<Error> superseded() {
+  return fail(Code::not_found, "a version was replaced while it was read");
+}
+
+/// Returns the requested range of the current object, without merging.
+Task<ReadResult> read_unmerged(const Context& context, Store& store, const std::string& key,
+                               const GetOptions& options, ReadResult current) {
+  if (!options.range) co_return current;
+  current.object.body.reset();
+  GODWIT_CO_TRY(GetResult part, co_await store.get(context, key, options));
+  // Keep the version's public ETag and time, unless another write has replaced the object.
+  ObjectInfo& info = current.object.info;
+  if (part.info.metadata != info.metadata || part.info.size != info.size)
+    info = std::move(part.info);
+  current.object.body = std::move(part.body);
+  co_return current;
+}
+
+}  // namespace
+
+/// Reads a conflict's loser from the local archive, fetching it from a peer first if necessary.
+/// Returns nullopt if no store has the version, for example because an operator dropped it.
+Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& context,
+                                                            const std::string& key,
+                                                            const catalog::Version& loser) {
+  GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, key, loser));
+  const std::string entry = archive_key(loser.dot, key);
+  const GetOptions complete;
+  auto found = co_await core_.store.get(context, entry, complete);
+  if (is_not_found(found)) co_return std::nullopt;
+  if (!found) co_return std::unexpected(std::move(found).error());
+  verify_on_read(core_.world, *found,
+                 recorded_checksum(core_.store, core_.options.owner_of(key), loser, found->info));
+  const auto stamp = core_.stamp(found->info, key);
+  const Version version = public_version(loser, stamp ? stamp->version.region : "");
+  ReadResult got{.object = *std::move(found), .version = version};
+  co_return co_await side_of(got);
+}
+
+Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::string& key,
+                                            const GetOptions& options, ReadResult current,
+                                            IfMissing missing) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  std::vector<catalog::Version> others = state.record.versions;
+  const catalog::Version* const latest = chosen(core_.options.policy, others);
+  const auto stamp = core_.stamp(current.object.info, key);
+  const catalog::Dot recorded = latest == nullptr ? catalog::Dot() : latest->dot;
+  const catalog::Dot dot = stamp ? stamp->dot : recorded;
+  const auto erased = std::erase_if(others, [&](const auto& other) { return other.dot == dot; });
+  // The store holds a version that the catalog has not recorded yet, so the caller must retry.
+  if (erased == 0 && missing == IfMissing::fail) co_return superseded();
+  if (others.empty() || current.object.info.size > kLargestMergeBody) {
+    co_return co_await read_unmerged(context, core_.store, key, options, std::move(current));
+  }
+  GODWIT_CO_TRY(MergeSide merged, co_await side_of(current));
+  const std::string current_body = merged.body;
+  std::ranges::sort(others, {}, &catalog::Version::time);  // the same order at every replica
+  for (const catalog::Version& other_version : others) {
+    auto other = co_await read_archived(context, key, other_version);
+    const bool is_large = !other && other.error().code() == Code::limit_exceeded;
+    if (!other && !is_large) co_return std::unexpected(std::move(other).error());
+    if (other && !*other) {
+      if (missing == IfMissing::skip) continue;
+      co_return superseded();
+    }
+    MergeInput input{.ours = std::move(merged), .theirs = {}, .content_type = {}};
+    input.content_type = current.object.info.metadata.content_type;
+    if (other) input.theirs = **std::move(other);
+    auto joined = core_.options.merger(input);
+    if (is_large || !joined) co_return co_await range_of(options, std::move(current), current_body);
+    merged = *std::move(joined);
+  }
+  current.object.info.etag += fmt::format("+{}", others.size());  // a merged body gets a new ETag
+  current.object.info.metadata.user[kMergedMetadata] = to_record(merged);
+  co_return co_await range_of(options, std::move(current), std::move(merged.body));
+}
+
+Task<void> VersionMerger::merge_into(ReadResult stored, transfer::PrefetchedBody& body,
+                                     Metadata& metadata) const {
+  if (!body.is_whole) {
+    co_return fail(Code::limit_exceeded, "the body is too large to be merged");
+  }
+  MergeInput input{.content_type = metadata.content_type};
+  GODWIT_CO_TRY(input.ours, co_await side_of(stored));
+  input.theirs = {.body = body.begun, .version = input.ours.version};
+  ++input.theirs.version.time.value;
+  GODWIT_CO_TRY(MergeSide merged, core_.options.merger(input));
+  metadata.user[kMergedMetadata] = to_record(merged);
+  body.begun = std::move(merged.body);
+  body.rest.size = body.begun.size();
+  co_return Result<void>();
+}
+
+Task<void> VersionMerger::drop_replaced(const Context& context) {
+  const WallTime cutoff = context.world().wall_now() - kMinDropAge;
+  std::string after;
+  while (true) {
+    GODWIT_CO_TRY(const auto page,
+                  co_await list_archive(context, core_.store, after, kArchivePageSize));
+    if (page.empty()) co_return Result<void>();
+    after = page.back().name;
+    for (const Archived& entry : page) {
+      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
+      const bool is_needed = std::ranges::any_of(state.record.versions, [&](const auto& version) {
+        return archive_key(version.dot, entry.key).ends_with(entry.name);
+      });
+      if (is_needed || entry.kept_since > cutoff) continue;
+      GODWIT_CO_CHECK(co_await drop_archived(context, core_.store, entry.name));
+    }
+  }
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "replica/copy/fetcher.h"
+
+namespace godwit::replica {
+
+/// Whether a read fails or skips a concurrent version that no store holds. A version can be missing
+/// because an operator dropped it, or because a write not yet replicated here replaced it.
+enum class IfMissing : std::uint8_t { fail, skip };
+
+/// Merges all concurrent versions of a key into one object (ConflictPolicy::merge).
+///
+/// The store holds the latest version, and the conflict archive holds the rest. They are merged at
+/// read time, because writing the merged result would itself cause new conflicts.
+/// Source: Shapiro, Preguica, Baquero, Zawirski: "Conflict-free Replicated Data Types", SSS 2011.
+/// Thread safety: engine executor only; calls may run concurrently.
+class VersionMerger {
+ public:
+  VersionMerger(const ReplicaCore& core, Fetcher& fetcher) : core_(core), fetcher_(fetcher) {}
+
+  /// Merges `current`, the store's complete current object, with the key's other versions, and
+  /// returns the range that `options` selects. Returns only the latest version if the merger fails
+  /// or a body is too large. Errors: store errors; not_found for IfMissing::fail.
+  [[nodiscard]] Task<ReadResult> read_merged(const Context& context, const std::string& key,
+                                             const GetOptions& options, ReadResult current,
+                                             IfMissing missing);
+  /// Merges the complete current object `stored` into the `body` and `metadata` of a put.
+  /// Errors: the merger's errors; limit_exceeded if a body is too large.
+  [[nodiscard]] Task<void> merge_into(ReadResult stored, transfer::PrefetchedBody& body,
+                                      Metadata& metadata) const;
+  /// Deletes the conflict archive's copies of versions that a later write has replaced.
+  [[nodiscard]] Task<void> drop_replaced(const Context& context);
+
+ private:
+  [[nodiscard]] Task<std::optional<MergeSide>> read_archived(const Context& context,
+                                                             const std::string& key,
+                                                             const catalog::Version& loser);
+
+  const ReplicaCore& core_;
+  Fetcher& fetcher_;
+};
+
+}  // namespace godwit::replica

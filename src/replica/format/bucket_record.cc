@@ -1,0 +1,69 @@
+#include "replica/format/bucket_record.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+
+#include "base/integer.h"
+#include "base/packing.h"
+#include "base/text.h"
+#include "catalog/key_kind.h"
+
+namespace godwit::replica {
+namespace {
+
+constexpr const char* kBucketIsGone = "the bucket has been deleted";
+constexpr const char* kBucketHasSettings =
+    "deleting a bucket with versioning, a policy or another setting needs the rights read, write, "
+    "delete and list";
+
+}  // namespace
+
+std::string bucket_key(std::string_view name) {
+  return fmt::format("{}{}/{}", catalog::kSystemKeys, kBucketFolder, name);
+}
+
+std::string new_bucket_record(std::uint32_t epoch, HybridTime time, const std::string& pointer) {
+  const auto created = std::chrono::floor<std::chrono::seconds>(time.wall().time_since_epoch());
+  std::map<std::string, std::string> fields{
+      {"created", std::to_string(created.count())},
+      {kIncarnationField, fmt::format("{}-{:x}", epoch, time.value)}};
+  if (!pointer.empty()) fields[kPointerField] = pointer;
+  Packer packer;
+  packer.add(fields);
+  return packer.take();
+}
+
+std::string incarnation_in(std::string_view record) {
+  return Unpacker(record).pairs()[kIncarnationField];
+}
+
+bool has_settings(std::string_view record) {
+  Unpacker unpacker(record);
+  std::map<std::string, std::string> fields = unpacker.pairs();
+  if (!unpacker.is_complete()) return true;
+  // godwit itself writes these fields.
+  for (const char* const own : {"created", kIncarnationField, "has_public_objects", "tag_changes",
+                                "import", "import_losses", "import_accepted"})
+    fields.erase(own);
+  // A limit of 0 is no limit.
+  return std::ranges::any_of(fields, [](const auto& field) { return field.second != "0"; });
+}
+
+std::uint32_t epoch_of_incarnation(std::string_view incarnation) {
+  return parse_integer<std::uint32_t>(take_until(incarnation, '-')).value_or(0);
+}
+
+std::unexpected<Error> bucket_is_gone(Code code) { return fail(code, kBucketIsGone); }
+
+bool is_bucket_gone(const Error& error) { return error.message().ends_with(kBucketIsGone); }
+
+std::unexpected<Error> bucket_has_settings() {
+  return fail(Code::precondition_failed, kBucketHasSettings);
+}
+
+bool is_about_settings(const Error& error) { return error.message().ends_with(kBucketHasSettings); }
+
+}  // namespace godwit::replica

@@ -1,0 +1,192 @@
+#include "replica/read/reader.h"
+
+#include <utility>
+
+#include "replica/read/history_listing.h"
+#include "replica/write/history.h"
+
+namespace godwit::replica {
+
+/// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
+constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
+
+namespace {
+
+Task<catalog::KeyState> find_with_imported_labels(ReplicaCore& core, const std::string& key) {
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core.catalog.find(key));
+  for (catalog::Version& version : state.record.versions)
+    GODWIT_CO_CHECK(co_await add_imported_label(core, key, version));
+  co_return state;
+}
+
+/// Returns the state of `key` as clients see it.
+Task<catalog::KeyState> find_public(ReplicaCore& core, const std::string& key) {
+  return core.policies.is_empty() ? core.catalog.find(key) : find_with_imported_labels(core, key);
+}
+
+}  // namespace
+
+Task<ReadResult> Reader::get(const Context& context, const std::string& key,
+                             const GetOptions& options) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  if (kind_of(key).has_value_in_catalog)
+    co_return co_await get_system_record(context, key, options);
+  GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
+  const GetOptions without_range{.range = {}, .if_match = options.if_match};
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    auto response = co_await core_.store.get(context, key, merges ? without_range : options);
+    core_.report_if_damaged(key, response);
+    if (!response && !is_not_found(response)) {
+      // The store may have checked the range or the ETag against a late write.
+      if (attempt > 0 || !core_.exposed.contains(key)) co_return std::unexpected(response.error());
+      GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
+      continue;
+    }
+    ObjectInfo* const object = response ? &response->info : nullptr;
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
+    Checksum checksum;
+    std::optional<Version> version = identify(key, object, state, &checksum);
+    if (!version) {
+      if (response) response->body.reset();  // releases the connection
+      GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
+      continue;
+    }
+    if (!response) co_return std::unexpected(response.error());
+    if (merges || selects_all(options, *object)) {
+      verify_on_read(core_.world, *response, std::move(checksum), [this, key] {
+        core_.report_damage(key);
+        trust_.report_failure();  // wakes the maintenance task, which starts the repair
+      });
+    }
+    ReadResult current{*std::move(response), *std::move(version)};
+    if (!merges) co_return current;
+    current.object.info.attributes.clear();  // they describe only one of the merged versions
+    const auto missing = attempt + 1 == kMaxAttempts ? IfMissing::skip : IfMissing::fail;
+    auto merged = co_await merger_.read_merged(context, key, options, std::move(current), missing);
+    if (!is_not_found(merged)) co_return merged;
+    co_await applier_.catch_up(context, key);
+    (void)co_await context.sleep(kMergeRetryDelay * (1 << attempt));
+  }
+  co_return core_.in_doubt_error(key);
+}
+
+Task<Head> Reader::head(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
+  if (!merges) co_return co_await head_stored(context, key);
+  const GetOptions options;
+  GODWIT_CO_TRY(ReadResult merged, co_await get(context, key, options));
+  co_return Head{std::move(merged.object.info), std::move(merged.version), core_.options.name};
+}
+
+Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
+  if (kind_of(key).has_value_in_catalog) {
+    GODWIT_CO_TRY(ReadResult record, co_await get_system_record(context, key, GetOptions()));
+    co_return Head{std::move(record.object.info), std::move(record.version), core_.options.name};
+  }
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    auto response = co_await core_.store.head(context, key);
+    core_.report_if_damaged(key, response);
+    if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
+    ObjectInfo* const object = response ? &*response : nullptr;
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
+    std::optional<Version> version = identify(key, object, state);
+    if (version && !response) co_return std::unexpected(response.error());
+    if (version) co_return Head{*std::move(response), *std::move(version), core_.options.name};
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
+  }
+  co_return core_.in_doubt_error(key);
+}
+
+/// Like Reconciler::match, and gives a matching `object` the attributes that clients see. Also
+/// sets `checksum`, unless it is null.
+std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* object,
+                                        const catalog::KeyState& state, Checksum* checksum) const {
+  std::optional<Version> matched = reconciler_.match(key, object, state);
+  if (!matched || object == nullptr) return matched;
+  const catalog::Version* version = chosen(core_.options.policy, state.record.versions);
+  const auto stamp = state.pending ? core_.stamp(*object, key) : std::nullopt;
+  if (stamp && stamp->dot == state.pending) {
+    for (const catalog::Record* const record : {&state.change, &state.record}) {
+      const auto written = std::ranges::find(record->versions, stamp->dot, &catalog::Version::dot);
+      if (written != record->versions.end()) version = &*written;
+    }
+  }
+  if (checksum != nullptr && version != nullptr && version->time == matched->time) {
+    *checksum = recorded_checksum(core_.store, core_.options.owner_of(key), *version, *object);
+  }
+  if (kind_of(key).is_in_history && version != nullptr && version->label().empty()) {
+    version = labelled(state.record);
+  }
+  if (version != nullptr) set_public_attributes(*object, *version);
+  return matched;
+}
+
+Task<std::set<std::string>> Reader::settle_catalog(const Context& context) const {
+  if (intents_.uncommitted() > 0) {
+    // If the commit fails, as on a full disk, its writes are in doubt, and reads can continue.
+    const Result<void> drained = co_await core_.catalog.drain(context);
+    if (!drained) GODWIT_CO_CHECK(context.check());
+  }
+  co_return intents_.in_doubt_keys();
+}
+
+Task<std::vector<ListEntry>> Reader::list_versions(const Context& context,
+                                                   const ListOptions& range) {
+  GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  GODWIT_CO_TRY(const std::set<std::string> in_doubt, co_await settle_catalog(context));
+  const std::string_view names = std::string_view(range.prefix).substr(kHistoryKeys.size());
+  for (const std::string& key : in_doubt) {
+    const auto older = parse_version_key(key);
+    if (!(older ? older->key : key).starts_with(names.substr(0, names.find('\0')))) continue;
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
+  }
+  co_return co_await list_history(core_, range);
+}
+
+/// Reads a system record from the catalog. Uses the store only if the row may be outdated.
+Task<ReadResult> Reader::get_system_record(const Context& context, const std::string& key,
+                                           GetOptions options) {
+  std::set<std::string> in_doubt;
+  if (core_.catalog.pending().contains(key)) {
+    GODWIT_CO_TRY(in_doubt, co_await settle_catalog(context));
+  }
+  if (in_doubt.contains(key) || !trust_.is_known()) {
+    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
+  }
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  const auto version = core_.winner(state.record.versions);
+  if (!version || !version->content) co_return no_such_object();
+  const std::string& value = version->content->value;
+  GODWIT_CO_TRY(const ByteRange range, resolve_range(options, value.size()));
+  GetResult object{.info = {.key = key, .size = value.size()},
+                   .body = std::make_unique<MemoryBody>(value.substr(range.offset, range.size))};
+  set_public_attributes(object.info, *version);
+  co_return ReadResult{std::move(object), public_version(*version, version->content->region)};
+}
+
+/// Returns true if a read of `key` may have to merge several versions.
+Task<bool> Reader::needs_merge(const std::string& key) {
+  if (!core_.options.merger) co_return false;
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  // A pending write may add a version.
+  co_return state.record.versions.size() > 1 || state.pending.has_value();
+}
+
+Task<Vote> Reader::vote(const Context& context, const std::string& key) {
+  const auto is_voter = co_await trust_.until_voting(context);
+  const std::string missing = is_voter ? "" : is_voter.error().message();
+  // Read the version vector before the key's row, so that a new version never appears deleted.
+  const catalog::VersionVector clock = core_.catalog.self().clock;
+  const auto current = co_await head(context, key);
+  if (!current && !is_not_found(current)) co_return std::unexpected(current.error());
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
+  state.record.context = seen(state.record, clock);
+  // The store may have applied a pending write without having responded yet.
+  const auto stamp = current ? core_.stamp(current->info, key) : Stamp{.dot = kNoObject};
+  if (stamp && stamp->dot == state.pending) state.record = join(state.record, state.change);
+  co_return Vote{.record = std::move(state.record), .missing = missing};
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,163 @@
+#include "replica/reconcile/installer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::replica {
+namespace {
+
+using catalog::Dot;
+using catalog::Record;
+using catalog::StoredObject;
+
+/// Returns the precondition that the store still holds `object`, or no object if `object` is null.
+transfer::Precondition precondition_of(const ObjectInfo* object) {
+  return unchanged(object == nullptr ? std::nullopt : std::optional(object->etag));
+}
+
+/// Returns true if, according to the key's state `record`, a later write replaced version `dot`.
+bool has_replaced(const Record& record, const Dot& dot) {
+  return record.context.covers(dot) && !holds(record.versions, dot);
+}
+
+/// Returns true if some replica's record shows that a write other than `lost` replaced `dot`.
+bool is_replaced(const std::vector<Record>& records, const Dot& lost, const Dot& dot) {
+  return std::ranges::any_of(records, [&](const Record& record) {
+    return !record.context.covers(lost) && has_replaced(record, dot);
+  });
+}
+
+/// Returns the local (`own`) and peer (`records`) versions that could replace the version `lost`.
+std::vector<catalog::Version> survivors_of(const std::vector<Record>& records, const Record& own,
+                                           const Dot& lost) {
+  std::vector<catalog::Version> all = own.versions;
+  for (const Record& record : records) std::ranges::copy(record.versions, std::back_inserter(all));
+  std::erase_if(all, [&](const auto& version) { return is_replaced(records, lost, version.dot); });
+  return all;
+}
+
+}  // namespace
+
+Task<StoredObject> Installer::install(const Context& context, const Held& held,
+                                      const std::optional<catalog::Version>& version,
+                                      const transfer::Precondition& replaced,
+                                      const Fetcher::Source& source) {
+  const std::string& key = held.key();
+  Result<StoredObject> stored;
+  if (version) {
+    const Fetcher::CopyRequest request{key, *version, key, replaced};
+    const bool may_be_local = kind_of(key).is_in_history && !source.is_only;
+    if (may_be_local) stored = co_await copy_from_current(context, request);
+    if (!may_be_local || (!stored && stored.error().outcome() == Outcome::not_applied)) {
+      stored = co_await fetcher_.fetch(context, request, source);
+    }
+  } else {
+    const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
+    if (!removed) stored = std::unexpected(removed.error());
+  }
+  stored = co_await intents_.end(context, held, std::move(stored));
+  if (stored) co_return stored;
+  // A client's write may be waiting for this copy. That write was never sent, so say not_applied.
+  co_return fail(std::move(stored).error().with(Outcome::not_applied));
+}
+
+Task<void> Installer::restore(const Context& context, const Held& held,
+                              const std::optional<catalog::Version>& expected,
+                              const ObjectInfo* object, const Fetcher::Source& source) {
+  core_.world.mark("a store is given what it should have");
+  ++restored_;
+  GODWIT_CO_TRY(catalog::Entry old, co_await core_.catalog.find_latest(held.key()));
+  const Record same_versions{.versions = std::move(old.record.versions), .context = {}};
+  GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, expected));
+  const transfer::Precondition replaced = precondition_of(object);
+  const auto stored = co_await install(context, held, expected, replaced, source);
+  if (expected && is_not_found(stored)) {
+    co_return co_await replace_lost(context, held, expected->dot, object);
+  }
+  GODWIT_CO_CHECK(stored);
+  if (expected && object == nullptr && old.stored.gap == catalog::Gap::none) ++put_back_;
+  co_return Result<void>();
+}
+
+/// Handles a version that no store holds any more. Requires a response from every peer. Data loss
+/// must not turn into a delete while any version survives, so the first applicable rule is used:
+/// 1. A peer knows the write that replaced the version: apply that write.
+/// 2. Some store holds an older or concurrent version: the newest of them becomes current.
+/// 3. No version of the key exists anywhere: record a delete.
+Task<void> Installer::replace_lost(const Context& context, const Held& held, const Dot& lost,
+                                   const ObjectInfo* object) {
+  const std::string& key = held.key();
+  GODWIT_CO_TRY(const std::vector<Record> records, co_await fetcher_.peer_records(context, key));
+  const transfer::Precondition replaced = precondition_of(object);
+  for (const Record& record : records) {
+    if (!has_replaced(record, lost)) continue;
+    const auto replacement = core_.winner(record.versions);
+    GODWIT_CO_CHECK(co_await intents_.begin_copy(held, record, replacement));
+    GODWIT_CO_CHECK(co_await install(context, held, replacement, replaced, kAnySource));
+    co_return Result<void>();
+  }
+  core_.lost.raise(lost);
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
+  const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
+  const bool object_survives = object && !(stamp && is_replaced(records, lost, stamp->dot));
+  const HybridTime modified = object ? HybridTime::at(object->modified) : HybridTime();
+  while (!survivors.empty()) {
+    const catalog::Version newest = *core_.winner(survivors);
+    if (object_survives && newest.time <= (stamp ? stamp->version.time : modified)) break;
+    std::erase(survivors, newest);
+    const auto restored = co_await restore_survivor(context, held, newest, lost, object);
+    if (!is_not_found(restored)) co_return restored;
+  }
+  if (object_survives) co_return co_await importer_.import_write(held, *object, modified);
+  core_.world.mark("what no store has any more is taken for removed");
+  const LocalWrite removal;
+  GODWIT_CO_CHECK(co_await intents_.begin_write(context, held, removal));
+  const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
+  co_return co_await intents_.end_removal(context, held, removed);
+}
+
+/// Writes a surviving older version again under a new write ID, because peers regard the old ID as
+/// overwritten and would delete the object. The write replaces only the lost version and old ID.
+Task<void> Installer::restore_survivor(const Context& context, const Held& held,
+                                       const catalog::Version& survivor, const Dot& lost,
+                                       const ObjectInfo* object) {
+  const std::string& key = held.key();
+  catalog::VersionVector replaced;
+  replaced.raise(survivor.dot);
+  replaced.raise(lost);
+  auto step = [&](catalog::CatalogTables& tables,
+                  catalog::RowBatch& changes) -> Result<std::optional<catalog::Intent>> {
+    if (tables.intents().contains(key)) return std::nullopt;
+    return tables.begin(changes, key, survivor.time, replaced, survivor.epoch, {},
+                        survivor.label().empty() ? nullptr : survivor.content);
+  };
+  GODWIT_CO_TRY(const auto intent, co_await core_.catalog.write(step, kv::Durability::now));
+  if (!intent) co_return core_.in_doubt_error(key);
+  const Fetcher::CopyRequest request{key, survivor, key, precondition_of(object),
+                                     intents_.stamp(*intent)};
+  auto stored = co_await fetcher_.fetch(context, request, kAnySource);
+  stored = co_await intents_.end(context, held, std::move(stored));
+  if (!stored) co_return fail(Error(stored.error()).with(Outcome::not_applied));
+  core_.world.mark("the newest that is left takes the place of what was lost");
+  co_return Result<void>();
+}
+
+/// Saves the current object as an old version (`keep_versions`) by a copy within the store, to
+/// avoid a transfer. Errors: also not_found if the current object is a different version.
+Task<StoredObject> Installer::copy_from_current(const Context& context,
+                                                const Fetcher::CopyRequest& retained) {
+  const auto name = parse_version_key(retained.key);
+  if (!name) co_return no_such_object();
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(name->key));
+  const auto current = core_.winner(entry.record.versions);
+  if (!current || version_id(*current) != name->id) co_return no_such_object();
+  const Stamp stamp{retained.version.dot,
+                    public_version(retained.version, core_.options.region),
+                    {},
+                    std::string(retained.version.label())};
+  const Fetcher::CopyRequest request{name->key, *current, retained.key, retained.replaced, stamp};
+  co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
+}
+
+}  // namespace godwit::replica

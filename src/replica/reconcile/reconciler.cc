@@ -1,0 +1,457 @@
+#include "replica/reconcile/reconciler.h"
+
+#include <fmt/format.h>
+
+#include "replica/state/archive.h"
+#include "store/etag.h"
+
+namespace godwit::replica {
+namespace {
+
+using catalog::Dot;
+using catalog::StoredObject;
+using Absence = ReconcileOptions::Absence;
+
+/// Delay before a key is reconciled at a peer's request.
+constexpr Duration kRecheckDelay = std::chrono::milliseconds(500);
+
+/// Returns a synthetic write ID that names another program's object in the conflict archive.
+Dot dot_of_external(const catalog::Catalog& catalog, const ObjectInfo& object) {
+  return {.replica = catalog.self().id, .counter = HybridTime::at(object.modified).value};
+}
+
+/// Returns the error for a key that cannot be reconciled until its store has been surveyed.
+std::unexpected<Error> awaits_survey(const Store& store, const std::string& key) {
+  return fail(Error(Code::unavailable, "the store has lost its marker and is being compared")
+                  .with_hint("retry in a few seconds")
+                  .at(location_of(store, "head", key)));
+}
+
+/// Returns true if the store may hold writes of the group that its catalog has not logged.
+bool is_being_rebuilt(const catalog::Catalog& catalog, const StoreTrust& trust) {
+  return trust.is_renewed() || !catalog.self().is_complete || !catalog.self().may_vote;
+}
+
+/// Returns true if `key` is a current or older version in a bucket with object lock.
+Task<bool> is_lockable(PolicyCache& policies, std::string key) {
+  if (auto name = parse_version_key(key)) key = std::move(name->key);
+  GODWIT_CO_TRY(const auto policy, co_await policies.find(key));
+  co_return policy.value_or(VersioningPolicy()).has_lock;
+}
+
+}  // namespace
+
+Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  co_return match(key, object, state);
+}
+
+std::optional<Version> Reconciler::match(const std::string& key, const ObjectInfo* object,
+                                         const catalog::KeyState& state) const {
+  const auto expected = core_.winner(state.record.versions);
+  // A pending write of an exposed key may still be abandoned, so nobody may observe the write.
+  const auto pending = core_.exposed.contains(key) ? std::nullopt : state.pending;
+  if (object == nullptr) {
+    const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
+    const bool is_skipped = state.stored.gap == catalog::Gap::skipped;
+    const bool matches = pending == kNoObject || stays_removed || is_skipped || !expected;
+    return matches ? std::optional(Version()) : std::nullopt;
+  }
+  const auto stamp = core_.stamp(*object, key);
+  if (stamp && pending == stamp->dot) return stamp->version;
+  if (!expected || state.stored.gap != catalog::Gap::none) return std::nullopt;
+  const bool is_stamped = stamp && stamp->dot == expected->dot;
+  // A late write with the same content has the same ETag, but may have other metadata.
+  if (stamp && !is_stamped && core_.exposed.is_abandoned(key, stamp->dot)) return std::nullopt;
+  const bool is_etag_reliable = !state.stored.etag.empty() && !is_doubtful(object->etag);
+  const bool is_as_recorded = is_etag_reliable && object->etag == state.stored.etag;
+  // Trust the ETag over the write ID in the metadata: a file edited in place keeps its old ID.
+  if (!is_as_recorded && (is_etag_reliable || !is_stamped)) return std::nullopt;
+  if (is_stamped) return stamp->version;
+  // An object written by another program has no region in its metadata, so report this region.
+  return public_version(*expected, core_.options.region);
+}
+
+Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  const auto expected = core_.winner(state.record.versions);
+  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key));
+  const bool is_fixed = kind_of(key).is_immutable || (policy && policy->has_lock);
+  // Treat a change of an immutable or lockable object as damage, not as a new write.
+  const bool is_at_target = !importer_.accepts_writes() || (expected && is_fixed);
+  const bool may_be_external = !kind_of(key).is_immutable && !intents_.was_abandoned(key);
+  co_return KeyRecord{
+      .expected = expected,
+      .stored = state.stored,
+      .seen = seen(state.record, core_.catalog.self().clock),
+      .is_at_target = is_at_target,
+      .others_write = core_.options.detection.others_write && may_be_external,
+      .has_late_writes = !core_.store.capabilities().no_late_writes || !may_be_external};
+}
+
+Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& held,
+                                           ReconcileOptions options) {
+  const std::string& key = held.key();
+  GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
+  auto head = co_await head_if_exists(context, core_.store, key);
+  core_.report_if_damaged(key, head);
+  GODWIT_CO_TRY(const auto object, std::move(head));
+  // The previous write may have finished, with its result still queued for commit.
+  const bool is_pending = core_.catalog.pending().contains(key);
+  if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  if (version && options.matched != nullptr) *options.matched = object;
+  if (version) co_return ExternalChange::none;
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  const auto stamp = object ? core_.stamp(*object, key) : Stamp{.dot = kNoObject};
+  Result<ExternalChange> change;
+  if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
+    change = co_await undo_late_write(context, held, record, object ? &*object : nullptr);
+  } else if (kind_of(key).has_value_in_catalog) {
+    change = co_await reconcile_system_record(context, held, record, object ? &*object : nullptr);
+  } else if (object) {
+    change = co_await reconcile_object(context, held, *object, record, options);
+  } else {
+    change = co_await reconcile_absence(context, held, record, options);
+  }
+  if (change) core_.report("make a safety copy", co_await intents_.protect_current(context, held));
+  // Do not pass on not_found from a failed repair: callers would conclude that the key is absent.
+  if (is_not_found(change)) co_return core_.in_doubt_error(key);
+  co_return change;
+}
+
+/// Restores the key's current version after an abandoned write has left `object` (null: no object).
+Task<ExternalChange> Reconciler::undo_late_write(const Context& context, const Held& held,
+                                                 const KeyRecord& record,
+                                                 const ObjectInfo* object) {
+  core_.world.mark("a late write is undone");
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, object, kAnySource));
+  co_return ExternalChange::none;
+}
+
+/// Handles a system record whose `object` (null: no object) differs from the catalog. The catalog
+/// is right, unless it is being rebuilt and the object has the ID of a write that the catalog
+/// lacks.
+Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context, const Held& held,
+                                                         const KeyRecord& record,
+                                                         const ObjectInfo* object) {
+  const auto stamp = object ? core_.stamp(*object, held.key()) : std::nullopt;
+  if (object != nullptr && !(stamp && record.seen.covers(stamp->dot))) {
+    const bool is_rebuilding = is_being_rebuilt(core_.catalog, trust_);
+    if (stamp && is_rebuilding && object->size <= kMaxSystemRecordSize) {
+      GODWIT_CO_CHECK(co_await importer_.import_version(context, held, *object, *stamp));
+      co_return ExternalChange::none;
+    }
+    const std::string archived = archive_key(dot_of_external(core_.catalog, *object), held.key());
+    GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *object, archived));
+  }
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, object, kAnySource));
+  co_return ExternalChange::none;
+}
+
+/// Handles an object that the catalog lists but the store lacks. Restores the object, or records an
+/// external delete if the Detection settings allow external deletes.
+Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const Held& held,
+                                                   const KeyRecord& record,
+                                                   ReconcileOptions options) {
+  const Detection& detection = core_.options.detection;
+  // Only a delete by ID removes a version of a bucket with S3 versioning.
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(held.key()));
+  const bool is_user_key = !kind_of(held.key()).is_immutable && !is_versioned;
+  if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
+  const bool may_predate_promotion =
+      core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
+  bool is_removal =
+      core_.is_source() && is_user_key && !may_predate_promotion &&
+      (detection.propagate_deletes || (detection.others_write && core_.roles.has_primary));
+  if (is_removal && options.absence != Absence::review) {
+    GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));
+    if (marker == MarkerState::missing && trust_.surveys_on_marker_loss()) {
+      co_return awaits_survey(core_.store, held.key());
+    }
+    is_removal = marker == MarkerState::current;
+  }
+  if (!is_removal) {
+    GODWIT_CO_CHECK(
+        co_await installer_.restore(context, held, record.expected, nullptr, kAnySource));
+    // If the whole store was emptied, this check starts the refill before the next health check.
+    core_.report("check the store's marker", co_await trust_.marker_state(context));
+    co_return ExternalChange::none;
+  }
+  const bool may_propagate = detection.propagate_deletes && options.absence == Absence::import;
+  if (may_propagate && importer_.throttle().take_removal(core_.world.mono_now())) {
+    GODWIT_CO_CHECK(co_await importer_.import_removal(held));
+    co_return ExternalChange::removed;
+  }
+  const bool is_held = detection.propagate_deletes || options.absence == Absence::review;
+  const StoredObject gap{.size = record.stored.size,
+                         .gap = is_held ? catalog::Gap::held : catalog::Gap::kept};
+  GODWIT_CO_CHECK(co_await importer_.record_stored(held, gap));
+  co_return is_held ? ExternalChange::held : ExternalChange::kept;
+}
+
+/// Classifies an unexpected object. If the object may be either an external write or part of an
+/// undetected restore, the store's marker object decides. Never returns reused_stamp or backdated.
+Task<Finding> Reconciler::classify_object(const Context& context, const ObjectInfo& info,
+                                          const KeyRecord& record, ReconcileOptions options) {
+  FoundObject object{core_.stamp(info, info.key), info.size, info.modified};
+  Finding finding = classify(object, record, trust_.copy());
+  if (finding == Finding::unknown_write && record.expected && !trust_.copy() &&
+      !is_being_rebuilt(core_.catalog, trust_)) {
+    // A forged stamp in one store must not replace a locked version in all stores.
+    GODWIT_CO_TRY(const bool may_be_locked, co_await is_lockable(core_.policies, info.key));
+    if (may_be_locked) co_return Finding::replaced_write;
+  }
+  // Another program can forge a stamp from the future, which would win every later conflict.
+  const WallTime latest =
+      std::max(core_.world.wall_now(), info.modified) + core_.options.max_clock_drift;
+  if (finding == Finding::unknown_write && object.stamp->version.time.wall() > latest) {
+    object.stamp.reset();
+    finding = classify(object, record, trust_.copy());
+  }
+  if (finding != Finding::reused_stamp && finding != Finding::backdated) co_return finding;
+  GODWIT_CO_TRY(const MarkerState marker, co_await trust_.marker_state(context));
+  if (marker == MarkerState::current) co_return Finding::external;
+  const bool may_be_mirrored = marker == MarkerState::missing && record.others_write &&
+                               (finding == Finding::backdated || is_edited(object, record));
+  if (!may_be_mirrored) {
+    co_return finding == Finding::backdated ? Finding::possibly_recorded : Finding::replaced_write;
+  }
+  if (trust_.surveys_on_marker_loss() && options.absence != Absence::review) {
+    co_return awaits_survey(core_.store, info.key);
+  }
+  co_return Finding::possibly_external;
+}
+
+/// Returns true if a target keeps an object that another program wrote under an unused key. The
+/// object stays until a peer's change concerns the key, and then only if it equals the peer's
+/// object. It becomes a version of its own only as a merger's input, because such a version
+/// survives a concurrent delete.
+Task<bool> Reconciler::keep_unmanaged(const Context& context, const Held& held,
+                                      const ObjectInfo& object, ReconcileOptions options) {
+  if (options.offer == nullptr) {
+    importer_.skip_unmanaged();
+    co_return true;
+  }
+  const catalog::FeedEntry& offer = *options.offer;
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(held.key()));
+  const catalog::VersionVector known = seen(own.record, core_.catalog.self().clock);
+  const auto offered = core_.winner(merge(own.record, known, offer.record).versions);
+  if (!offered && own.position != 0) co_return true;  // the object postdates the key's delete
+  importer_.count_resolved_unmanaged();
+  const bool may_be_equal = offered && offered == core_.winner(offer.record.versions) &&
+                            !offer.stored.etag.empty() && offer.stored.size == object.size;
+  bool is_equal = false;
+  if (may_be_equal) {
+    const Fetcher::Source source = Fetcher::Source::of(*options.offered_by, offer);
+    GODWIT_CO_TRY(is_equal, co_await fetcher_.is_equal(context, object, source));
+  }
+  if (is_equal) {
+    GODWIT_CO_CHECK(co_await importer_.adopt(held, object, offer.record));
+    co_return true;
+  }
+  if (!offered || !core_.options.merger) co_return false;
+  constexpr HybridTime kBeforeAllWrites{1};
+  GODWIT_CO_CHECK(co_await importer_.import_write(held, object, kBeforeAllWrites));
+  co_return true;
+}
+
+/// Handles an unexpected object according to the result of `classify_object`.
+Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const Held& held,
+                                                  const ObjectInfo& object, const KeyRecord& record,
+                                                  ReconcileOptions options) {
+  const std::string& key = held.key();
+  const std::optional<Stamp> stamp = core_.stamp(object, key);
+  GODWIT_CO_TRY(const Finding finding, co_await classify_object(context, object, record, options));
+  if (finding == Finding::unmanaged) {
+    GODWIT_CO_TRY(const bool is_kept, co_await keep_unmanaged(context, held, object, options));
+    if (is_kept) co_return ExternalChange::none;
+  }
+  if (finding == Finding::external) {
+    const Duration age = core_.world.wall_now() - object.modified;
+    const MonoTime now = core_.world.mono_now();
+    if (options.wait_until_stable && !importer_.throttle().is_ready(key, age, now)) {
+      co_return fail(Error(Code::unavailable, "the object was modified too recently to import")
+                         .at(location_of(core_.store, "head", key)));
+    }
+    GODWIT_CO_CHECK(co_await importer_.import_write(held, object, HybridTime::at(object.modified)));
+    co_return ExternalChange::written;
+  }
+  if (finding == Finding::unknown_write) {
+    GODWIT_CO_CHECK(co_await importer_.import_version(context, held, object, *stamp));
+    co_return ExternalChange::none;
+  }
+  bool matches = finding == Finding::recorded;
+  if (finding == Finding::possibly_recorded || finding == Finding::possibly_external) {
+    GODWIT_CO_TRY(matches, co_await fetcher_.is_held_by_peer(context, object, *record.expected));
+  }
+  if (matches) {
+    const StoredObject stored{object.size, object.etag};
+    GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
+    co_return ExternalChange::none;
+  }
+  if (finding == Finding::possibly_external) {
+    GODWIT_CO_CHECK(co_await importer_.import_as_conflict(context, held, object, *record.expected));
+    co_return ExternalChange::written;
+  }
+  // The object appears to be an overwritten version, so replace it. If in doubt, archive the object
+  // first, because someone may have written the old content deliberately.
+  const bool is_replaced = finding == Finding::replaced_write;
+  if (!is_replaced || !(trust_.copy() || kind_of(key).is_immutable)) {
+    const Dot dot = is_replaced ? stamp->dot : dot_of_external(core_.catalog, object);
+    GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archive_key(dot, key)));
+  }
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, &object, kAnySource));
+  co_return ExternalChange::none;
+}
+
+Task<void> Reconciler::reconcile(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await reconcile(context, held));
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::reconcile_for_read(const Context& context, const std::string& key,
+                                          const ObjectInfo* object) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await reconcile(context, held));
+  const bool is_pending = core_.catalog.pending().contains(key);
+  if (object == nullptr || importer_.accepts_writes() || is_pending) co_return Result<void>();
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  if (!record.expected) co_return no_such_object();
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held, Peer& peer,
+                                           const catalog::FeedEntry& offer) {
+  if (trust_.is_known() && !importer_.has_unmanaged()) co_return Result<void>();
+  // Look for another program's object first: if the peer's object is equal, no copy is needed.
+  const ReconcileOptions options{.offer = &offer, .offered_by = &peer};
+  GODWIT_CO_CHECK(co_await reconcile(context, held, options));
+  co_return Result<void>();
+}
+
+Task<ExternalChange> Reconciler::import_change(const Context& context, const std::string& key,
+                                               const ChangeHint& hint) {
+  GODWIT_CO_CHECK(check_user_key(key));
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  const Context lock_context = context.with_timeout(core_.options.probe_timeout);
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(lock_context, key));
+  if (hint.etag) {
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+    const bool is_recorded =
+        hint.etag->empty() ? entry.record.versions.empty() : *hint.etag == entry.stored.etag;
+    if (is_recorded) co_return ExternalChange::own_write;
+  }
+  ReconcileOptions options{.wait_until_stable = true};
+  if (!hint.may_be_removed) options.absence = Absence::ignore;
+  GODWIT_CO_TRY(const ExternalChange change, co_await reconcile(context, held, options));
+  importer_.throttle().forget(key);
+  // `read_key` fsyncs the catalog, which makes the imported change durable.
+  if (change != ExternalChange::none) GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));
+  co_return change;
+}
+
+Task<void> Reconciler::undo_removal(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  if (!entry.stored.is_removed()) {
+    co_return fail(Code::not_found, fmt::format("'{}' is not awaiting review", key));
+  }
+  const auto expected = core_.winner(entry.record.versions);
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, expected, nullptr, kAnySource));
+  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for the restore's commit
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::accept_removal(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
+  if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  if (is_versioned && !entry.stored.is_removed()) {
+    GODWIT_CO_CHECK(co_await reconcile(context, held));  // restores the object instead
+    co_return Result<void>();
+  }
+  GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_intact(context));
+  if (!is_intact) {
+    co_return fail(Code::precondition_failed,
+                   core_.options.name + " was emptied or rolled back, and is being refilled");
+  }
+  GODWIT_CO_CHECK(co_await importer_.import_removal(held));
+  GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));  // fsyncs the catalog
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::repair_object(const Context& context, const std::string& key, Peer& source,
+                                     Damage damage) {
+  GODWIT_CO_TRY(const catalog::FeedEntry offer, co_await source.read_key(context, key));
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for queued commits
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
+  GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  // Another program may have deleted or replaced the object since it was found damaged.
+  if (!object || (record.expected && !version)) {
+    GODWIT_CO_CHECK(co_await reconcile(context, held));
+    co_return Result<void>();
+  }
+  // A newer write may exist only here, so the search for another copy could end with its loss.
+  if (record.expected && core_.winner(offer.record.versions) != record.expected) {
+    co_return fail(Code::unavailable, fmt::format("'{}' has changed during its repair", key));
+  }
+  const Dot dot = dot_of_external(core_.catalog, *object);
+  const std::string entry =
+      damage == Damage::proven ? damaged_key(dot, key) : resolved_key(dot, key);
+  const auto archived = co_await fetcher_.archive_object(context, *object, entry);
+  // An unreadable object is not worth archiving, so continue with the repair.
+  const bool is_unreadable =
+      !archived && (archived.error().code() == Code::corrupted ||
+                    (damage == Damage::proven && archived.error().retry() == Retry::never));
+  if (!archived && !is_unreadable) co_return archived;
+  Fetcher::Source first = Fetcher::Source::of(source, offer);
+  first.is_only = damage == Damage::proven;
+  co_return co_await installer_.restore(context, held, record.expected, &*object, first);
+}
+
+void Reconciler::recheck(const std::string& key) {
+  if (stopped_.token().cancelled()) return;
+  if (rechecking_.insert(key).second) rechecks_.spawn(run_recheck(key));
+}
+
+asio::awaitable<void> Reconciler::stop() {
+  stopped_.cancel();
+  co_await rechecks_.join();
+}
+
+/// Rechecks `key` for a peer. Runs in the background, because the peer holds its lock on the key
+/// and the check may query the peer. The delay keeps two replicas from triggering each other in a
+/// tight loop. Errors are only logged, because the peer asks again with each retry of its copy.
+asio::awaitable<void> Reconciler::run_recheck(std::string key) {
+  const Context context =
+      Context(core_.world).with_cancel(stopped_.token()).with_timeout(core_.options.probe_timeout);
+  (void)co_await context.sleep(kRecheckDelay);
+  core_.report("check a key for a peer", co_await reconcile(context, key));
+  core_.report("check a key for a peer", co_await remove_if_unreplicated(context, key));
+  rechecking_.erase(key);
+}
+
+/// If another program deleted a version before any peer copied it, records a delete for the peers.
+Task<void> Reconciler::remove_if_unreplicated(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  if (!record.stored.is_removed() || !record.expected) co_return Result<void>();
+  GODWIT_CO_TRY(const auto peer_records, co_await fetcher_.peer_records(context, key));
+  for (const catalog::Record& peer_record : peer_records) {
+    if (holds(peer_record.versions, record.expected->dot)) co_return Result<void>();
+  }
+  core_.lost.raise(record.expected->dot);
+  co_return co_await importer_.import_removal(held);
+}
+
+}  // namespace godwit::replica

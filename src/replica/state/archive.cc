@@ -1,0 +1,144 @@
+#include "replica/state/archive.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/format/stamp.h"
+#include "store/objects.h"
+
+namespace godwit::replica {
+namespace {
+
+constexpr std::string_view kFolder = ".godwit/conflicts/";
+constexpr std::string_view kResolved = "-resolved";
+constexpr std::string_view kDamaged = "-damaged-resolved";
+/// The user metadata key that holds the full key of an entry whose name was truncated.
+constexpr const char* kKeyMetadata = "godwit-key";
+
+std::string entry_key(const std::string& name) { return std::string(kFolder) + name; }
+
+bool is_truncated(const std::string& key) {
+  constexpr std::size_t kMaxPrefixLength = 80;  // of the folder, the write ID and the suffix
+  return kMaxPrefixLength + key.size() > kLongestKey;
+}
+
+Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::string& name) {
+  const std::string store_key = entry_key(name);
+  GODWIT_CO_TRY(auto object, co_await head_if_exists(context, store, store_key));
+  if (object) co_return *std::move(object);
+  co_return fail(Code::not_found, fmt::format("the archive has no entry '{}'", name));
+}
+
+Archived describe(const ObjectInfo& object) {
+  Archived entry{.name = object.key.substr(kFolder.size()),
+                 .key = original_key(object, kFolder),
+                 .size = object.size,
+                 .kept_since = object.modified};
+  const auto version = object.metadata.user.find(kVersionMetadata);
+  if (version != object.metadata.user.end()) {
+    entry.version = Version::parse(version->second).value_or(Version());
+  }
+  return entry;
+}
+
+}  // namespace
+
+std::string archive_key(const catalog::Dot& dot, const std::string& key) {
+  return copy_key(kFolder, dot, key);
+}
+
+std::string resolved_key(const catalog::Dot& dot, const std::string& key) {
+  return copy_key(kFolder, dot, key, kResolved);
+}
+
+bool is_resolved(std::string_view name) {
+  return name.substr(0, name.find('/')).ends_with(kResolved);
+}
+
+std::string damaged_key(const catalog::Dot& dot, const std::string& key) {
+  return copy_key(kFolder, dot, key, kDamaged);
+}
+
+bool is_damaged(std::string_view name) {
+  return name.substr(0, name.find('/')).ends_with(kDamaged);
+}
+
+std::string copy_key(std::string_view folder, const catalog::Dot& dot, const std::string& key,
+                     std::string_view suffix) {
+  std::string name = fmt::format("{}{}.{}{}/{}", folder, dot.replica, dot.counter, suffix, key);
+  std::size_t length = std::min(name.size(), kLongestKey);
+  // Do not end in the middle of a UTF-8 character.
+  while ((static_cast<unsigned char>(name[length]) & 0xC0U) == 0x80U) --length;
+  name.resize(length);
+  return name;
+}
+
+void prepare_archive_copy(const std::string& key, PutOptions& copy) {
+  copy.modified.reset();  // so that listings show when the entry was archived
+  if (is_truncated(key)) copy.metadata.user[kKeyMetadata] = key;
+}
+
+std::string original_key(const ObjectInfo& copy, std::string_view folder) {
+  const auto full_key = copy.metadata.user.find(kKeyMetadata);
+  if (full_key != copy.metadata.user.end()) return full_key->second;
+  return copy.key.substr(copy.key.find('/', folder.size()) + 1);
+}
+
+Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
+                                         const std::string& start_after, std::size_t limit) {
+  const std::string after = start_after.empty() ? "" : entry_key(start_after);
+  const auto listing = store.list({.prefix = std::string(kFolder), .start_after = after});
+  std::vector<Archived> found;
+  while (true) {
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    if (page.empty()) co_return found;
+    for (const ListEntry& entry : page) {
+      if (found.size() >= limit) co_return found;
+      GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, entry.key));
+      if (object) found.push_back(describe(*object));
+    }
+  }
+}
+
+Task<std::vector<std::string>> archived_names(const Context& context, Store& store) {
+  const auto listing = store.list({.prefix = std::string(kFolder)});
+  GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+  std::vector<std::string> names;
+  for (const ListEntry& entry : page) names.push_back(entry.key.substr(kFolder.size()));
+  std::erase_if(names, is_resolved);
+  co_return names;
+}
+
+Task<ReadResult> open_archived(const Context& context, Store& store, const std::string& name) {
+  GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
+  const GetOptions whole;
+  GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
+  got.info.key = original_key(object, kFolder);
+  got.info.metadata = without_stamp(std::move(got.info.metadata));
+  got.info.metadata.user.erase(kKeyMetadata);
+  co_return ReadResult{std::move(got), describe(object).version};
+}
+
+Task<void> drop_archived(const Context& context, Store& store, const std::string& name) {
+  GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
+  co_return co_await remove_one(context, store, object.key);
+}
+
+Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
+                                ConflictPolicy policy) {
+  const auto listing = store.list({.prefix = std::string(kFolder)});
+  while (true) {
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    if (page.empty()) co_return Result<void>();
+    for (const ListEntry& entry : page) {
+      const bool awaits_review =
+          policy == ConflictPolicy::manual && !is_resolved(entry.key.substr(kFolder.size()));
+      if (entry.modified < oldest && !awaits_review)
+        GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
+    }
+  }
+}
+
+}  // namespace godwit::replica

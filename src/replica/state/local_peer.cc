@@ -1,0 +1,35 @@
+#include "replica/state/local_peer.h"
+
+namespace godwit::replica {
+
+Task<catalog::Record> LocalPeer::record_of(const std::string& key, Pending pending) const {
+  // Read the version vector before the key's row. A concurrent delete may then be missed, but an
+  // existing version is never reported as deleted.
+  const catalog::VersionVector clock = catalog_->self().clock;
+  GODWIT_CO_TRY(catalog::KeyState state, co_await catalog_->find(key));
+  state.record.context = seen(state.record, clock);
+  if (state.pending && pending == Pending::included) co_return join(state.record, state.change);
+  co_return std::move(state.record);
+}
+
+Task<catalog::FeedPosition> LocalPeer::feed_end(const Context& context) {
+  const auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+    return Result<catalog::FeedPosition>(tables.self().last);
+  };
+  return catalog_->write(context, step, kv::Durability::later);
+}
+
+Task<void> LocalPeer::probe_catalog() {
+  const auto step = [](catalog::CatalogTables&, catalog::RowBatch&) { return Result<void>(); };
+  return catalog_->write(step, kv::Durability::now);
+}
+
+Task<void> LocalPeer::set_sync_stage(SyncStage stage) {
+  auto step = [stage](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+    tables.set_stage(stage);
+    return Result<void>();
+  };
+  co_return co_await catalog_->write(step, kv::Durability::now);
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "coordination/last_markers.h"
+#include "replica/trust/classify.h"
+#include "store/objects.h"
+
+namespace godwit::replica {
+
+enum class MarkerState : std::uint8_t {
+  current,  ///< the store holds the latest marker object
+  missing,  ///< the store has no marker object
+  outdated  ///< the marker object is old, or flags the store as emptied or restored
+};
+
+/// Detects a store that was emptied, restored or swapped. godwit writes a numbered marker object to
+/// each store and trusts the store only while it holds the latest marker (see LastMarkers). A
+/// directory that is unmounted or resolves to a different directory counts as unreachable.
+///
+/// A store that was emptied or restored gets a marker flagged as "copy" before it is compared with
+/// its catalog, and an unflagged marker afterwards. The store therefore never appears intact after
+/// a crash during the comparison, or while someone is still deleting its objects.
+/// Thread safety: engine executor only, one call at a time.
+class Identity {
+ public:
+  /// Pins a directory store to its last known directory. `store` and `markers` must outlive this.
+  Identity(Store& store, LastMarkers& markers, std::string group, std::string name);
+
+  /// Reads the store's marker object and compares its number with the last number godwit wrote.
+  /// Errors: precondition_failed if the store belongs to another group, has another name in the
+  /// group, or was marked by another process after this process; unavailable if the path leads to a
+  /// different directory; store errors.
+  [[nodiscard]] Task<Continuity> check(const Context& context);
+  /// Reads the store's marker object. Changes no state, so it may run concurrently with the other
+  /// calls. Errors: store errors.
+  [[nodiscard]] Task<MarkerState> marker_state(const Context& context) const;
+  /// Returns true if the store had a marker object at the last `check` or `mark`.
+  [[nodiscard]] bool has_marker() const { return number_ > 0; }
+  /// Returns true if `data_dir` records that a marker object was written to the store.
+  [[nodiscard]] bool was_ever_marked() const;
+  /// Returns true if a rollback to any earlier marker object would be detected. That is not so if
+  /// the last marker was written while an earlier marker's write could still arrive.
+  [[nodiscard]] bool is_confirmed() const;
+  /// Returns the details of an emptied or restored store, or nullopt once the store is intact.
+  [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
+  /// Writes the next marker object. Pass `copy` for a restored store, and nullopt once the catalog
+  /// matches the store. Errors: precondition_failed if the previous marker is gone; store errors.
+  [[nodiscard]] Task<void> mark(const Context& context, const std::optional<RestoredStore>& copy);
+  /// Overwrites the store's marker object, so that the previous process notices the takeover. This
+  /// process does not count as the store's owner until `mark`. Call after `check`.
+  [[nodiscard]] Task<void> claim(const Context& context);
+
+ private:
+  [[nodiscard]] Task<std::uint64_t> read(const Context& context);
+  [[nodiscard]] Task<bool> has_moved(const Context& context);
+  [[nodiscard]] asio::awaitable<std::string> pin_new_directory(const Context& context);
+  [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number,
+                                      const std::optional<RestoredStore>& copy);
+
+  Store& store_;
+  LastMarkers& markers_;
+  std::string group_;
+  std::string name_;
+  std::uint64_t number_ = 0;   ///< sequence number in the store's marker object; 0: no marker
+  std::string etag_;           ///< the marker object's ETag
+  std::string writer_;         ///< ID of the process that wrote the marker object
+  WallTime restored_until_{};  ///< if the store was restored: the latest time of a restored object
+  std::optional<RestoredStore> copy_;
+  std::string writer_id_;   ///< the ID that this process writes into marker objects
+  bool is_marked_ = false;  ///< this process has written the store's marker object
+};
+
+}  // namespace godwit::replica

@@ -1,0 +1,63 @@
+#include "replica/upkeep/tombstone_collector.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::replica {
+
+Task<void> TombstoneCollector::collect(const Context& context) {
+  const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
+  const bool have_all_reported = std::ranges::count(peers, 0U) == 0;
+  if (!have_all_reported) co_return Result<void>();
+  const auto is_in_goal = [this](catalog::ReplicaId peer) { return feed_ends_.contains(peer); };
+  if (!std::ranges::all_of(peers, is_in_goal)) goal_ = settled_;  // a peer is new or has a new ID
+  if (goal_ > settled_ && has_reached_goal()) settled_ = goal_;
+  GODWIT_CO_TRY(const catalog::FeedPosition waiting, co_await drop(context, peers));
+  // Keep an earlier goal until it is reached: under constant writes, the feed ends keep moving.
+  if (waiting == 0 || goal_ > settled_) co_return Result<void>();
+  co_return co_await set_goal(context, waiting);
+}
+
+/// Returns the last position of a tombstone that waits for `settled_`, or 0.
+Task<catalog::FeedPosition> TombstoneCollector::drop(const Context& context,
+                                                     const std::vector<catalog::ReplicaId>& peers) {
+  constexpr Duration kMaxRound = std::chrono::seconds(4);  // the store's health checks wait
+  const Context round = context.with_timeout(kMaxRound);
+  catalog::FeedPosition waiting = 0;
+  do {
+    auto step = [&peers, settled = settled_, after = next_](catalog::CatalogTables& tables,
+                                                            catalog::RowBatch& changes) {
+      return tables.collect(changes, peers, settled, after);
+    };
+    GODWIT_CO_TRY(const auto collected, co_await core_.catalog.write(step, kv::Durability::later));
+    waiting = std::max(waiting, collected.waiting);
+    next_ = collected.next;
+  } while (next_ != 0 && round.check() && peers == core_.peer_ids());
+  co_return waiting;
+}
+
+/// REQUIRES: `feed_ends_` has an entry for each peer.
+bool TombstoneCollector::has_reached_goal() const {
+  const catalog::ReplicaState& self = core_.catalog.self();
+  return std::ranges::all_of(core_.peer_ids(), [&](catalog::ReplicaId peer) {
+    const catalog::FeedPage& page = feed_ends_.at(peer);
+    return catalog::position_of(self.read_from, peer) >= page.end && self.clock.covers(page.clock);
+  });
+}
+
+/// Asks each peer for the end of its change feed. REQUIRES: all peers have read up to `position`.
+Task<void> TombstoneCollector::set_goal(const Context& context, catalog::FeedPosition position) {
+  const Context bounded = context.with_timeout(core_.options.probe_timeout);
+  const std::vector<Peer*> peers = core_.peers;
+  feed_ends_.clear();
+  for (Peer* const peer : peers) {
+    if (!peer->last_error().empty()) co_return Result<void>();  // a later round retries
+    const catalog::ReplicaId id = peer->self().id;
+    GODWIT_CO_TRY(auto page, co_await peer->read_feed(bounded, catalog::kEndOfFeed, 1));
+    feed_ends_[id] = std::move(page);
+  }
+  goal_ = position;
+  co_return Result<void>();
+}
+
+}  // namespace godwit::replica
