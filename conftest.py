@@ -9,7 +9,6 @@ import pytest
 from support import postgres
 from support.ceph import Ceph
 from support.daemon import Cli, Daemon, sanitizer_report_in
-from support.databases import postgres_url, redis_url
 from support.etcd import Etcd, EtcdUnavailable
 from support.minio import Minio
 from support.ports import release_ports
@@ -27,7 +26,7 @@ MAX_LOG_CHARACTERS = 20_000  # Per daemon log in a failure report.
 MARKERS = {
     "ceph": "needs the two Ceph clusters that tests/support/with_rgw.sh starts",
     "etcd": "needs etcd",
-    "databases": "needs PostgreSQL or Redis",
+    "databases": "needs PostgreSQL",
     "patroni": "needs Patroni, and root for network namespaces",
     "browser": "needs Chromium",
     "tools": "needs third-party programs such as rclone, promtool or mypy",
@@ -228,9 +227,7 @@ def postgres_servers():
 
 
 @pytest.fixture
-def databases(postgres_servers, tmp_path):
-    """The store URLs of new servers: `databases["postgres"]` and `databases["redis"]`."""
-    if not shutil.which("redis-server"):
-        pytest.skip("Redis is missing: install the package redis-server")
-    with postgres_url() as first, redis_url(tmp_path) as second:
-        yield {"postgres": first, "redis": second}
+def postgres_url(postgres_servers):
+    """The store URL of a new PostgreSQL server."""
+    with postgres_servers("a", segment_mb=16) as servers:
+        yield f"postgres://postgres@127.0.0.1:{servers['a'].port}/postgres"

@@ -18,7 +18,7 @@ target_link_options(godwit_archive INTERFACE ${GODWIT_PRECOMPILED_LINK_OPTIONS})
 target_compile_features(godwit_archive INTERFACE cxx_std_23)
 target_link_libraries(godwit_archive INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
                                                PkgConfig::ROCKSDB PkgConfig::ZSTD PkgConfig::ZLIB
-                                               PkgConfig::LIBPQ PkgConfig::HIREDIS
+                                               PkgConfig::LIBPQ
                                                PkgConfig::PROTOBUF PkgConfig::FMT Threads::Threads)
 
 # godwit::postgres, the client library for PostgreSQL clusters.

@@ -73,10 +73,6 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 pkg_check_modules(PROTOBUF REQUIRED IMPORTED_TARGET protobuf-lite)
 find_program(PROTOC protoc REQUIRED)
-pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
-# hiredis defines _FILE_OFFSET_BITS. The macro has no effect on 64-bit systems, but a target that
-# defines it could not use the shared precompiled header.
-set_target_properties(PkgConfig::HIREDIS PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 # Only programs link tcmalloc. An application that links the library chooses its own allocator
 # (decision 0020).
 add_library(godwit_allocator INTERFACE)

@@ -5,7 +5,7 @@
 set(GODWIT_LIBRARY_LAYERS
   base json world pq kv kv_postgres http
   store store_layers store_memory store_escaping store_file store_rocksdb
-  store_s3 store_azure store_table store_redis store_postgres store_schemes
+  store_s3 store_azure store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
   replica_format replica group primary repair peers objects identity gateway node library)
 set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}

@@ -463,7 +463,7 @@ Keys<StoreDraft> store_keys() {
   add_reloadable_secret("session_token", "the session token");
   add_reloadable_secret("account_key", "the account key for `azure:` stores");
   add_reloadable_secret("sas_token", "the shared access signature for `azure:` stores");
-  secret("password", "the password for `postgres:` and `redis:` stores");
+  secret("password", "the password for `postgres:` stores");
   keys.push_back(coding_key("compression"));
   keys.push_back(coding_key("encryption_key_file"));
   return keys;

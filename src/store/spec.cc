@@ -101,7 +101,7 @@ std::unexpected<Error> bad_url(std::string_view text, std::string_view why) {
   return fail(Error(Code::invalid_argument,
                     fmt::format("'{}' is not a store URL: {}", printable(text), why))
                   .with_hint("write s3://BUCKET/PREFIX?endpoint=URL, file:///DIR, "
-                             "rocksdb:///DIR//PREFIX, postgres://HOST/DATABASE, redis://HOST/0, "
+                             "rocksdb:///DIR//PREFIX, postgres://HOST/DATABASE, "
                              "memory:NAME, REMOTE:PREFIX or a path"));
 }
 
@@ -257,8 +257,7 @@ Result<StoreSpec> parse_store_url(std::string_view text, std::string_view workin
     return bad_url(text, fmt::format("'//' must follow '{}:'", spec.scheme));
   rest.remove_prefix(2);
   if (spec.scheme == "rocksdb") return parse_rocksdb(text, rest, std::move(spec));
-  const bool is_database = spec.scheme == "postgres" || spec.scheme == "redis";
-  if (is_database) return parse_database(text, rest, std::move(spec));
+  if (spec.scheme == "postgres") return parse_database(text, rest, std::move(spec));
   if (spec.scheme != "file") return parse_bucket(text, rest, std::move(spec));
   if (!rest.starts_with('/')) return bad_url(text, "the path must be absolute");
   spec.prefix = absolute(rest, "/");

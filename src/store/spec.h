@@ -12,9 +12,9 @@ namespace godwit {
 
 /// The parameters for opening a store, from a URL, a config file or code.
 struct StoreSpec {
-  std::string scheme;  ///< "s3", "file", "memory", "rocksdb", "redis", "postgres"
+  std::string scheme;  ///< "s3", "file", "memory", "rocksdb", "postgres"
   /// The bucket or store name. Empty for file, the absolute directory for rocksdb, and
-  /// "USER@HOST:PORT/DATABASE" for postgres and redis.
+  /// "USER@HOST:PORT/DATABASE" for postgres.
   std::string name;
   std::string prefix;  ///< key prefix without leading '/'; for file: the absolute directory
   std::map<std::string, std::string> options;
@@ -28,7 +28,7 @@ struct StoreSpec {
 };
 
 /// Parses "s3://BUCKET/PREFIX?option=value", "file:///ABS/DIR", "memory:NAME",
-/// "rocksdb:///ABS/DIR//PREFIX", "postgres://USER@HOST:PORT/DATABASE/PREFIX", "redis://…", or a
+/// "rocksdb:///ABS/DIR//PREFIX", "postgres://USER@HOST:PORT/DATABASE/PREFIX", or a
 /// plain path relative to `working_directory`.
 ///
 /// Prefixes and directories are literal: '%' and '?' are ordinary characters. Options start at the

@@ -33,12 +33,12 @@ TEST(StoreUrl, reads_every_form) {
   EXPECT_EQ(database.name, "me@a:1,b:2/db");
   EXPECT_EQ(database.prefix, "p/q");
   EXPECT_EQ(database.to_url(), "postgres://me@a:1,b:2/db/p/q");
-  EXPECT_EQ(parse_store_url("redis://[::1]:6379/0", "/w")->name, "[::1]:6379/0");
+  EXPECT_EQ(parse_store_url("postgres://[::1]:5432/db", "/w")->name, "[::1]:5432/db");
 }
 
 TEST(StoreUrl, a_database_url_has_a_server_and_a_database_but_no_password) {
-  for (const char* url : {"redis://", "redis:///0", "redis://h", "redis://h/", "postgres://me@/db",
-                          "postgres://me:secret@h/db"}) {
+  for (const char* url : {"postgres://", "postgres:///db", "postgres://h", "postgres://h/",
+                          "postgres://me@/db", "postgres://me:secret@h/db"}) {
     const auto spec = parse_store_url(url, "/w");
     ASSERT_FALSE(spec) << url;
     EXPECT_EQ(spec.error().code(), Code::invalid_argument);

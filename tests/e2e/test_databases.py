@@ -1,4 +1,4 @@
-"""Tests a daemon whose group stores its objects in PostgreSQL, in Redis and in a directory."""
+"""Tests a daemon whose group stores its objects in PostgreSQL and in a directory."""
 
 import pytest
 
@@ -8,15 +8,14 @@ from support.wait import eventually
 
 pytestmark = pytest.mark.databases
 
-STORES = ("postgres", "redis", "directory")
+STORES = ("postgres", "directory")
 
 
 @pytest.fixture
-def gateway(databases, daemon):
+def gateway(postgres_url, daemon):
     gateway = Gateway(daemon)
     (daemon.home / "objects").mkdir()
-    gateway.stores = {name: f"{url}/objects/" for name, url in databases.items()}
-    gateway.stores["directory"] = f"{daemon.home}/objects"
+    gateway.stores = {"postgres": f"{postgres_url}/objects/", "directory": f"{daemon.home}/objects"}
     return gateway
 
 

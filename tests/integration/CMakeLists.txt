@@ -5,7 +5,7 @@ godwit_add_gtest(conformance_test
           conformance/multipart_test.cc conformance/names_test.cc conformance/read_test.cc
           conformance/stores.cc conformance/write_test.cc
   DEPS store_coding store_layers store_memory store_file store_rocksdb store_s3 store_postgres
-       store_redis store_azure)
+       store_azure)
 # The file stores mostly wait for fsync, so a separate entry runs them in parallel to the rest.
 add_test(NAME conformance COMMAND conformance_test --gtest_filter=Local*-*file)
 add_test(NAME conformance_files COMMAND conformance_test --gtest_filter=Local*file)

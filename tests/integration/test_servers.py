@@ -8,7 +8,6 @@ import urllib.request
 
 import pytest
 
-from support.databases import postgres_url
 from support.programs import run
 from support.s3_servers import conformance_environment, conformance_filter
 
@@ -29,19 +28,17 @@ def test_conformance_on_ceph(programs):
 
 
 @pytest.mark.databases
-def test_conformance_on_databases(programs, databases):
+def test_conformance_on_postgres(programs, postgres_url):
     run_gtest(
         programs / "conformance_test",
         "--gtest_filter=Databases*",
-        GODWIT_TEST_POSTGRES=databases["postgres"],
-        GODWIT_TEST_REDIS=databases["redis"],
+        GODWIT_TEST_POSTGRES=postgres_url,
     )
 
 
 @pytest.mark.databases
-def test_catalog_database_on_postgres(programs):
-    with postgres_url() as url:  # The tests change the server's settings.
-        run_gtest(programs / "postgres_database_test", GODWIT_TEST_POSTGRES=url)
+def test_catalog_database_on_postgres(programs, postgres_url):
+    run_gtest(programs / "postgres_database_test", GODWIT_TEST_POSTGRES=postgres_url)
 
 
 def test_conformance_on_azurite(programs, azurite):

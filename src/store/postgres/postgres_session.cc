@@ -4,7 +4,7 @@
 
 #include "world/bulkhead.h"
 
-namespace godwit::table::postgres {
+namespace godwit::table {
 namespace {
 
 /// Applies the required session settings, overriding the defaults of the role and database.
@@ -63,4 +63,4 @@ Task<QueryResult> Session::run(const Context& context, const Statement& statemen
   }
 }
 
-}  // namespace godwit::table::postgres
+}  // namespace godwit::table

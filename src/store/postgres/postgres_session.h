@@ -5,7 +5,7 @@
 #include "pq/connection.h"
 #include "world/socket_watch.h"
 
-namespace godwit::table::postgres {
+namespace godwit::table {
 
 using pq::Parameters;
 using pq::QueryResult;
@@ -32,4 +32,4 @@ class Session {
   SocketWatch socket_;  ///< destroyed before the connection
 };
 
-}  // namespace godwit::table::postgres
+}  // namespace godwit::table

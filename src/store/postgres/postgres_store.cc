@@ -2,127 +2,145 @@
 
 #include <fmt/format.h>
 
-#include <nlohmann/json.hpp>
 #include <utility>
 
-#include "base/packing.h"
-#include "store/packed_metadata.h"
-#include "store/postgres/postgres_session.h"
-#include "store/table/connections.h"
-#include "store/table/table.h"
+#include "base/checksum.h"
+#include "store/driver.h"
+#include "store/errors.h"
+#include "store/etag.h"
+#include "store/postgres/postgres_table.h"
+#include "store/receive.h"
 
-namespace godwit::table::postgres {
+namespace godwit::table {
 namespace {
 
-using table::Part;
-using table::Row;
+constexpr std::size_t kRemoveBatchSize = 1000;
 
-constexpr const char* kFindInfo =
-    "select etag, octet_length(body)::bigint, modified, metadata, ''::bytea "
-    "from godwit_objects where key = $1";
-constexpr const char* kFindWhole =
-    "select etag, octet_length(body)::bigint, modified, metadata, body "
-    "from godwit_objects where key = $1";
+Capabilities table_capabilities() {
+  Capabilities can;
+  can.put_if_absent = can.put_if_match = can.get_if_match = can.remove_if_match = true;
+  can.list_has_etag = can.etag_is_md5 = can.put_returns_md5 = true;
+  can.list_after_write = can.list_from_anywhere = true;
+  can.user_metadata = can.tags = can.keeps_modified = true;
+  can.max_put_size = kLargestObject;
+  can.max_removes = kRemoveBatchSize;
+  return can;
+}
 
-constexpr const char* kPut =
-    "insert into godwit_objects (key, body, etag, modified, metadata) values ($1, $2, $3, $4, $5) "
-    "on conflict (key) do update set body = excluded.body, etag = excluded.etag, "
-    "modified = excluded.modified, metadata = excluded.metadata";
-constexpr const char* kPutIfAbsent =
-    "insert into godwit_objects (key, body, etag, modified, metadata) values ($1, $2, $3, $4, $5) "
-    "on conflict (key) do nothing";
-constexpr const char* kPutIfMatches =
-    "update godwit_objects set body = $2, etag = $3, modified = $4, metadata = $5 "
-    "where key = $1 and etag = $6";
-
-constexpr const char* kRemove =
-    "delete from godwit_objects where key in (select json_array_elements_text($1::json))";
-/// Deletes a row if its ETag matches. Yields true if the row was deleted or did not exist before.
-constexpr const char* kRemoveIfMatches =
-    "with gone as (delete from godwit_objects where key = $1 and etag = $2 returning 1) "
-    "select exists (select from gone) or not exists (select from godwit_objects where key = $1)";
-
-constexpr const char* kScan =
-    "select key, octet_length(body)::bigint, etag, modified from godwit_objects "
-    "where key >= $1 and ($2 = '' or key < $2) order by key limit $3::bigint";
-
-WallTime time_of(std::int64_t nanoseconds) { return WallTime(Duration(nanoseconds)); }
-
-class PostgresTable final : public table::Table {
+class PostgresStore final : public Driver {
  public:
-  explicit PostgresTable(Parameters parameters) : parameters_(std::move(parameters)) {}
+  PostgresStore(World& world, Parameters parameters, StoreIdentity identity, std::string root)
+      : world_(world),
+        table_(std::move(parameters)),
+        identity_(std::move(identity)),
+        root_(std::move(root)) {}
 
-  Task<std::optional<Row>> find(const Context& context, const std::string& key,
-                                Part part) override {
-    const Statement statement{part == Part::whole ? kFindWhole : kFindInfo, {{key}}};
-    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
-    if (result.rows() == 0) co_return std::optional<Row>();
-    Row row{.info = {.key = key,
-                     .size = static_cast<Bytes>(result.number(0, 1)),
-                     .etag = result.text(0, 0),
-                     .modified = time_of(result.number(0, 2))},
-            .body = result.text(0, 4)};
-    const std::string packed = result.text(0, 3);
-    Unpacker metadata(packed);
-    row.info.metadata = unpack_metadata(metadata);
-    co_return std::optional(std::move(row));
+  const StoreIdentity& identity() const override { return identity_; }
+  const Capabilities& capabilities() const override { return capabilities_; }
+  Multipart* multipart() override { return nullptr; }
+
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    GODWIT_CO_TRY(Row row, located(co_await find(context, key, Part::info), "head", key));
+    co_return std::move(row.info);
   }
 
-  Task<bool> put(const Context& context, const Row& row, const PutOptions& options) override {
-    Packer metadata;
-    pack(metadata, row.info.metadata);
-    Statement statement{kPut,
-                        {{row.info.key},
-                         {row.body, true},
-                         {row.info.etag},
-                         {std::to_string(row.info.modified.time_since_epoch().count())},
-                         {metadata.take(), true}}};
-    if (options.condition == Condition::absent) statement.text = kPutIfAbsent;
-    if (options.condition == Condition::matches) {
-      statement.text = kPutIfMatches;
-      statement.arguments.push_back({options.etag});
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    co_return located(co_await read(context, key, options), "get", key);
+  }
+
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    co_return located(co_await write(context, key, upload, options), "put", key);
+  }
+
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& /*source*/,
+                       const PutOptions& /*options*/) override {
+    GODWIT_CO_CHECK(context.check());
+    GODWIT_CO_CHECK(located(check_key(key), "copy", key));
+    co_return located(
+        Result<PutResult>(fail(Code::unsupported, "the store has no server-side copy")), "copy",
+        key);
+  }
+
+  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
+                                         const RemoveOptions& options) override {
+    std::vector<Result<void>> outcome(keys.size());
+    std::vector<std::string> legal;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      outcome[i] = located(check_key(keys[i]), "remove", keys[i]);
+      if (outcome[i]) legal.push_back(root_ + keys[i]);
     }
-    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
-    co_return result.changed() == 1;
-  }
-
-  Task<bool> remove(const Context& context, std::span<const std::string> keys,
-                    const std::string& etag) override {
-    if (etag.empty()) {
-      const nlohmann::json all = std::vector<std::string>(keys.begin(), keys.end());
-      const Statement statement{kRemove, {{all.dump()}}};
-      GODWIT_CO_CHECK(co_await run(context, statement));
-      co_return true;
+    if (legal.empty()) co_return outcome;
+    GODWIT_CO_TRY(const bool is_removed,
+                  located(co_await table_.remove(context, legal, options.if_match), "remove", {}));
+    if (!is_removed) {
+      outcome.front() = located(Result<void>(version_mismatch()), "remove", keys.front());
     }
-    const Statement statement{kRemoveIfMatches, {{keys.front()}, {etag}}};
-    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
-    co_return result.is_true(0, 0);
+    co_return outcome;
   }
 
-  Task<std::vector<ListEntry>> scan(const Context& context, const table::KeyRange& range) override {
-    const Statement statement{kScan, {{range.first}, {range.end}, {std::to_string(range.limit)}}};
-    GODWIT_CO_TRY(const QueryResult result, co_await run(context, statement));
-    std::vector<ListEntry> entries;
-    for (int i = 0; i < result.rows(); ++i) {
-      entries.push_back({.key = result.text(i, 0),
-                         .size = static_cast<Bytes>(result.number(i, 1)),
-                         .etag = result.text(i, 2),
-                         .modified = time_of(result.number(i, 3))});
-    }
-    co_return entries;
+  std::unique_ptr<Listing> list(const ListOptions& options) override {
+    return list_table(table_, root_, options, location_of(*this, "list", options.prefix));
   }
 
-  void close() override { sessions_.close(); }
+  Task<void> flush(const Context& /*context*/) override { co_return Result<void>(); }
+  Task<void> close() override {
+    table_.close();
+    co_return Result<void>();
+  }
 
  private:
-  Task<QueryResult> run(const Context& context, const Statement& statement) {
-    const Context timed = context.with_timeout(table::kCallTimeout);
-    GODWIT_CO_TRY(const auto lease, co_await sessions_.take(timed, parameters_));
-    co_return co_await lease.connection->run(timed, statement);
+  Task<Row> find(const Context& context, const std::string& key, Part part) {
+    GODWIT_CO_CHECK(check_key(key));
+    GODWIT_CO_TRY(std::optional<Row> row, co_await table_.find(context, root_ + key, part));
+    if (!row) co_return no_such_object();
+    row->info.key = key;
+    co_return *std::move(row);
   }
 
-  Parameters parameters_;
-  table::Connections<Session> sessions_;
+  Task<GetResult> read(const Context& context, const std::string& key, const GetOptions& options) {
+    GODWIT_CO_TRY(Row row, co_await find(context, key, Part::whole));
+    if (!options.if_match.empty() && options.if_match != row.info.etag)
+      co_return version_mismatch();
+    GODWIT_CO_TRY(const ByteRange range, resolve_range(options, row.info.size));
+    if (range.size < row.body.size()) row.body = row.body.substr(range.offset, range.size);
+    co_return GetResult{std::move(row.info), std::make_unique<MemoryBody>(std::move(row.body))};
+  }
+
+  Task<PutResult> write(const Context& context, const std::string& key, Upload upload,
+                        const PutOptions& options) {
+    GODWIT_CO_CHECK(check_key(key));
+    if (upload.size > kLargestObject) {
+      co_return fail(Error(Code::invalid_argument, "objects in PostgreSQL have at most 16 MiB")
+                         .with_hint("keep large objects in s3:, file: or rocksdb:"));
+    }
+    Row row;
+    GODWIT_CO_TRY(row.body, co_await read_exactly(upload));
+    GODWIT_CO_CHECK(context.check());
+    row.info = {.key = root_ + key,
+                .size = row.body.size(),
+                .etag = to_hex(md5(as_bytes(row.body))),
+                .modified = options.modified.value_or(world_.wall_now()),
+                .metadata = options.metadata};
+    GODWIT_CO_CHECK(check_md5(options.content_etag, row.info.etag));
+    const auto promised = ContentEtag::parse(options.content_etag);
+    // Store the caller's multipart ETag unverified, since recomputing it needs the part sizes.
+    if (promised && promised->parts > 0) row.info.etag = options.content_etag;
+    GODWIT_CO_TRY(const bool is_put, co_await table_.put(context, row, options));
+    if (!is_put) {
+      co_return fail(Code::precondition_failed, options.condition == Condition::absent
+                                                    ? "the object already exists"
+                                                    : "the object has changed or was deleted");
+    }
+    co_return PutResult{std::move(row.info.etag)};
+  }
+
+  World& world_;
+  Table table_;
+  StoreIdentity identity_;
+  std::string root_;
+  Capabilities capabilities_ = table_capabilities();
 };
 
 const std::vector<OptionInfo> kOptions = {
@@ -154,8 +172,8 @@ SchemeInfo postgres_scheme() {
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),
                            .service = service,
                            .location = fmt::format("{}/{}", service, spec.prefix)};
-    return table::make_table_store(world, std::make_unique<PostgresTable>(std::move(parameters)),
-                                   std::move(identity), spec.prefix);
+    return std::make_unique<PostgresStore>(world, std::move(parameters), std::move(identity),
+                                           spec.prefix);
   };
   return {.scheme = "postgres",
           .url = "postgres://USER@HOST:PORT/DATABASE/PREFIX",
@@ -169,4 +187,4 @@ SchemeInfo postgres_scheme() {
           .open = open};
 }
 
-}  // namespace godwit::table::postgres
+}  // namespace godwit::table

@@ -2,9 +2,9 @@
 
 #include "store/registry.h"
 
-namespace godwit::table::postgres {
+namespace godwit::table {
 
 /// The `postgres://USER@HOST:PORT/DATABASE/PREFIX` store, for small objects. See README.md.
 [[nodiscard]] SchemeInfo postgres_scheme();
 
-}  // namespace godwit::table::postgres
+}  // namespace godwit::table

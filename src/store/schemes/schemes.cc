@@ -6,7 +6,6 @@
 #include "store/file/file_store.h"
 #include "store/memory/memory_store.h"
 #include "store/postgres/postgres_store.h"
-#include "store/redis/redis_store.h"
 #include "store/rocksdb/rocks_store.h"
 #include "store/s3/s3_store.h"
 
@@ -26,9 +25,7 @@ constexpr std::array kKinds{
     Kind{"memory", [](http::Transport&, kv::Engine&) { return memory_scheme(); }},
     Kind{"rocksdb",
          [](http::Transport&, kv::Engine& engine) { return rocks::rocksdb_scheme(engine); }},
-    Kind{"postgres",
-         [](http::Transport&, kv::Engine&) { return table::postgres::postgres_scheme(); }},
-    Kind{"redis", [](http::Transport&, kv::Engine&) { return table::redis::redis_scheme(); }}};
+    Kind{"postgres", [](http::Transport&, kv::Engine&) { return table::postgres_scheme(); }}};
 
 }  // namespace
 

@@ -115,4 +115,4 @@ class Conformance : public testing::TestWithParam<Kind> {
                            name_of);                                                             \
   INSTANTIATE_TEST_SUITE_P(Azurite, theme, testing::Values(Kind::azure), name_of);               \
   INSTANTIATE_TEST_SUITE_P(Service, theme, testing::Values(Kind::service), name_of);             \
-  INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres, Kind::redis), name_of)
+  INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres), name_of)

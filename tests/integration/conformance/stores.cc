@@ -14,7 +14,6 @@
 #include "store/memory/memory_store.h"
 #include "store/objects.h"
 #include "store/postgres/postgres_store.h"
-#include "store/redis/redis_store.h"
 #include "store/rocksdb/rocks_store.h"
 #include "store/s3/s3_store.h"
 #include "support/make_bucket.h"
@@ -135,9 +134,7 @@ Result<Opened> open_database(World& world, const char* variable) {
   Opened opened;
   const std::string url = std::string(server) + "/" + std::to_string(world.random()) + "/";
   GODWIT_TRY(const StoreSpec spec, parse_store_url(url, "/"));
-  const SchemeInfo scheme =
-      spec.scheme == "redis" ? table::redis::redis_scheme() : table::postgres::postgres_scheme();
-  GODWIT_TRY(opened.store, scheme.open(world, spec));
+  GODWIT_TRY(opened.store, table::postgres_scheme().open(world, spec));
   return opened;
 }
 
@@ -176,7 +173,6 @@ std::string to_string(Kind kind) {
     case Kind::s3_b: return "s3_b";
     case Kind::s3_signed: return "s3_signed";
     case Kind::postgres: return "postgres";
-    case Kind::redis: return "redis";
     case Kind::azure: return "azure";
     case Kind::service: return "service";
   }
@@ -224,7 +220,6 @@ Task<Opened> open_store(Context context, http::Transport& transport, Kind kind) 
     case Kind::s3_b:
     case Kind::s3_signed: co_return co_await open_s3(context, transport, kind);
     case Kind::postgres: co_return open_database(context.world(), "GODWIT_TEST_POSTGRES");
-    case Kind::redis: co_return open_database(context.world(), "GODWIT_TEST_REDIS");
     case Kind::azure: co_return co_await open_azure(context, transport);
     case Kind::service: co_return co_await open_service(context, transport);
   }

@@ -29,10 +29,8 @@ enum class Kind {
   s3_a,  ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/support/rgw.sh)
   s3_b,
   s3_signed,  ///< s3_a with payload=signed, which sends bodies in individually signed chunks
-  postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS
-              ///< (tests/integration/test_servers.py)
-  redis,
-  azure,  ///< Azurite at GODWIT_TEST_AZURE, holding every key as in a group
+  postgres,   ///< the server at GODWIT_TEST_POSTGRES (tests/integration/test_servers.py)
+  azure,      ///< Azurite at GODWIT_TEST_AZURE, holding every key as in a group
   /// The bucket "conformance" at GODWIT_TEST_ENDPOINT (tests/vendor_conformance.py).
   service
 };

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "store/objects.h"
-#include "store/table/table.h"
+#include "store/postgres/postgres_table.h"
 
 namespace godwit::table {
 namespace {

@@ -7,9 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "store/postgres/postgres_pool.h"
 #include "store/store.h"
 
-/// Shared code for stores on database servers, which keep each object in a single row.
+/// The PostgreSQL store, which keeps each object in one row of a table.
 namespace godwit::table {
 
 /// Maximum object size. A row is always read and written whole.
@@ -35,31 +36,31 @@ struct KeyRange {
   std::size_t limit = 1;
 };
 
-/// The backend interface to a database server. Each call is one atomic statement.
+/// The table `godwit_objects`. Each call is one atomic statement.
 /// Errors are as for `Store`. Calls may run concurrently on the event loop thread.
 class Table {
  public:
-  virtual ~Table() = default;
+  explicit Table(Parameters parameters) : parameters_(std::move(parameters)) {}
 
-  [[nodiscard]] virtual Task<std::optional<Row>> find(const Context& context,
-                                                      const std::string& key, Part part) = 0;
+  [[nodiscard]] Task<std::optional<Row>> find(const Context& context, const std::string& key,
+                                              Part part);
   /// Inserts or replaces the row. Returns false if the condition in `options` is not met.
-  [[nodiscard]] virtual Task<bool> put(const Context& context, const Row& row,
-                                       const PutOptions& options) = 0;
+  [[nodiscard]] Task<bool> put(const Context& context, const Row& row, const PutOptions& options);
   /// Deletes `keys`; an absent key is a success. A non-empty `etag` makes the delete of a single
   /// key conditional: on a mismatch, the row stays and the result is false.
-  [[nodiscard]] virtual Task<bool> remove(const Context& context, std::span<const std::string> keys,
-                                          const std::string& etag) = 0;
+  [[nodiscard]] Task<bool> remove(const Context& context, std::span<const std::string> keys,
+                                  const std::string& etag);
   /// Returns the rows in `range`, in bytewise key order.
-  [[nodiscard]] virtual Task<std::vector<ListEntry>> scan(const Context& context,
-                                                          const KeyRange& range) = 0;
+  [[nodiscard]] Task<std::vector<ListEntry>> scan(const Context& context, const KeyRange& range);
   /// Closes the connections. No call may be in flight or follow.
-  virtual void close() = 0;
-};
+  void close() { sessions_.close(); }
 
-/// Creates a store over the table's keys that start with `root`.
-[[nodiscard]] std::unique_ptr<Store> make_table_store(World& world, std::unique_ptr<Table> table,
-                                                      StoreIdentity identity, std::string root);
+ private:
+  Task<QueryResult> run(const Context& context, const Statement& statement);
+
+  Parameters parameters_;
+  SessionPool sessions_;
+};
 
 /// Creates a listing without any I/O. `table` must outlive the listing.
 [[nodiscard]] std::unique_ptr<Listing> list_table(Table& table, const std::string& root,

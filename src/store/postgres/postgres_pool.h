@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/postgres/postgres_session.h"
 #include "world/admission_queue.h"
 
 namespace godwit::table {
@@ -12,8 +13,7 @@ namespace godwit::table {
 /// A connection pool. Each connection serves one caller at a time, and callers wait when all are in
 /// use. If the server has too many connections, the pool shrinks to the connections that it holds,
 /// and later grows again. Use only on the event loop thread.
-template <class Connection>
-class Connections {
+class SessionPool {
  public:
   static constexpr std::size_t kMaxTableConnections = 16;
   /// Interval at which a pool that has shrunk may try one more connection.
@@ -24,7 +24,7 @@ class Connections {
   /// Exclusive use of one connection. Must not outlive the pool.
   class Lease {
    public:
-    explicit Lease(Connections& pool) : pool_(&pool) {}
+    explicit Lease(SessionPool& pool) : pool_(&pool) {}
     Lease(Lease&& other) noexcept
         : connection(std::move(other.connection)), pool_(std::exchange(other.pool_, nullptr)) {}
     ~Lease() {
@@ -33,18 +33,17 @@ class Connections {
       pool_->slots_.leave();
     }
 
-    std::unique_ptr<Connection> connection;
+    std::unique_ptr<Session> connection;
 
    private:
-    Connections* pool_;
+    SessionPool* pool_;
   };
 
-  /// Waits for a slot, and calls `Connection::open` if no usable connection is idle. `open` must
+  /// Waits for a slot, and calls `Session::open` if no usable connection is idle. `open` must
   /// report "too many connections" as throttled.
-  /// Errors: cancelled, timed_out; any from `Connection::open`, but throttled only if the server
+  /// Errors: cancelled, timed_out; any from `Session::open`, but throttled only if the server
   /// refuses the pool's only connection.
-  template <class Server>
-  [[nodiscard]] Task<Lease> take(const Context& context, const Server& server) {
+  [[nodiscard]] Task<Lease> take(const Context& context, const Parameters& server) {
     while (true) {
       grow(context.world().mono_now());
       GODWIT_CO_CHECK(co_await slots_.enter(context));
@@ -59,8 +58,7 @@ class Connections {
 
  private:
   /// Takes over the caller's slot, and releases the slot on failure.
-  template <class Server>
-  [[nodiscard]] Task<Lease> connect(const Context& context, const Server& server) {
+  [[nodiscard]] Task<Lease> connect(const Context& context, const Parameters& server) {
     Lease lease(*this);
     GODWIT_CO_CHECK(context.check());
     while (!idle_.empty() && !lease.connection) {
@@ -68,7 +66,7 @@ class Connections {
       idle_.pop_back();
     }
     if (lease.connection) co_return lease;
-    auto opened = co_await Connection::open(context, server);
+    auto opened = co_await Session::open(context, server);
     if (!opened && opened.error().code() == Code::throttled) {
       const std::size_t others = slots_.admitted() - 1 + idle_.size();
       slots_.set_limit(std::min(slots_.limit(), others));
@@ -85,7 +83,7 @@ class Connections {
   }
 
   AdmissionQueue slots_{kMaxTableConnections};
-  std::vector<std::unique_ptr<Connection>> idle_;
+  std::vector<std::unique_ptr<Session>> idle_;
   MonoTime next_growth_{};
 };
 
