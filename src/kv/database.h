@@ -132,7 +132,7 @@ struct DatabaseOptions {
   Bytes memory = 64 * kMiB;  ///< approximate limit for write buffers and cache together
 };
 
-/// A factory for databases: RocksDB (rocks_engine.h) or a simulation (sim_engine.h).
+/// A factory for databases: RocksDB (rocks_engine.h) or the tests' simulation.
 class Engine {
  public:
   virtual ~Engine() = default;

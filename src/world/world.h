@@ -28,10 +28,10 @@ class Disk;
 /// The interface to all sources of nondeterminism: time, randomness, threads, disk, environment.
 ///
 /// The engine reaches these only through a World, so the same code runs in production
-/// (`world/real/`) and in a seeded simulation (`world/sim/`). The network has its own interface,
-/// `http::Transport`.
-/// Each World has one executor: the event loop thread, or "engine executor". Code runs there
-/// serially and needs no locks. Only `run_blocking` work runs on other threads.
+/// (`world/real/`) and in a seeded simulation (`tests/support/sim/`). The network has its own
+/// interface, `http::Transport`. Each World has one executor: the event loop thread, or "engine
+/// executor". Code runs there serially and needs no locks. Only `run_blocking` work runs on other
+/// threads.
 class World {
  public:
   virtual ~World() = default;
