@@ -8,7 +8,7 @@ import pytest
 
 from support import postgres
 from support.ceph import Ceph
-from support.daemon import Cli, Daemon, sanitizer_report_in
+from support.daemon import Cli, Daemon, crash_report_in
 from support.etcd import Etcd, EtcdUnavailable
 from support.minio import Minio
 from support.ports import release_ports
@@ -99,7 +99,7 @@ def pytest_runtest_makereport(item):
         item.stash[FAILED] = True
         for daemon in item.stash.get(DAEMONS, []):
             for name, log in daemon.logs().items():
-                excerpt = sanitizer_report_in(log)[:MAX_LOG_CHARACTERS] or log[-MAX_LOG_CHARACTERS:]
+                excerpt = crash_report_in(log)[:MAX_LOG_CHARACTERS] or log[-MAX_LOG_CHARACTERS:]
                 report.sections.append((name, excerpt))
 
 
@@ -160,9 +160,9 @@ def make_daemon(build, tmp_path, request):
         each.kill()
     for each in daemons:
         for name, log in each.logs().items():
-            if sanitizer_report_in(log):
+            if crash_report_in(log):
                 request.node.stash[FAILED] = True
-                pytest.fail(f"sanitizer report in {name}", pytrace=False)
+                pytest.fail(f"sanitizer report or failed assertion in {name}", pytrace=False)
 
 
 @pytest.fixture

@@ -37,7 +37,8 @@ SLOW_PRIMARY_TOLERANCE = 'failover_check_timeout = "10s"\n'
 # Group settings for tests that are not about failover.
 NO_SPURIOUS_FAILOVER = "enable_failover = false\n" + SLOW_PRIMARY_TOLERANCE
 
-_SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+:\d+: runtime error: ")
+_CRASH_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+:\d+: runtime error: "
+                           r"|godwit: \S+:\d+: assertion failed: ")
 _TEMPLATE_FRAME = re.compile(r"^ +#\d+ .*/include/(boost|c\+\+)/.*\n", re.MULTILINE)
 
 
@@ -49,12 +50,13 @@ def is_started(status, body):
     return bool(states) and states <= {"no_primary", "no_quorum"}
 
 
-def sanitizer_report_in(text):
-    """Returns the first sanitizer report and all later text, without the frames of templates.
+def crash_report_in(text):
+    """Returns the first sanitizer report or failed assertion and all later text, without the frames
+    of templates.
 
     Returns an empty string if `text` has no report.
     """
-    start = _SANITIZER_REPORT.search(text)
+    start = _CRASH_REPORT.search(text)
     return _TEMPLATE_FRAME.sub("", text[start.start():]) if start else ""
 
 
@@ -120,7 +122,7 @@ class Cli:
                               check=False, **{**defaults, **options})
         codes = expect if isinstance(expect, tuple) else (expect,)
         summary = f"godwit {arguments} exited with {done.returncode}\n{done.stdout}\n{done.stderr}"
-        if sanitizer_report_in(str(done.stderr)):
+        if crash_report_in(str(done.stderr)):
             raise RuntimeError(summary)  # Not an AssertionError, which eventually() would retry.
         assert expect is None or done.returncode in codes, summary
         return done

@@ -4,7 +4,7 @@ import itertools
 import pathlib
 import zlib
 
-from support.daemon import CONNECTION_ERRORS, Daemon, sanitizer_report_in
+from support.daemon import CONNECTION_ERRORS, Daemon, crash_report_in
 from support.etcd import Etcd
 from support.gateway import KEY, SECRET, client_of
 from support.minio import Minio
@@ -143,4 +143,4 @@ class ShardedGroup(contextlib.ExitStack):
     def check_logs(self):
         for node in self.nodes:
             for path in node.log_paths:
-                assert not sanitizer_report_in(path.read_text(errors="replace")), path
+                assert not crash_report_in(path.read_text(errors="replace")), path
