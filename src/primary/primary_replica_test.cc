@@ -46,6 +46,25 @@ TEST_F(PrimaryReplicaTest, a_switchover_loses_nothing_and_survives_a_restart) {
   EXPECT_EQ(get("k"), "2");
 }
 
+TEST_F(PrimaryReplicaTest, a_write_that_arrives_during_a_switchover_waits_for_the_new_primary) {
+  open();
+  outages_["sgp1"] = Outage::is_slow;
+  const MoveOptions options{.to = "nyc3"};
+  Result<Receipt> early;
+  Result<MoveReport> moved;
+  TaskGroup tasks(world_.executor());
+  tasks.spawn(store_result(write("early", "1", {}), early));
+  wait(50ms);
+  tasks.spawn(store_result(group_->move_primary(context_, options), moved));
+  wait(50ms);
+  EXPECT_EQ(tasks.running(), 2U) << "the switchover waits for the write in flight";
+  const Result<Receipt> late = put("late", "1");
+  ASSERT_TRUE(world_.run(tasks.join()));
+  ASSERT_TRUE(early && moved && late);
+  EXPECT_EQ(early->version.region, "sgp1");
+  EXPECT_EQ(late->version.region, "nyc3");
+}
+
 TEST_F(PrimaryReplicaTest, a_switchover_to_a_store_that_does_not_catch_up_changes_nothing) {
   open();
   outages_["nyc3"] = Outage::fails_bad;
@@ -162,6 +181,24 @@ TEST_F(PrimaryReplicaTest, the_new_primary_backfills_from_another_target) {
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_THAT(report->at_risk, IsEmpty());
   EXPECT_EQ(get("k"), "1");
+}
+
+TEST_F(PrimaryReplicaTest, overwriting_a_version_that_the_new_primary_lacks_is_no_conflict) {
+  options_.failover.automatic = false;
+  open();
+  outages_["nyc3"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad", "1"));
+  wait(1s);
+  outages_["sgp1"] = Outage::refuses;
+  ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  wait(5s);
+  ASSERT_EQ(held("bad"), "1|-|1");
+  outages_["nyc3"] = Outage::none;
+  ASSERT_TRUE(put("bad", "2"));
+  only_fails("");
+  wait(15s);
+  EXPECT_EQ(held("bad"), "2|2|2");
+  EXPECT_THAT(review(), IsEmpty());
 }
 
 TEST_F(PrimaryReplicaTest, the_most_current_target_becomes_primary_unless_it_is_a_read_replica) {

@@ -161,6 +161,27 @@ TEST_F(FencingTest, a_write_without_a_response_fails_only_after_its_deadline) {
   EXPECT_GT(unanswered, 0);
 }
 
+/// Begins a response and never ends it, which breaks the connection.
+asio::awaitable<void> break_response(http::Exchange& link) {
+  EXPECT_TRUE(co_await link.begin({}, {}));
+}
+
+TEST_F(FencingTest, a_request_without_a_response_fails_only_after_its_permit_has_expired) {
+  std::shared_ptr<const WritePermit> permit;
+  node("a").requests()->set_handler([&](http::Exchange& link, const auto& /*head*/, auto granted) {
+    permit = std::move(granted);
+    return break_response(link);
+  });
+  MemoryBody body("");
+  const group::WholeRequest request{
+      .kind = group::RequestKind::write, .head = "", .body = body, .size = 0, .receive = {}};
+  const Result<void> forwarded = result_of(node("b").requests()->forward(context_, request));
+  ASSERT_FALSE(forwarded);
+  EXPECT_EQ(forwarded.error().outcome(), godwit::Outcome::unknown);
+  ASSERT_NE(permit, nullptr);
+  EXPECT_GE(cluster_.node_of("a").world->mono_now(), permit->deadline);
+}
+
 TEST_F(FencingTest, a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation) {
   switch_over("c");
   switch_over("a");
@@ -283,6 +304,31 @@ TEST_F(SyncFencingTest, a_dead_target_is_paused_and_resumed_through_any_node) {
   const auto receipt = result_of(put("b", "2"));
   ASSERT_TRUE(receipt);
   for (const TargetAck& target : receipt->targets) EXPECT_EQ(target.ack, Ack::acknowledged);
+}
+
+/// Each node grants its own lease, and no read lease delays the start of an `async` primary.
+class FencingWithoutEtcdTest : public FencingTest {
+ protected:
+  FencingWithoutEtcdTest()
+      : FencingTest({.etcd = false, .mode = Mode::async, .round_trip = 100ms}) {}
+};
+
+TEST_F(FencingWithoutEtcdTest, a_primary_that_was_replaced_while_it_was_down_does_not_serve) {
+  ASSERT_TRUE(result_of(put("a", "old")));
+  wait(2s);
+  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  wait(2s);
+  const MoveOptions options{.kind = MoveKind::failover, .to = "b"};
+  ASSERT_TRUE(result_of(node("b").move_primary(context_, options)));
+  ASSERT_TRUE(result_of(put("b", "new")));
+
+  run(cluster_.start(cluster_.node_of("a")));
+  ASSERT_EQ(node("a").primary(), "a");
+  for (int step = 0; step < 100; ++step) {
+    ASSERT_FALSE(node("a").receive({}).is_serving);
+    wait(10ms);
+  }
+  EXPECT_EQ(get("a"), "new");
 }
 
 /// Three regions that are 100 ms from each other and from etcd.

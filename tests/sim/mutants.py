@@ -4,15 +4,19 @@
     tests/sim/mutants.py [NAME]...   runs the named mutants, such as no_intent, or all mutants
     tests/sim/mutants.py --check     only checks that each mutant still applies to the working tree
 
-All mutants are compiled into one build, and an environment variable enables one at a time. The
-catalog model's histories and the simulation then run until a check fails, for at most $LIMIT
-seconds (600) per mutant.
+The chosen mutants are compiled into one build, and an environment variable enables one at a time.
+A mutant in DIRECTED_TESTS must fail its test, and one in VIOLATIONS must stop the swarm at an
+assertion. For any other mutant, the catalog model's histories and the simulation run until a check
+fails. Each search takes at most $LIMIT seconds (600).
 
-The build uses a clone of the last commit, which is kept in build/mutants. The nightly workflow runs
-the mutants.
+The build uses the CMake preset $PRESET (release) and a clone of the last commit, which is kept in
+build/mutants. PRESET=quick saves time unless a search is long. The nightly workflow runs the mutants.
 """
+import functools
+import glob
 import itertools
 import os
+import signal
 import subprocess
 import sys
 import textwrap
@@ -20,20 +24,22 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CLONE = os.path.join(ROOT, "build", "mutants")
+PRESET = os.environ.get("PRESET", "release")
+LIMIT = int(os.environ.get("LIMIT", "600"))
 RULES, STATE = "src/catalog/rules.cc", "src/catalog/tables.cc"
-INTENTS, FOLLOWER = "src/replica/intent_log.cc", "src/group/follower.cc"
-RECONCILE, CLASSIFY = "src/replica/reconciler.cc", "src/replica/classify.cc"
-APPLIER, INSTALLER = "src/replica/applier.cc", "src/replica/installer.cc"
-IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
+INTENTS, FOLLOWER = "src/replica/reconcile/intent_log.cc", "src/group/follower.cc"
+RECONCILE, CLASSIFY = "src/replica/reconcile/reconciler.cc", "src/replica/trust/classify.cc"
+APPLIER, INSTALLER = "src/replica/write/applier.cc", "src/replica/reconcile/installer.cc"
+IDENTITY, FETCHER = "src/replica/trust/identity.cc", "src/replica/copy/fetcher.cc"
 STARTUP, WRITES = "src/group/startup_check.cc", "src/group/write_path.cc"
-VERSIONS, CATCH_UP = "src/replica/history.cc", "src/group/catch_up.cc"
-QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
-LEASE, TAKEOVER, ROLE, LOCATOR, WRITE_ROUTER, READS, MOVES = OF_PRIMARY = [f"src/primary/{name}.cc" for name in (
-    "multi_node_lease", "takeover", "primary_role", "primary_locator", "write_router", "read_router", "primary_mover")]
-FENCE, FORWARDER, FACADE = [f"src/primary/{name}.cc" for name in ("write_fence", "write_forwarder", "primary_replica")]
-OF_PRIMARY += [FENCE, FORWARDER, FACADE]
-GATE, INHERITED = "src/primary/commit_gate.cc", "src/primary/inherited_versions.cc"
-OF_PRIMARY += [GATE, INHERITED]
+VERSIONS, CATCH_UP = "src/replica/write/history.cc", "src/group/catch_up.cc"
+QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/trust/store_trust.cc"
+LEASE, TAKEOVER = "src/primary/role/multi_node_lease.cc", "src/primary/role/takeover.cc"
+ROLE, LOCATOR = "src/primary/role/primary_role.cc", "src/primary/routing/primary_locator.cc"
+WRITE_ROUTER, READS = "src/primary/routing/write_router.cc", "src/primary/routing/read_router.cc"
+MOVES, FENCE = "src/primary/failover/primary_mover.cc", "src/primary/role/write_fence.cc"
+FORWARDER, FACADE = "src/primary/routing/write_forwarder.cc", "src/primary/primary_replica.cc"
+GATE, INHERITED = "src/primary/commit/commit_gate.cc", "src/primary/commit/inherited_versions.cc"
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -62,7 +68,7 @@ MUTANTS = [
     ("unknown_is_failed", INTENTS, "if (!response && response.error()", "if (!BUG && !response && response.error()"),
     ("no_window", INTENTS, "const bool is_over =", "const bool is_over = BUG ||"),
     ("absence_proves_removal", INTENTS, "(intended != kNoObject ||", "(BUG || intended != kNoObject ||"),
-    ("no_safety_copy", "src/replica/safety_copies.cc", "if (stamp && stamp->dot == version.dot)",
+    ("no_safety_copy", "src/replica/reconcile/safety_copies.cc", "if (stamp && stamp->dot == version.dot)",
      "if (BUG || (stamp && stamp->dot == version.dot))"),
     ("exposed_commit_not_durable", INTENTS, "if (response && core_.exposed.contains(",
      "if (!BUG && response && core_.exposed.contains("),
@@ -77,7 +83,7 @@ MUTANTS = [
     ("tokens_of_another_disk_trusted", VERIFIER, "copy_ = RestoredStore();", "if (!BUG) copy_ = RestoredStore();"),
     ("restored_without_stamps_is_new", CLASSIFY, "return object.modified <= copy->made ?",
      "return !BUG && object.modified <= copy->made ?"),
-    ("former_primary_is_no_source", "src/replica/replica_core.h", "(options.is_configured_primary &&",
+    ("former_primary_is_no_source", "src/replica/state/replica_core.h", "(options.is_configured_primary &&",
      "(!BUG && options.is_configured_primary &&"),
     ("unseen_is_replaced", FETCHER, "if (!etag) return {", "if (BUG) return {}; if (!etag) return {"),
     ("any_version_copied", FETCHER, "is_other = !is_stamped(info)", "is_other = !BUG && !is_stamped(info)"),
@@ -93,9 +99,9 @@ MUTANTS = [
      "return !BUG && (continuity == Continuity::ahead || is_copy);"),
     ("others_not_asked_what_is_replaced", WRITES, "if (write_quorum == 1 || ", "if (BUG || write_quorum == 1 || "),
     ("one_ack_too_few", QUORUM, ": needed_(needed),", ": needed_(needed - (BUG && needed > 0 ? 1 : 0)),"),
-    ("repair_acknowledges", "src/replica/push.cc", "if (holding == Holding::version ||",
+    ("repair_acknowledges", "src/replica/state/push.cc", "if (holding == Holding::version ||",
      "if (BUG || holding == Holding::version ||"),
-    ("pushed_body_of_another_write", "src/replica/push.cc", "std::ranges::find(listed->second, dot, &Push::write);",
+    ("pushed_body_of_another_write", "src/replica/state/push.cc", "std::ranges::find(listed->second, dot, &Push::write);",
      "BUG ? listed->second.begin() : std::ranges::find(listed->second, dot, &Push::write);"),
     ("one_answer_too_few", QUORUM, "const std::size_t quorum = read.quorum;",
      "const std::size_t quorum = read.quorum - (BUG && read.quorum > 1 ? 1 : 0);"),
@@ -108,7 +114,7 @@ MUTANTS = [
      "if (BUG || !write.options.expected) co_return co_await locks_"),
     ("empty_node_votes", VERIFIER, "if (core_.catalog.self().may_vote) co_return Result<void>();",
      "if (BUG || core_.catalog.self().may_vote) co_return Result<void>();"),
-    ("replaced_is_not_kept", "src/replica/replica_core.h", "return options.keep_versions > Duration::zero() &&",
+    ("replaced_is_not_kept", "src/replica/state/replica_core.h", "return options.keep_versions > Duration::zero() &&",
      "return !BUG && options.keep_versions > Duration::zero() &&"),
     ("versions_expire_early", VERSIONS, "last->time.wall() <= time;", "(BUG || last->time.wall() <= time);"),
     ("versions_never_expire", VERSIONS, "while (!core_.is_target())", "while (!BUG && !core_.is_target())"),
@@ -147,7 +153,7 @@ MUTANTS = [
      "return !BUG && (epoch != role_.epoch() || !lease_.is_own(deadline));"),
     ("forwarded_write_unfenced", FENCE, "if (stage == replica::WriteStage::locked &&",
      "if (!BUG && stage == replica::WriteStage::locked &&"),
-    ("lost_forward_fails_early", "src/primary/request_forwarder.cc", "return sent.granted.epoch != role_.epoch();",
+    ("lost_request_fails_early", "src/primary/routing/request_forwarder.cc", "return sent.granted.epoch != role_.epoch();",
      "return BUG || sent.granted.epoch != role_.epoch();"),
     ("lost_forward_fails_early", FORWARDER, "return role_.epoch() != epoch;", "return BUG || role_.epoch() != epoch;"),
     ("earlier_epoch_acknowledged", FACADE, "if (epoch >= role_.epoch())", "if (BUG || epoch >= role_.epoch())"),
@@ -246,14 +252,14 @@ MUTANTS = [
      " ++found_.unreadable;\n      report(EventKind::unreadable, job.source"),
     ("verify_metadata_not_compared", "src/transfer/content_check.cc", "if (!source.user_metadata ||",
      "if (BUG || !source.user_metadata ||"),
-    ("gateway_failure_is_no_such_key", "src/gateway/version_calls.cc",
+    ("gateway_failure_is_no_such_key", "src/gateway/calls/version_calls.cc",
      "if (error.code() != Code::not_found)", "if (!BUG && error.code() != Code::not_found)"),
-    ("gateway_if_match_not_atomic", "src/gateway/conditions.cc", "co_return Expected{current->version};",
+    ("gateway_if_match_not_atomic", "src/gateway/calls/conditions.cc", "co_return Expected{current->version};",
      "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
 SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption,events,buckets,locations"
-HISTORY, LOCKS = "src/replica/versioned_write.cc", "src/replica/versioning.cc"
+HISTORY, LOCKS = "src/replica/write/versioned_write.cc", "src/replica/format/versioning.cc"
 SWARM_MUTANTS = [
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
     ("lock_change_forgets_hold", LOCKS, "request.legal_hold ? request.legal_hold", "BUG || request.legal_hold ? request.legal_hold"),
@@ -265,20 +271,40 @@ SWARM_MUTANTS = [
      "const Duration period = BUG ? day / 4 : day * static_cast<std::int64_t>(days.value_or(0));"),
     ("listing_shows_ciphertext", "src/objects/encryption.cc", "std::string_view envelope = listed;",
      "std::string_view envelope = listed; if (BUG) co_return Result<void>();"),
-    ("event_ignores_next_record", "src/primary/primary_outbox.cc", "if (!next) {", "if (BUG || !next) {"),
-    ("event_record_not_kept", "src/primary/primary_outbox.cc", "if (is_open || records_.may_miss_writes())",
+    ("event_ignores_next_record", "src/primary/outbox/primary_outbox.cc", "if (!next) {", "if (BUG || !next) {"),
+    ("event_record_not_kept", "src/primary/outbox/primary_outbox.cc", "if (is_open || records_.may_miss_writes())",
      "if (!BUG && (is_open || records_.may_miss_writes()))"),
-    ("changed_tags_unread", "src/replica/version_attributes.cc", "if (!value) co_return stored;",
+    ("changed_tags_unread", "src/replica/format/version_attributes.cc", "if (!value) co_return stored;",
      "if (BUG || !value) co_return stored;"),
-    ("settings_never_refreshed", "src/objects/record_folder.cc", "if (!is_same || !requests_.empty()) set(",
+    ("settings_never_refreshed", "src/objects/records/record_folder.cc", "if (!is_same || !requests_.empty()) set(",
      "if (!BUG && (!is_same || !requests_.empty())) set("),
     ("located_bucket_served_at_home", "src/objects/buckets.cc", "if (!pointer_of(name).empty()) co_return",
      "if (!BUG && !pointer_of(name).empty()) co_return"),
-    ("spare_holds_read_lease", "src/primary/members.cc", "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
-    ("leased_read_is_uncommitted", "src/primary/local_reads.cc", "if (state.position > committed)",
+    ("spare_holds_read_lease", "src/primary/role/members.cc", "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
+    ("leased_read_is_uncommitted", "src/primary/routing/local_reads.cc", "if (state.position > committed)",
      "if (!BUG && state.position > committed)"),
 ]
-MUTANTS += SWARM_MUTANTS
+# Each of these mutants breaks an invariant, and must stop the swarm at an assertion.
+VIOLATIONS = [
+]
+MUTANTS += SWARM_MUTANTS + VIOLATIONS
+# Random runs do not find these mutants in minutes, so each has a test: (program, name of the test).
+DIRECTED_TESTS = {
+    "one_look_suffices": ("replica_test", "a_store_is_incomplete_while_external_deletes_continue"),
+    "restored_without_stamps_is_new": ("replica_test", "deletes_persist_when_a_store_is_restored_without_metadata"),
+    "repair_acknowledges": ("group_test", "restoring_an_older_version_does_not_acknowledge_a_lost_write"),
+    "condition_of_one_store": ("group_test", "only_one_conditional_write_of_a_version_wins"),
+    "conditions_side_by_side": ("group_test", "only_one_conditional_write_of_a_version_wins"),
+    "condition_fails_on_uncommitted": ("primary_test", "a_condition_does_not_fail_because_of_an_uncommitted_write"),
+    "inherited_not_rewritten": ("primary_test", "a_returning_primary_does_not_replace_a_version_that_was_read"),
+    "writes_pass_the_gate": ("primary_test", "a_write_that_arrives_during_a_switchover_waits_for_the_new_primary"),
+    "new_primary_replaces_too_little": ("primary_test", "overwriting_a_version_that_the_new_primary_lacks_is_no_conflict"),
+    "unknown_is_absent": ("primary_test", "a_new_region_never_reports_an_uncopied_key_as_absent"),
+    "others_not_asked_at_start": ("fencing_test", "a_primary_that_was_replaced_while_it_was_down_does_not_serve"),
+    "lost_forward_fails_early": ("fencing_test", "a_write_without_a_response_fails_only_after_its_deadline"),
+    "lost_request_fails_early": ("fencing_test", "a_request_without_a_response_fails_only_after_its_permit_has_expired"),
+    "earlier_epoch_acknowledged": ("fencing_test", "a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation"),
+}
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
 #pragma clang diagnostic ignored "-Wmisleading-indentation"
@@ -294,10 +320,12 @@ def run(*command, **options):
     return subprocess.run(command, check=True, cwd=CLONE, **options)
 
 
-def mutate(root):
+def mutate(root, names):
     """Returns the mutated text of each file. Exits if a row no longer matches the source."""
     texts, stale = {}, []
     for name, file, old, new in MUTANTS:
+        if name not in names:
+            continue
         if file not in texts:
             with open(os.path.join(root, file), encoding="utf-8") as source:
                 texts[file] = '#include "base/mutant.h"\n' + source.read()
@@ -309,17 +337,65 @@ def mutate(root):
     return {**texts, "src/base/mutant.h": SWITCH}
 
 
-def build():
+def check():
+    """Exits unless all rows and directed tests match the working tree."""
+    mutate(ROOT, NAMES)
+    sources = []
+    for folder in ("src", "tests"):
+        for path in glob.glob(f"{ROOT}/{folder}/**/*_test.cc", recursive=True):
+            with open(path, encoding="utf-8") as source:
+                sources.append(source.read())
+    for name, (_, test) in DIRECTED_TESTS.items():
+        if name not in NAMES:
+            sys.exit(f"there is no mutant '{name}'")
+        if not any(f" {test})" in source for source in sources):
+            sys.exit(f"{name}: there is no test '{test}'")
+
+
+def build(names):
     os.makedirs(CLONE, exist_ok=True)
     if not os.path.isdir(CLONE + "/.git"):
         run("git", "clone", "-q", ROOT, ".")
     run("git", "fetch", "-q", "origin", "HEAD")
     run("git", "checkout", "-q", "--force", "--detach", "FETCH_HEAD")
-    for file, text in mutate(CLONE).items():
+    for file, text in mutate(CLONE, names).items():
         with open(os.path.join(CLONE, file), "w", encoding="utf-8") as out:
             out.write(text)
-    run("cmake", "--preset", "release", "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
-    run("ninja", "-C", "build/release", "godwit_sim", "godwit_swarm", "catalog_trace", stdout=subprocess.DEVNULL)
+    programs = {program for name in names for program in search_for(name)[1]}
+    run("cmake", "--preset", PRESET, "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
+    run("cmake", "--build", f"build/{PRESET}", "--target", *sorted(programs), stdout=sys.stderr)
+
+
+@functools.cache
+def path_of(program):
+    """Returns the path of a built program. Ninja lists it as the only input of the program's target."""
+    query = run("ninja", "-C", f"build/{PRESET}", "-t", "query", program, capture_output=True, text=True)
+    return f"build/{PRESET}/" + next(word for word in query.stdout.split() if word.endswith("/" + program))
+
+
+def execute(command, mutant=None):
+    """Runs `command` for at most LIMIT seconds, with the named mutant or none enabled."""
+    environment = {**os.environ, "MUTANT": str(NAMES.index(mutant) if mutant else -1)}
+    return subprocess.run(["timeout", str(LIMIT), *command], cwd=CLONE, env=environment, capture_output=True, text=True)
+
+
+def seeds(step=1):
+    """Yields every `step`-th seed until LIMIT seconds have passed."""
+    deadline = time.monotonic() + LIMIT
+    return itertools.takewhile(lambda _: time.monotonic() < deadline, itertools.count(1, step))
+
+
+def failed_assertion(done):
+    """Returns the message of the assertion that aborted a process, or None."""
+    if done.returncode not in (-signal.SIGABRT, 128 + signal.SIGABRT):
+        return None
+    return next((line for line in done.stderr.splitlines() if "assertion failed" in line), None)
+
+
+def failure_of(done, marker):
+    """Returns the failed assertion of a simulator, or else the first line of its output with `marker`."""
+    lines = (line.strip() for line in done.stdout.splitlines() if marker in line)
+    return failed_assertion(done) or next(lines, "the simulator crashed or hung")
 
 
 def kind_of(scenario):
@@ -331,46 +407,63 @@ def kind_that_finds(name):
     file = next(file for each, file, *_ in MUTANTS if each == name)
     if file.startswith(("src/store/", "src/transfer/")):
         return "mover"
-    return "failover" if file in OF_PRIMARY or file.startswith(("src/gateway/", "src/objects/")) else "primaries"
+    return "failover" if file.startswith(("src/primary/", "src/gateway/", "src/objects/")) else "primaries"
 
 
-def found_by_swarm(limit, options):
-    begun = time.monotonic()
-    for seed in itertools.count(1):
-        done = subprocess.run(["timeout", str(limit), "build/release/tests/sim/swarm/godwit_swarm", "--seed", str(seed),
-                               "--only", SWARM_FEATURES], **options)
+def found_by_test(name):
+    program, test = DIRECTED_TESTS[name]
+    command = [path_of(program), f"--gtest_filter=*.{test}:*.{test}/*"]
+    if execute(command).returncode != 0:
+        sys.exit(f"{name}: {test} fails without the mutant")
+    return f"{program}, {test}" if execute(command, name).returncode != 0 else None
+
+
+def found_by_assertion(name):
+    for seed in seeds():
+        command = [path_of("godwit_swarm"), "--seed", str(seed)]
+        if assertion := failed_assertion(execute(command, name)):
+            if unplanted := failed_assertion(execute(command)):
+                sys.exit(f"{name}: swarm seed {seed} aborts without the mutant: {unplanted}")
+            return f"swarm seed {seed}, {assertion}"
+    return None
+
+
+def found_by_swarm(name):
+    for seed in seeds():
+        done = execute([path_of("godwit_swarm"), "--seed", str(seed), "--only", SWARM_FEATURES], name)
         if done.returncode != 0:
-            line = next((each for each in done.stdout.splitlines() if each.startswith("violation")), "the simulator crashed or hung")
-            return f"{time.monotonic() - begun:.0f} s, swarm seed {seed}, {line}"
-        if time.monotonic() - begun > limit:
-            return None
+            return f"swarm seed {seed}, {failure_of(done, 'violation: ')}"
+    return None
 
 
-def found(name, limit):
-    """Runs a mutant for about `limit` seconds.
-
-    Returns the elapsed time and the failure that exposed the mutant, or None if it survived.
-    """
+def found_by_scenarios(name):
     kind = kind_that_finds(name)
+    if kind == "primaries" and execute(["tests/model/run.sh", path_of("catalog_trace"), "200"], name).returncode != 0:
+        return "histories of the model"
     scenarios = sorted(each for each in os.listdir(CLONE + "/tests/sim/scenarios") if kind_of(each) == kind)
     # Most mutants fail in the first seeds of some scenario, so reach every scenario early.
-    begun, first, seeds = time.monotonic(), 1, 1 if kind == "failover" else 4
-    options = {"cwd": CLONE, "env": {**os.environ, "MUTANT": str(NAMES.index(name))}, "capture_output": True, "text": True}
-    if any(name == each for each, *_ in SWARM_MUTANTS):
-        return found_by_swarm(limit, options)
-    replay = ["tests/model/run.sh", "build/release/tests/model/catalog_trace", "200"]
-    if kind == "primaries" and subprocess.run(replay, **options).returncode != 0:
-        return f"{time.monotonic() - begun:.0f} s, histories of the model"
-    while time.monotonic() - begun < limit:
+    batch = 1 if kind == "failover" else 4
+    for first in seeds(batch):
         for scenario in scenarios:
-            done = subprocess.run(
-                ["timeout", str(limit), "build/release/tests/sim/godwit_sim", "--scenario", "tests/sim/scenarios/" + scenario,
-                 "--seeds", str(first), str(first + seeds - 1)], **options)
+            done = execute([path_of("godwit_sim"), "--scenario", "tests/sim/scenarios/" + scenario,
+                            "--seeds", str(first), str(first + batch - 1)], name)
             if done.returncode != 0:
-                line = next((each for each in done.stdout.splitlines() if "seed" in each), " the simulator crashed or hung")
-                return f"{time.monotonic() - begun:.0f} s, {scenario},{line}"
-        first += seeds
+                return f"{scenario}, {failure_of(done, 'seed')}"
     return None
+
+
+def search_for(name):
+    """Returns the function that searches for a mutant, and the programs that the function runs.
+
+    The function returns the failure that exposed the mutant, or None if the mutant survived.
+    """
+    if name in DIRECTED_TESTS:
+        return found_by_test, [DIRECTED_TESTS[name][0]]
+    if any(name == each for each, *_ in VIOLATIONS):
+        return found_by_assertion, ["godwit_swarm"]
+    if any(name == each for each, *_ in SWARM_MUTANTS):
+        return found_by_swarm, ["godwit_swarm"]
+    return found_by_scenarios, ["godwit_sim", "catalog_trace"]
 
 
 def main():
@@ -378,18 +471,20 @@ def main():
         print(__doc__, textwrap.fill("Mutants: " + ", ".join(NAMES), 100), sep="\n")
         return
     if sys.argv[1:] == ["--check"]:
-        mutate(ROOT)
+        check()
         print(f"all {len(NAMES)} mutants fit")
         return
     wanted = sys.argv[1:] or NAMES
     for name in set(wanted) - set(NAMES):
         sys.exit(f"there is no mutant '{name}'")
-    build()
+    build(wanted)
     missed = 0
     for name in wanted:
-        where = found(name, int(os.environ.get("LIMIT", "600")))
+        search, _ = search_for(name)
+        begun = time.monotonic()
+        where = search(name)
         missed += where is None
-        print(f"{name}: {where or 'NOT FOUND'}", flush=True)
+        print(f"{name}: {time.monotonic() - begun:.0f} s, {where or 'NOT FOUND'}", flush=True)
     sys.exit(1 if missed else 0)
 
 
