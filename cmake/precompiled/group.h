@@ -10,7 +10,7 @@ inline void use_group() {
   use_tasks<PutResult, GetResult, ObjectInfo, PartInfo, std::vector<ListEntry>, Receipt, Head,
             catalog::FeedPage, group::ReadResult>();
   use_values(ListEntry{}, ObjectInfo{}, catalog::FeedEntry{}, Receipt{}, Head{}, ObjectVersion{},
-             ReplicaTarget{});
+             StoreConfig{});
 }
 
 }  // namespace godwit::precompiled

@@ -23,12 +23,30 @@ namespace godwit {
 /// The `max_staleness` with which a target also serves reads while it is cut off.
 inline constexpr Duration kUnboundedStaleness = Duration::max();
 
-/// The initial primary of a primary-replica group, or one of the writable stores of a multi-primary
-/// or leaderless group.
+/// One store of a group. The settings from `priority` to `bandwidth` apply while the store is a
+/// target, which the configured primary also is after a switchover or failover. In a group without
+/// a primary, those settings must keep their defaults.
 struct StoreConfig {
-  std::string name = "primary";  ///< unique among the group's stores
-  std::string url;               ///< s3://, file://, rocksdb://, memory:, or a path
-  std::string region;            ///< 1 to 64 characters from a-z, 0-9, '-', '_' and '.'
+  std::string name;    ///< unique within the group; cannot be changed later
+  std::string url;     ///< s3://, file://, rocksdb://, memory:, or a path
+  std::string region;  ///< 1 to 64 characters from a-z, 0-9, '-', '_' and '.'
+
+  int priority = 1;              ///< failover order: the lowest value is preferred
+  bool is_read_replica = false;  ///< never promoted; excluded from `min_sync_replicas`
+  /// Maximum wait for this target's acknowledgement while the target receives no data.
+  Duration sync_timeout = std::chrono::seconds(30);
+  /// After this many failed attempts a write becomes a dead letter (godwit/review.h) and is retried
+  /// after `max_retry_delay`, which doubles up to a day. Attempts in an outage do not count.
+  std::uint32_t max_retry_attempts = 8;
+  Duration retry_delay = std::chrono::seconds(1);  ///< doubles with each attempt
+  Duration max_retry_delay = std::chrono::seconds(60);
+  /// Maximum number of concurrent copies from each other store, 1 to 768. Below this limit, the
+  /// number adapts to the link and the stores.
+  std::size_t workers = 768;
+  /// Maximum bytes per second that are copied to this target: "10MiB", "off", or a timetable in UTC
+  /// such as "08:00,1MiB 19:00,off".
+  std::string bandwidth = "off";
+
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< an application-defined store; replaces `url`
   /// For a store that another node serves: the URL of that node's peer endpoint (its
@@ -37,6 +55,9 @@ struct StoreConfig {
   /// The libpq URL of a PostgreSQL database for the store's catalog. Empty: RocksDB in `data_dir`.
   std::string catalog = {};
 };
+
+/// A target: a store that receives every write made to the primary.
+using ReplicaTarget = StoreConfig;
 
 /// Settings for node-to-node replication, in a group whose stores are served by several nodes.
 struct NodeLink {
@@ -63,45 +84,16 @@ struct EtcdConfig {
   std::string key_file = {};          ///< PEM; empty: the key is in `certificate_file`
 };
 
-/// A target: a store that receives every write made to the primary.
-struct ReplicaTarget {
-  std::string name;              ///< unique within the group; cannot be changed later
-  std::string url;               ///< see `StoreConfig::url`
-  std::string region;            ///< see `StoreConfig::region`
-  int priority = 1;              ///< failover order: the lowest value is preferred
-  bool is_read_replica = false;  ///< never promoted; excluded from `min_sync_replicas`
-  /// Maximum wait for this target's acknowledgement while the target receives no data.
-  Duration sync_timeout = std::chrono::seconds(30);
-  /// After this many failed attempts a write becomes a dead letter (godwit/review.h) and is retried
-  /// after `max_retry_delay`, which doubles up to a day. Attempts in an outage do not count.
-  std::uint32_t max_retry_attempts = 8;
-  Duration retry_delay = std::chrono::seconds(1);  ///< doubles with each attempt
-  Duration max_retry_delay = std::chrono::seconds(60);
-  /// Maximum number of concurrent copies from each other store, 1 to 768. Below this limit, the
-  /// number adapts to the link and the stores.
-  std::size_t workers = 768;
-  StoreSecrets secrets;
-  std::shared_ptr<ItemStore> store;  ///< see `StoreConfig::store`
-  std::string node = {};             ///< see `StoreConfig::node`
-  /// Maximum bytes per second that are copied to this target: "10MiB", "off", or a timetable in UTC
-  /// such as "08:00,1MiB 19:00,off".
-  std::string bandwidth = "off";
-  std::string catalog = {};  ///< see `StoreConfig::catalog`
-};
-
-/// The configuration of one group, passed to `ReplicatedStore::open`.
-struct ReplicationConfig {
+/// All settings of a group except its stores. See `ReplicationConfig`.
+struct GroupSettings {
   std::string name;  ///< the group name; same syntax as a region name
   /// Local directory for the catalogs (each store's key index) and the name of the current primary.
   /// Created if missing. Only one open ReplicatedStore can use the directory at a time.
   std::string data_dir;
   std::string region;  ///< this process's region, for ReadPreference::nearest; optional
   Topology topology = Topology::primary_replica;
-  StoreConfig primary;                 ///< primary_replica only
-  std::vector<ReplicaTarget> targets;  ///< primary_replica only
-  std::vector<StoreConfig> replicas;   ///< multi_primary and leaderless: all stores
-  NodeLink nodes;                      ///< only if several nodes serve the stores
-  EtcdConfig etcd = {};                ///< only for primary_replica with several nodes
+  NodeLink nodes;        ///< only if several nodes serve the stores
+  EtcdConfig etcd = {};  ///< only for primary_replica with several nodes
   /// The witness, which replaces `etcd`: a bucket at another location than the nodes, with
   /// conditional writes. Only `url` and `secrets` apply. An empty `url` means no witness.
   StoreConfig coordinator = {};
@@ -157,9 +149,16 @@ struct ReplicationConfig {
   std::string ca_file;                    ///< PEM file with additional CAs for HTTPS
   std::shared_ptr<EventLoop> event_loop;  ///< null: ReplicatedStore starts its own loop thread
   std::shared_ptr<LogSink> log;           ///< null: log lines are discarded
+};
 
-  /// Returns the name, region and node of each store that another node serves.
-  [[nodiscard]] std::vector<StoreConfig> remote_stores() const;
+/// The configuration of one group, passed to `ReplicatedStore::open`.
+struct ReplicationConfig : GroupSettings {
+  /// The initial primary; primary_replica only. Cannot be a read replica. An empty name stands for
+  /// "primary".
+  StoreConfig primary;
+  std::vector<ReplicaTarget> targets;  ///< primary_replica only
+  std::vector<StoreConfig> replicas;   ///< multi_primary and leaderless: all stores
+
   /// Checks that the configuration is valid. Performs no I/O.
   /// Errors: invalid_argument, which names the field and suggests the closest valid spelling.
   [[nodiscard]] Result<void> validate() const;

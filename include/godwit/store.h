@@ -20,7 +20,7 @@ namespace godwit {
 using StoreSecrets = std::map<std::string, std::string>;
 
 /// An application-defined store that maps IDs to byte strings. Assign an implementation to
-/// `StoreConfig::store` or `ReplicaTarget::store` to use it like any other store.
+/// `StoreConfig::store` to use it like any other store.
 ///
 /// godwit keeps its own data (versions, metadata, the store's identity) in additional items under
 /// ".godwit/". Every read and listing loads whole items, so the interface suits many small items

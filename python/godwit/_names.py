@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING
 from ._engine import state_dir
 
 if TYPE_CHECKING:
-    from ._native import PrimarySpec
+    from ._native import StoreSpec
 
 _MARKER = ".godwit/group"  # an object in each store that names the store's group
 _URLS = "urls.json"  # in the data directory: the store URLs at the last open
 
 
-def url_of(store: PrimarySpec) -> str:
+def url_of(store: StoreSpec) -> str:
     return store.get("url") or store["store"].url
 
 

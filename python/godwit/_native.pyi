@@ -79,20 +79,20 @@ class RestoreReport(TypedDict):
     steps: list[RestoreStep]
     next: str
 
-class PrimarySpec(TypedDict, total=False):
+class StoreSpec(TypedDict, total=False):
     name: str
     url: str  # the store's URL, or "" if `store` is given
     store: OwnStore
     region: str
     secrets: dict[str, str]  # keys: access_key, secret_key, session_token
-
-class TargetSpec(PrimarySpec, total=False):
+    # The remaining fields apply while the store is a target.
     priority: int
     is_read_replica: bool
     sync_timeout: float
     max_retry_attempts: int
     retry_delay: float
     workers: int
+    bandwidth: str
 
 class GroupSpec(TypedDict, total=False):
     """A group's configuration. Absent fields take the defaults of the C++ ReplicationConfig."""
@@ -101,9 +101,9 @@ class GroupSpec(TypedDict, total=False):
     data_dir: str
     region: str
     topology: str
-    primary: PrimarySpec
-    targets: list[TargetSpec]
-    replicas: list[PrimarySpec]  # replaces `primary` and `targets` in the other topologies
+    primary: StoreSpec
+    targets: list[StoreSpec]
+    replicas: list[StoreSpec]  # replaces `primary` and `targets` in the other topologies
     mode: str
     min_sync_replicas: int
     write_quorum: int
@@ -189,7 +189,7 @@ class ReplicatedStore:
     # Targets.
     def pause(self, target: str) -> None: ...
     def resume(self, target: str) -> None: ...
-    def add_target(self, target: TargetSpec) -> None: ...
+    def add_target(self, target: StoreSpec) -> None: ...
     def remove_target(self, target: str) -> None: ...
     def full_sync(self, target: str, timeout: float = 3600) -> dict[str, Any]: ...  # SyncReport
     def set_workers(self, target: str, workers: int) -> None: ...

@@ -68,17 +68,6 @@ class Fields {
   py::dict left_;
 };
 
-/// Reads the fields that a primary and a target have in common.
-template <class S>
-void take_store(Fields& from, S& into) {
-  from.take("name", into.name);
-  from.take("url", into.url);
-  from.take("region", into.region);
-  from.take("secrets", into.secrets);
-  const py::object store = from.pop("store");
-  if (store && !store.is_none()) into.store = make_own_store(store);
-}
-
 Merger merger_of(const py::object& merge) {
   // Python reference counts require the GIL, but C++ copies the merger without holding the GIL.
   const std::shared_ptr<py::object> held(new py::object(merge), [](py::object* object) {
@@ -107,12 +96,25 @@ Result<OnInsufficientAcks> parse_on_insufficient_acks(std::string_view word) {
           .with_hint("use fail or degrade"));
 }
 
-StoreConfig primary_of(const std::string& name, const py::dict& spec) {
-  StoreConfig primary;
-  Fields from(name, spec);
-  take_store(from, primary);
+/// `prefix` precedes the field names in error messages.
+StoreConfig store_config_of(const std::string& prefix, const py::dict& spec) {
+  StoreConfig config;
+  Fields from(prefix, spec);
+  from.take("name", config.name);
+  from.take("url", config.url);
+  from.take("region", config.region);
+  from.take("secrets", config.secrets);
+  const py::object store = from.pop("store");
+  if (store && !store.is_none()) config.store = make_own_store(store);
+  from.take("priority", config.priority);
+  from.take("is_read_replica", config.is_read_replica);
+  from.take_seconds("sync_timeout", config.sync_timeout);
+  from.take("max_retry_attempts", config.max_retry_attempts);
+  from.take_seconds("retry_delay", config.retry_delay);
+  from.take("workers", config.workers);
+  from.take("bandwidth", config.bandwidth);
   from.end();
-  return primary;
+  return config;
 }
 
 }  // namespace
@@ -228,19 +230,7 @@ py::dict to_dict(const SyncReport& report) {
   return dict;
 }
 
-ReplicaTarget target_of(const py::dict& spec) {
-  ReplicaTarget target;
-  Fields from("target.", spec);
-  take_store(from, target);
-  from.take("priority", target.priority);
-  from.take("is_read_replica", target.is_read_replica);
-  from.take_seconds("sync_timeout", target.sync_timeout);
-  from.take("max_retry_attempts", target.max_retry_attempts);
-  from.take_seconds("retry_delay", target.retry_delay);
-  from.take("workers", target.workers);
-  from.end();
-  return target;
-}
+ReplicaTarget target_of(const py::dict& spec) { return store_config_of("target.", spec); }
 
 ReplicationConfig config_of(const py::dict& spec) {
   ReplicationConfig config;
@@ -250,7 +240,7 @@ ReplicationConfig config_of(const py::dict& spec) {
   from.take("region", config.region);
   from.take_word("topology", config.topology, parse_topology);
   if (const py::object primary = from.pop("primary")) {
-    config.primary = primary_of("primary.", primary);
+    config.primary = store_config_of("primary.", primary);
   }
   py::list stores;
   from.take("targets", stores);
@@ -260,7 +250,7 @@ ReplicationConfig config_of(const py::dict& spec) {
   stores = py::list();
   from.take("replicas", stores);
   for (const py::handle& replica : stores) {
-    config.replicas.push_back(primary_of("replica.", replica.cast<py::dict>()));
+    config.replicas.push_back(store_config_of("replica.", replica.cast<py::dict>()));
   }
   from.take_word("mode", config.mode, parse_mode);
   from.take("min_sync_replicas", config.min_sync_replicas);

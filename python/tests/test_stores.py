@@ -493,3 +493,16 @@ def test_forked_child_cannot_use_the_store_of_its_parent(open_store, directory):
     with open(reading, "rb") as pipe:
         assert b"before a fork" in pipe.read()
     assert store.exists("x")
+
+
+def test_the_primary_has_a_priority_and_a_bandwidth_as_a_target(open_store, home):
+    first = ReplicaTarget("west", f"{home}/west", "r", priority=0, bandwidth="1KiB")
+    store = open_store(f"{home}/t0", f"{home}/t1", primary=first)
+    eventually(lambda: store.move_primary(to="t0"), ignoring=(GodwitError,))
+    # With equal priorities, "t1" would precede "west".
+    eventually(lambda: store.move_primary(dry_run=True)["to"] == "west", ignoring=(GodwitError,))
+    store.save(b"x" * 1_000_000, "large")  # A quarter of an hour at the limit.
+    eventually(lambda: os.path.exists(f"{home}/t1/large"))
+    store.save(b"", "empty")
+    eventually(lambda: os.path.exists(f"{home}/west/empty"))
+    assert not os.path.exists(f"{home}/west/large")

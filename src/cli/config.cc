@@ -114,11 +114,10 @@ void add_rclone(Config& config, World& world) {
 /// Makes the daemon that `read` describes the daemon of `config`.
 Result<void> use_daemon(Config& config, const config::Config& read) {
   config.groups.clear();
-  for (const ReplicationConfig& group : read.groups) {
+  for (const GroupConfig& group : read.groups) {
     config.groups.push_back(group.name);
-    std::vector<std::string>& urls = config.store_urls[group.name] = {group.primary.url};
-    for (const ReplicaTarget& target : group.targets) urls.push_back(target.url);
-    for (const StoreConfig& replica : group.replicas) urls.push_back(replica.url);
+    std::vector<std::string>& urls = config.store_urls[group.name] = {};
+    for (const StoreConfig& store : group.stores) urls.push_back(store.url);
     std::erase(urls, "");
   }
   for (const auto& [name, spec] : read.stores) {
@@ -167,7 +166,7 @@ Result<void> prefer_served(Config& config, World& world, const config::Config& f
     if (config.served.empty()) GODWIT_CHECK(use_daemon(config, *served));
     config.served.push_back(file);
   }
-  const auto has_run = [&world](const ReplicationConfig& group) {
+  const auto has_run = [&world](const GroupConfig& group) {
     return world.disk().stat(group.data_dir).has_value();
   };
   if (std::ranges::any_of(found.groups, has_run)) config.served.push_back(found.file);

@@ -43,26 +43,25 @@ Result<void> check_and_describe(Session& session, config::Config config) {
   session.output().line(fmt::format("{}: {}, {}", config.file.empty() ? "no file" : config.file,
                                     counted(config.stores.size(), "store"),
                                     counted(config.groups.size(), "group")));
-  const auto location_of = [&config](const auto& store) {
+  const auto location_of = [&config](const StoreConfig& store) {
     if (!store.node.empty() && config.layout.shared_stores.contains(store.name))
       return "the nodes of the region " + store.region;
     if (!store.node.empty()) return "the node " + store.node;
     return store.catalog.empty() ? store.url : store.url + " with its catalog in " + store.catalog;
   };
-  for (const ReplicationConfig& group : config.groups) {
-    if (group.topology != Topology::primary_replica) {
+  for (const GroupConfig& group : config.groups) {
+    const StoreConfig* const primary = group.find_store(group.configured_primary);
+    if (primary == nullptr) {
       session.output().line(fmt::format("group {}: {} accepting writes", group.name,
-                                        counted(group.replicas.size(), "store")));
+                                        counted(group.stores.size(), "store")));
     } else {
-      session.output().line(fmt::format("group {}: {} = {}, {}", group.name, group.primary.name,
-                                        location_of(group.primary),
-                                        counted(group.targets.size(), "target")));
+      session.output().line(fmt::format("group {}: {} = {}, {}", group.name, primary->name,
+                                        location_of(*primary),
+                                        counted(group.stores.size() - 1, "target")));
     }
-    for (const StoreConfig& replica : group.replicas) {
-      session.output().line(fmt::format("  {} = {}", replica.name, location_of(replica)));
-    }
-    for (const ReplicaTarget& target : group.targets) {
-      session.output().line(fmt::format("  {} = {}", target.name, location_of(target)));
+    for (const StoreConfig& store : group.stores) {
+      if (&store == primary) continue;
+      session.output().line(fmt::format("  {} = {}", store.name, location_of(store)));
     }
   }
   if (config.s3) describe_s3(session, *config.s3);

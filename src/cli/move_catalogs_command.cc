@@ -62,7 +62,7 @@ Task<int> move_catalogs(Session& session, const MoveCatalogsArguments& a) {
     co_return usage_error("the config lists several nodes, and none is chosen", "--node NAME");
   }
   if (config.groups.empty()) co_return usage_error("the config defines no group", "--config FILE");
-  for (const ReplicationConfig& group : config.groups) {
+  for (const GroupConfig& group : config.groups) {
     GODWIT_CO_TRY(const auto homes,
                   daemon::catalog_homes(session.world(), group, config.layout.shards));
     for (const auto& home : homes) GODWIT_CO_CHECK(co_await move_if_misplaced(session, home, a));

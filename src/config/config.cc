@@ -102,7 +102,9 @@ class Reader : private TableReader {
     return for_each_table(tables, path, std::bind_front(read_one, this));
   }
   Result<void> read_members(const toml::table& table, GroupDraft& draft);
-  Result<void> read_targets(const toml::node& targets, GroupDraft& draft);
+  Result<StoreConfig> read_entry(const toml::table& entry, const std::string& group);
+  Result<StoreConfig> read_primary(const toml::table& table, const std::string& group);
+  Result<void> read_targets(const toml::node& targets, ReplicationConfig& group);
   Result<void> read_node_link(const toml::table& table, GroupDraft& draft) const;
   Result<void> read_layout(GroupDraft& draft);
   Result<void> read_coordinator(const toml::table& table, GroupDraft& draft) const;
@@ -110,9 +112,8 @@ class Reader : private TableReader {
   /// Checks that [stores.`name`] exists. The key `key` of `table` refers to that store.
   Result<void> check_store(const std::string& name, const toml::table& table,
                            const char* key) const;
-  /// Fills in the location of `member`, a StoreConfig or a ReplicaTarget that has only its name.
-  template <class Member>
-  Result<void> locate(Member& member, const toml::table& table, const char* key) const;
+  /// Fills in the location of `member`, given its name.
+  Result<void> locate(StoreConfig& member, const toml::table& table, const char* key) const;
 
   const std::string& working_directory_;
   Config& config_;
@@ -199,8 +200,7 @@ Result<void> Reader::check_store(const std::string& name, const toml::table& tab
                   suggest(name, names_of(config_.regions)));
 }
 
-template <class Member>
-Result<void> Reader::locate(Member& member, const toml::table& table, const char* key) const {
+Result<void> Reader::locate(StoreConfig& member, const toml::table& table, const char* key) const {
   GODWIT_CHECK(check_store(member.name, table, key));
   const bool is_shared = shared_stores_.contains(member.name);
   if (is_shared) config_.layout.shared_stores.insert(member.name);
@@ -226,49 +226,68 @@ Result<void> Reader::locate(Member& member, const toml::table& table, const char
   return {};
 }
 
-Result<void> Reader::read_targets(const toml::node& targets, GroupDraft& draft) {
+/// Reads a table with the target keys.
+Result<StoreConfig> Reader::read_entry(const toml::table& entry, const std::string& group) {
+  StoreConfig store;
+  const std::string path = entry_path(group, entry["store"].value_or(std::string()));
+  GODWIT_CHECK(read_table(entry, target_keys(), path, store));
+  GODWIT_CHECK(locate(store, entry, "store"));
+  return store;
+}
+
+/// Reads `primary`, where "NAME" is short for { store = "NAME" }.
+Result<StoreConfig> Reader::read_primary(const toml::table& table, const std::string& group) {
+  const auto given = table[kPrimary];
+  if (given.is_table()) return read_entry(*given.as_table(), group);
+  if (given && !given.is_string()) {
+    return error_at(*given.node(), "'primary' must be a name or a table",
+                    R"("NAME" or { store = "NAME" })");
+  }
+  StoreConfig store{.name = given.value_or(std::string())};
+  GODWIT_CHECK(locate(store, table, kPrimary));
+  config_.settings[entry_path(group, store.name) + ".store"] = store.name;
+  return store;
+}
+
+Result<void> Reader::read_targets(const toml::node& targets, ReplicationConfig& group) {
   const toml::array* array = targets.as_array();
   const auto is_table = [](const toml::node& target) { return target.is_table(); };
   if (array == nullptr || !std::ranges::all_of(*array, is_table)) {
     return error_at(targets, "'targets' must be an array of tables", "[{ store = \"NAME\" }]");
   }
   for (const toml::node& node : *array) {
-    const toml::table& table = *node.as_table();
-    const std::string store = table["store"].value_or(std::string());
-    const std::string path =
-        fmt::format("groups.{}.targets{}{}", draft.config.name, store.empty() ? "" : ".", store);
-    ReplicaTarget& target = draft.config.targets.emplace_back();
-    GODWIT_CHECK(read_table(node, target_keys(), path, target));
-    GODWIT_CHECK(locate(target, table, "store"));
+    GODWIT_TRY(StoreConfig target, read_entry(*node.as_table(), group.name));
+    group.targets.push_back(std::move(target));
   }
   return {};
 }
 
+/// Converts `primary`, `targets` and `replicas` to the group's list of stores.
 Result<void> Reader::read_members(const toml::table& table, GroupDraft& draft) {
-  ReplicationConfig& group = draft.config;
-  // Read `primary` even if the topology has none, so that `validate` can reject the setting.
-  if (group.topology == Topology::primary_replica || !draft.primary.empty()) {
-    group.primary.name = draft.primary;
-    GODWIT_CHECK(locate(group.primary, table, "primary"));
+  ReplicationConfig group{draft.config};
+  // Read `primary` even if the topology has none, so that the conversion rejects the setting.
+  if (group.topology == Topology::primary_replica || table.contains(kPrimary)) {
+    GODWIT_TRY(group.primary, read_primary(table, group.name));
+    config_.settings[fmt::format("groups.{}.primary", group.name)] = group.primary.name;
   }
-  if (const toml::node* targets = table.get(kTargets)) GODWIT_CHECK(read_targets(*targets, draft));
+  if (const toml::node* targets = table.get(kTargets)) GODWIT_CHECK(read_targets(*targets, group));
   for (const std::string& store : draft.replicas) {
     group.replicas.push_back({.name = store});
     GODWIT_CHECK(locate(group.replicas.back(), table, "replicas"));
   }
+  auto converted = to_group_config(group);
+  if (!converted) return error_at_key(table, converted.error());
+  draft.config = *std::move(converted);
   return {};
 }
 
 /// With [nodes], fills in this node's default region, and where it listens for the other nodes.
 Result<void> Reader::read_node_link(const toml::table& table, GroupDraft& draft) const {
   if (nodes_.empty()) return {};
-  ReplicationConfig& group = draft.config;
-  const auto offer_region = [&group](const auto& store) {
+  GroupConfig& group = draft.config;
+  for (const StoreConfig& store : group.stores) {
     if (group.region.empty() && !store.url.empty()) group.region = store.region;
-  };
-  offer_region(group.primary);
-  std::ranges::for_each(group.targets, offer_region);
-  std::ranges::for_each(group.replicas, offer_region);
+  }
   if (group.remote_stores().empty() && config_.layout.shared_stores.empty()) return {};
   const NodeEntry& own = nodes_.at(config_.node.name);
   const auto listen = peer_listen_address(own);
@@ -283,7 +302,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   GroupDraft draft;
   GODWIT_CHECK(read_table(node, group_keys(), "groups." + name, draft));
   const toml::table& table = *node.as_table();
-  ReplicationConfig& group = draft.config;
+  GroupConfig& group = draft.config;
   group.name = name;
   group.region = config_.node.region;
   group.data_dir = fmt::format("{}/{}", config_.node.data_dir, name);
@@ -297,7 +316,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   auto valid = read_layout(draft);
   if (valid) valid = group.validate();
   if (!valid) return error_at_key(table, valid.error());
-  for (const ReplicationConfig& other : config_.groups) {
+  for (const GroupConfig& other : config_.groups) {
     const auto tls = [](const NodeLink& link) {
       return std::tie(link.certificate_file, link.key_file, link.client_ca_file);
     };
@@ -320,7 +339,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
 
 Result<void> Reader::read_layout(GroupDraft& draft) {
   Layout& layout = config_.layout;
-  ReplicationConfig& group = draft.config;
+  GroupConfig& group = draft.config;
   if (draft.shards < 1 || draft.shards > Shard::kMaxCount)
     return fail(Code::invalid_argument, "'shards' must be from 1 to 64");
   layout.shards = std::max(layout.shards, draft.shards);
@@ -374,20 +393,17 @@ Result<void> Reader::read_coordinator(const toml::table& table, GroupDraft& draf
 /// Fills in how the group detects changes made without godwit, which depends on its store types.
 Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft) const {
   DetectConfig& detect = draft.detect;
-  ReplicationConfig& group = draft.config;
+  GroupConfig& group = draft.config;
   group.detection.others_write = detect.any();
-  if (group.topology == Topology::primary_replica) detect.primary = group.primary.name;
-  const auto add_store = [&detect](const auto& store) -> Result<void> {
-    if (store.url.empty()) return {};
+  detect.primary = group.configured_primary;
+  for (const StoreConfig& store : group.stores) {
+    if (store.url.empty()) continue;
     GODWIT_TRY(detect.places[store.name], parse_store_url(store.url, "/"));
-    return {};
-  };
-  GODWIT_CHECK(add_store(group.primary));
-  for (const ReplicaTarget& target : group.targets) GODWIT_CHECK(add_store(target));
-  for (const StoreConfig& replica : group.replicas) GODWIT_CHECK(add_store(replica));
+  }
   // Without a local primary, any local store accepts writes, or may do so after a failover.
-  const bool writes_to_directory = std::ranges::any_of(detect.places, [&group](const auto& store) {
-    const bool accepts_writes = group.primary.url.empty() || store.first == group.primary.name;
+  const bool has_local_primary = detect.places.contains(detect.primary);
+  const bool writes_to_directory = std::ranges::any_of(detect.places, [&](const auto& store) {
+    const bool accepts_writes = !has_local_primary || store.first == detect.primary;
     return accepts_writes && store.second.scheme == "file";
   });
   if (detect.inotify && !writes_to_directory) {
@@ -441,7 +457,7 @@ Result<void> Reader::read_locations(const toml::node& node) {
     if (!all_groups_.contains(name)) return is_local;
     if (!is_local) s3.foreign_locations.insert(name);
   }
-  for (const ReplicationConfig& group : config_.groups) {
+  for (const GroupConfig& group : config_.groups) {
     const bool is_listed = group.name == s3.new_buckets_in || s3.locations.contains(group.name);
     if (s3.locations.empty() || !is_listed || group.topology == Topology::primary_replica) continue;
     return error_at(node, fmt::format("the group '{}' has no primary", group.name),
@@ -465,7 +481,7 @@ Result<void> Reader::read_webhook(const std::string& name, const toml::node& nod
 
 Result<void> Reader::check_group(const std::string& name, const toml::node& node) const {
   std::vector<std::string> groups;
-  for (const ReplicationConfig& group : config_.groups) groups.push_back(group.name);
+  for (const GroupConfig& group : config_.groups) groups.push_back(group.name);
   if (std::ranges::count(groups, name) > 0) return {};
   if (name.empty()) return error_at(node, "'group' is missing", "group = \"GROUP\"");
   return error_at(node, fmt::format("there is no [groups.{}]", name), suggest(name, groups));
@@ -557,7 +573,7 @@ Result<void> place_access_keys(Config& config) {
   objects::Config& s3 = config.s3->gateway;
   s3.cluster_secret = config.node.cluster_secret;
   if (!s3.keys_in.empty()) return {};
-  const auto has_buckets = [&](const ReplicationConfig& group) {
+  const auto has_buckets = [&](const GroupConfig& group) {
     return s3.uses(group.name) && !s3.locations.contains(group.name);
   };
   if (std::ranges::count_if(config.groups, has_buckets) != 1) {
@@ -610,6 +626,10 @@ std::string with_node_name(std::string text, const std::string& name) {
     text.replace(at, kPlaceholder.size(), name);
   }
   return text;
+}
+
+std::string entry_path(const std::string& group, const std::string& store) {
+  return fmt::format("groups.{}.targets{}{}", group, store.empty() ? "" : ".", store);
 }
 
 std::string generated_token_path(const NodeConfig& node) { return node.data_dir + "/api_token"; }
@@ -673,7 +693,7 @@ Result<Config> load_config(World& world, const std::string& explicit_path,
   return config;
 }
 
-std::vector<std::string> ineffective_keys(const Config& config, const ReplicationConfig& group) {
+std::vector<std::string> ineffective_keys(const Config& config, const GroupConfig& group) {
   if (group.topology == Topology::primary_replica) return {};
   std::vector<std::string> ineffective;
   const std::string path = fmt::format("groups.{}.", group.name);

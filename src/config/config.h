@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "config/common/load.h"
-#include "godwit/config.h"
 #include "identity/provider.h"
+#include "node/group_config.h"
 #include "objects/protocol/config.h"
 #include "store/spec.h"
 #include "world/world.h"
@@ -77,7 +77,7 @@ struct Config : CommonConfig {
   std::map<std::string, StoreSpec> stores;            ///< without the stores of other nodes
   std::map<std::string, std::string> regions;         ///< by store
   std::map<std::string, std::string> catalogs;        ///< the `catalog` setting of each of `stores`
-  std::vector<ReplicationConfig> groups;              ///< validated and sorted by name
+  std::vector<GroupConfig> groups;                    ///< validated and sorted by name
   std::map<std::string, DetectConfig> detect;         ///< by group
   std::map<std::string, std::string> event_webhooks;  ///< URL by group; never printed
 };
@@ -87,12 +87,17 @@ struct Config : CommonConfig {
 /// Replaces each "{node}" in `text` with `name`.
 [[nodiscard]] std::string with_node_name(std::string text, const std::string& name);
 
+/// Returns the path of a store's target keys in `Config::settings`. The configured primary has such
+/// a path too, so a store's keys stay the same when its entry moves between `primary` and
+/// `targets`.
+[[nodiscard]] std::string entry_path(const std::string& group, const std::string& store);
+
 /// Returns the file in which a daemon with [s3] keeps the operate token that it generates.
 [[nodiscard]] std::string generated_token_path(const NodeConfig& node);
 
 /// Returns the configured keys that have no effect because `group` has no primary.
 [[nodiscard]] std::vector<std::string> ineffective_keys(const Config& config,
-                                                        const ReplicationConfig& group);
+                                                        const GroupConfig& group);
 
 /// Returns all tables with their keys, in the order of the reference documentation.
 [[nodiscard]] std::vector<SectionInfo> config_sections();

@@ -160,8 +160,8 @@ TEST(ServiceConfig, relative_paths_resolve_against_the_working_directory) {
   ASSERT_TRUE(config) << config.error().to_string();
   EXPECT_EQ(config->node.data_dir, "/home/me/data");
   EXPECT_EQ(config->groups[0].data_dir, "/home/me/data/g");
-  EXPECT_EQ(config->groups[0].primary.url, "file:///home/me/a");
-  EXPECT_EQ(config->groups[0].targets[0].url, "file:///home/me/b");
+  EXPECT_EQ(config->groups[0].stores.at(0).url, "file:///home/me/a");
+  EXPECT_EQ(config->groups[0].stores.at(1).url, "file:///home/me/b");
 }
 
 TEST(ServiceConfig, certificate_paths_resolve_like_secret_paths) {
@@ -223,18 +223,18 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
           "max_replication_lag = \"2500ms\"\nenable_failover = false\n"
           "failover_cooldown = \"10m\"\nhealth_check_interval = \"500ms\"\n"
           "targets = [{ store = \"nyc3\", priority = 3, workers = 2, "
-          "sync_timeout = \"7s\", max_retry_attempts = 4 }]\n",
+          "sync_timeout = \"7s\", max_retry_attempts = 4, retry_delay = \"250ms\" }]\n",
       "f");
   ASSERT_TRUE(config) << config.error().to_string();
   ASSERT_EQ(config->groups.size(), 1U);
-  const ReplicationConfig& group = config->groups[0];
+  const GroupConfig& group = config->groups[0];
   EXPECT_EQ(group.name, "backups");
   EXPECT_EQ(group.data_dir, "/d/backups");
   EXPECT_EQ(group.region, "sgp1");
-  EXPECT_EQ(group.primary.name, "sgp1");
-  EXPECT_EQ(group.primary.region, "sgp1");
-  EXPECT_EQ(group.primary.secrets.at("secret_key"), "HIDDEN");
-  EXPECT_EQ(group.primary.url.find("HIDDEN"), std::string::npos);
+  EXPECT_EQ(group.configured_primary, "sgp1");
+  EXPECT_EQ(group.stores.at(0).region, "sgp1");
+  EXPECT_EQ(group.stores.at(0).secrets.at("secret_key"), "HIDDEN");
+  EXPECT_EQ(group.stores.at(0).url.find("HIDDEN"), std::string::npos);
   EXPECT_EQ(group.mode, Mode::semi_sync);
   EXPECT_EQ(group.read_preference, ReadPreference::nearest);
   EXPECT_EQ(group.max_staleness, kUnboundedStaleness);
@@ -243,8 +243,8 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   EXPECT_FALSE(group.failover.automatic);
   EXPECT_EQ(group.failover.cooldown, 10min);
   EXPECT_EQ(group.health_check_interval, 500ms);
-  ASSERT_EQ(group.targets.size(), 1U);
-  const ReplicaTarget& target = group.targets[0];
+  ASSERT_EQ(group.stores.size(), 2U);
+  const StoreConfig& target = group.stores.at(1);
   EXPECT_EQ(target.name, "nyc3");
   EXPECT_EQ(target.region, "nyc3");
   EXPECT_EQ(target.url, "file:///b");
@@ -252,6 +252,25 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   EXPECT_EQ(target.workers, 2U);
   EXPECT_EQ(target.sync_timeout, 7s);
   EXPECT_EQ(target.max_retry_attempts, 4U);
+  EXPECT_EQ(target.retry_delay, 250ms);
+}
+
+TEST(ServiceConfig, the_primary_takes_the_keys_of_a_target) {
+  FakeWorld world;
+  const auto with = [](const std::string& keys) {
+    return std::string(kTwoStores) + "[groups.g]\nprimary = { store = 'sgp1', " + keys + " }\n";
+  };
+  const auto config = parse_config(world, with("priority = 3, bandwidth = '1MiB'"), "f");
+  ASSERT_TRUE(config) << config.error().to_string();
+  const GroupConfig& group = config->groups.at(0);
+  EXPECT_EQ(group.configured_primary, "sgp1");
+  EXPECT_EQ(group.stores.at(0).priority, 3);
+  EXPECT_EQ(group.stores.at(0).bandwidth, "1MiB");
+  EXPECT_TRUE(says(message_of(world, with("bandwidth = 'fast'")), "f.toml:11: primary.bandwidth"));
+  EXPECT_TRUE(says(message_of(world, with("retry_delay = '2m'")),
+                   "f.toml:11: primary.retry_delay exceeds"));
+  EXPECT_TRUE(says(message_of(world, with("is_read_replica = true")),
+                   "f.toml:11: primary.is_read_replica"));
 }
 
 TEST(ServiceConfig, group_errors_are_reported_with_their_line) {
@@ -329,11 +348,11 @@ TEST(ServiceConfig, a_group_of_several_primaries_names_its_replicas_alone) {
   const std::string replicas = "replicas = [\"sgp1\", \"nyc3\"]\n";
   const auto config = parse_config(world, stores + replicas, "f");
   ASSERT_TRUE(config) << config.error().to_string();
-  const ReplicationConfig& group = config->groups.at(0);
+  const GroupConfig& group = config->groups.at(0);
   EXPECT_EQ(group.topology, Topology::multi_primary);
-  ASSERT_EQ(group.replicas.size(), 2U);
-  EXPECT_EQ(group.replicas[0].region, "sgp1");
-  EXPECT_EQ(group.replicas[1].region, "us");
+  ASSERT_EQ(group.stores.size(), 2U);
+  EXPECT_EQ(group.stores[0].region, "sgp1");
+  EXPECT_EQ(group.stores[1].region, "us");
   EXPECT_TRUE(says(message_of(world, stores), "replicas"));
   EXPECT_TRUE(says(message_of(world, stores + replicas + "primary = \"sgp1\"\n"),
                    "no `primary` and no `targets`"));
@@ -438,17 +457,17 @@ TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {
                      {"REPLICATION_RETRY_MAX", "2"}};
   ASSERT_TRUE(add_group_of_environment(world, config));
   ASSERT_EQ(config.groups.size(), 1U);
-  const ReplicationConfig& group = config.groups[0];
+  const GroupConfig& group = config.groups[0];
   EXPECT_EQ(group.name, "backups");
-  EXPECT_EQ(group.primary.region, "sgp1");
-  EXPECT_TRUE(says(group.primary.url, "s3://genesis-backups-sgp1"));
-  EXPECT_TRUE(says(group.primary.url, "sgp1.digitaloceanspaces.com"));
-  EXPECT_EQ(group.primary.secrets.at("secret_key"), "HIDDEN");
+  EXPECT_EQ(group.stores.at(0).region, "sgp1");
+  EXPECT_TRUE(says(group.stores.at(0).url, "s3://genesis-backups-sgp1"));
+  EXPECT_TRUE(says(group.stores.at(0).url, "sgp1.digitaloceanspaces.com"));
+  EXPECT_EQ(group.stores.at(0).secrets.at("secret_key"), "HIDDEN");
   EXPECT_EQ(group.alerts.lag, Duration(120s));
-  ASSERT_EQ(group.targets.size(), 1U);
-  EXPECT_EQ(group.targets[0].region, "nyc3");
-  EXPECT_EQ(group.targets[0].workers, 7U);
-  EXPECT_EQ(group.targets[0].max_retry_attempts, 2U);
+  ASSERT_EQ(group.stores.size(), 2U);
+  EXPECT_EQ(group.stores.at(1).region, "nyc3");
+  EXPECT_EQ(group.stores.at(1).workers, 7U);
+  EXPECT_EQ(group.stores.at(1).max_retry_attempts, 2U);
   EXPECT_TRUE(group.detection.others_write);
   const DetectConfig& detect = config.detect.at("backups");
   EXPECT_TRUE(detect.webhook && detect.scan);

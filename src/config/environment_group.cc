@@ -11,7 +11,7 @@ namespace {
 
 /// Applies a variable with `apply` and revalidates `group`. Ignores an unset or empty variable.
 template <class Apply>
-Result<void> apply_variable(World& world, const std::string& name, const ReplicationConfig& group,
+Result<void> apply_variable(World& world, const std::string& name, const GroupConfig& group,
                             Apply apply) {
   auto text = world.environment(name);
   if (!text || text->empty()) return {};
@@ -95,28 +95,29 @@ Result<void> add_group_of_environment(World& world, Config& config) {
   GODWIT_TRY(const EnvironmentStore secondary, store_from_environment(world, "SECONDARY"));
   config.stores = {{"primary", primary.spec}, {"secondary", secondary.spec}};
   config.regions = {{"primary", primary.region}, {"secondary", secondary.region}};
-  ReplicationConfig group;
+  GroupConfig group;
   group.name = "backups";
   group.data_dir = fmt::format("{}/{}", config.node.data_dir, group.name);
   group.region = config.node.region;
   group.ca_file = config.node.ca_file;
-  group.primary = {.name = "primary",
-                   .url = primary.spec.to_url(),
-                   .region = primary.region,
-                   .secrets = primary.spec.secrets};
   group.alerts.lag = std::chrono::seconds(300);
-  group.targets.push_back({.name = "secondary",
-                           .url = secondary.spec.to_url(),
-                           .region = secondary.region,
-                           .max_retry_attempts = 3,
-                           .workers = 5,
-                           .secrets = secondary.spec.secrets});
+  group.configured_primary = "primary";
+  group.stores.push_back({.name = "primary",
+                          .url = primary.spec.to_url(),
+                          .region = primary.region,
+                          .secrets = primary.spec.secrets});
+  group.stores.push_back({.name = "secondary",
+                          .url = secondary.spec.to_url(),
+                          .region = secondary.region,
+                          .max_retry_attempts = 3,
+                          .workers = 5,
+                          .secrets = secondary.spec.secrets});
   group.detection.others_write = true;
   auto valid = group.validate();
   if (!valid)
     return fail(
         std::move(valid).error().with_context("the group defined by environment variables"));
-  ReplicaTarget& target = group.targets.front();
+  StoreConfig& target = group.stores.back();
   const auto workers = [&](const Value& value) { return read_value(value, target.workers); };
   const auto attempts = [&](const Value& value) {
     return read_value(value, target.max_retry_attempts);

@@ -126,8 +126,11 @@ Result<void> read_staleness(GroupDraft& group, const Value& given) {
 Keys<GroupDraft> make_write_keys() {
   using T = GroupDraft;
   return {
-      key("primary", GODWIT_FIELD(primary),
-          "required for `primary_replica`: the store in `[stores]` that is the initial primary"),
+      {.info = {.name = kPrimary,
+                .values = "text or table",
+                .help = "required for `primary_replica`: the store in `[stores]` that is the "
+                        "initial primary, or a table with the target keys below, which apply while "
+                        "another store is the primary"}},
       {.info = {.name = kTargets,
                 .values = "array of tables",
                 .help = "the stores that receive all writes; see the target keys below"}},
@@ -487,23 +490,27 @@ Keys<GroupDraft> group_keys() {
   return keys;
 }
 
-Keys<ReplicaTarget> target_keys() {
-  using T = ReplicaTarget;
+Keys<StoreConfig> target_keys() {
+  using T = StoreConfig;
   return {key("store", GODWIT_FIELD(name), "required; the name of a store in `[stores]`"),
           key("priority", GODWIT_FIELD(priority),
               "order in which targets are chosen as the new primary in a failover, lowest first"),
           key("is_read_replica", GODWIT_FIELD(is_read_replica),
-              "never promoted, and not counted for `min_sync_replicas`"),
+              "never promoted, and not counted for `min_sync_replicas`; the only key of a target "
+              "that cannot be reloaded"),
           key("sync_timeout", GODWIT_FIELD(sync_timeout),
               "how long a write waits for this target while no data arrives there"),
           key("max_retry_attempts", GODWIT_FIELD(max_retry_attempts),
               "failed attempts to copy a write to this target before the write is reported as a "
               "dead letter; the delay then doubles from a minute up to a day"),
+          key("retry_delay", GODWIT_FIELD(retry_delay),
+              "delay before the first retry of a failed copy; doubles with each attempt, up to the "
+              "maximum of a minute"),
           key("workers", GODWIT_FIELD(workers),
-              "limit for the adaptive number of concurrent copies, 1 to 768; can be reloaded"),
+              "limit for the adaptive number of concurrent copies, 1 to 768"),
           key("bandwidth", GODWIT_FIELD(bandwidth),
               "maximum bytes per second copied to this target: `10MiB`, `off`, or a timetable in "
-              "UTC such as `08:00,1MiB 19:00,off`; can be reloaded")};
+              "UTC such as `08:00,1MiB 19:00,off`")};
 }
 
 }  // namespace godwit::config

@@ -31,10 +31,9 @@ struct StoreDraft {
 
 /// A [groups.NAME] table before the names of its stores are resolved.
 struct GroupDraft {
-  ReplicationConfig config;
+  GroupConfig config;
   DetectConfig detect;
   std::string event_webhook;
-  std::string primary;
   std::vector<std::string> replicas;
   std::string coordinator;
   std::uint32_t shards = 1;
@@ -60,9 +59,10 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<WebhookDraft> webhook_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();
-[[nodiscard]] Keys<ReplicaTarget> target_keys();
+[[nodiscard]] Keys<StoreConfig> target_keys();
 
 // The keys that hold nested tables.
+inline constexpr const char* kPrimary = "primary";
 inline constexpr const char* kTargets = "targets";
 inline constexpr const char* kAccessKeys = "keys";
 inline constexpr const char* kBuckets = "buckets";

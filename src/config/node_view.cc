@@ -38,7 +38,7 @@ std::vector<std::string> stores_in(toml::node_view<const toml::node> group) {
   const auto add = [&names](toml::node_view<const toml::node> name) {
     if (name) names.push_back(name.value_or(std::string()));
   };
-  add(group["primary"]);
+  add(group[kPrimary].is_table() ? group[kPrimary]["store"] : group[kPrimary]);
   for (std::size_t i = 0; group[kTargets][i]; ++i) add(group[kTargets][i]["store"]);
   for (std::size_t i = 0; group["replicas"][i]; ++i) add(group["replicas"][i]);
   return names;

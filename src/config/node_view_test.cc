@@ -36,22 +36,31 @@ class SharedConfig : public testing::Test {
   test::FakeWorld world_;
 };
 
+TEST_F(SharedConfig, a_primary_that_is_a_table_has_the_same_settings_as_its_name) {
+  std::string text = kSharedConfig;
+  const std::string name = R"(primary = "one")";
+  text.replace(text.find(name), name.size(), R"(primary = { store = "one" })");
+  world_.variables["ONLY_ON_A"] = "secret";
+  for (const char* const node : {"a", "b"})
+    EXPECT_EQ(parse(node, text).value().settings, parse(node).value().settings) << node;
+}
+
 TEST_F(SharedConfig, each_node_gets_its_own_view_without_the_secrets_of_others) {
   const Config b = parse("b").value();
   EXPECT_EQ(b.node.data_dir, "/data/b");
   EXPECT_EQ(b.api.listen, "127.0.0.2:1");
   EXPECT_EQ(b.groups.at(0).region, "eu-b");
-  EXPECT_EQ(b.groups.at(0).primary.region, "a");
-  EXPECT_EQ(b.groups.at(0).primary.node, "http://a.example:7071");
+  EXPECT_EQ(b.groups.at(0).stores.at(0).region, "a");
+  EXPECT_EQ(b.groups.at(0).stores.at(0).node, "http://a.example:7071");
   EXPECT_EQ(b.groups.at(0).nodes.listen, "127.0.0.2:8071");
-  EXPECT_TRUE(b.groups.at(0).targets.at(0).url.starts_with("file:///srv/b"));
+  EXPECT_TRUE(b.groups.at(0).stores.at(1).url.starts_with("file:///srv/b"));
   EXPECT_TRUE(parse("c").value().groups.empty());
 
   world_.variables["ONLY_ON_A"] = "secret";
   const Config a = parse("a").value();
   EXPECT_EQ(a.groups.at(0).nodes.listen, "0.0.0.0:7071");
-  EXPECT_EQ(a.groups.at(0).targets.at(0).node, "http://127.0.0.2:8071");
-  EXPECT_EQ(a.groups.at(0).targets.at(0).region, "eu-b");
+  EXPECT_EQ(a.groups.at(0).stores.at(1).node, "http://127.0.0.2:8071");
+  EXPECT_EQ(a.groups.at(0).stores.at(1).region, "eu-b");
 }
 
 TEST_F(SharedConfig, the_flag_wins_over_the_variable_and_the_default_is_the_first_valid_node) {
@@ -118,9 +127,9 @@ topology = "multi_primary"
 replicas = ["one", "two"]
 )")
                        .value();
-  const ReplicationConfig& group = b.groups.at(1);
-  EXPECT_EQ(group.replicas.at(0).node, "http://a.example:7071");
-  EXPECT_TRUE(group.replicas.at(1).url.starts_with("file:///srv/b"));
+  const GroupConfig& group = b.groups.at(1);
+  EXPECT_EQ(group.stores.at(0).node, "http://a.example:7071");
+  EXPECT_TRUE(group.stores.at(1).url.starts_with("file:///srv/b"));
   EXPECT_EQ(group.nodes.listen, "127.0.0.2:8071");
 }
 

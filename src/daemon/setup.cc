@@ -216,7 +216,7 @@ Result<std::string> read_cluster_secret(const std::string& path) {
                   .with_hint("restore the file cluster_secret from your backup"));
 }
 
-Result<std::vector<node::CatalogHome>> catalog_homes(World& world, const ReplicationConfig& group,
+Result<std::vector<node::CatalogHome>> catalog_homes(World& world, const GroupConfig& group,
                                                      std::uint32_t shards) {
   GODWIT_TRY(const node::Plan plan, node::make_plan(group));
   std::vector<node::CatalogHome> homes;

@@ -52,7 +52,7 @@ struct Recovery {
 
 /// Returns the configured places of the catalogs of this node's stores in `group`.
 [[nodiscard]] Result<std::vector<node::CatalogHome>> catalog_homes(World& world,
-                                                                   const ReplicationConfig& group,
+                                                                   const GroupConfig& group,
                                                                    std::uint32_t shards);
 
 /// The dry run of adopting an S3 service.

@@ -30,7 +30,7 @@ struct ReplicaStore {
 struct TargetRole {
   int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; does not count for Mode::semi_sync
-  Duration sync_timeout{};       ///< see ReplicaTarget; 0: only the write's timeout applies
+  Duration sync_timeout{};       ///< see StoreConfig; 0: only the write's timeout applies
   CopyLimits limits = {};
   transfer::BandwidthTimetable bandwidth = {};
 };
@@ -63,7 +63,7 @@ struct GroupOptions {
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
   Duration archive_retention = std::chrono::days(30);      ///< keeps conflict losers; 0: forever
   Duration keep_versions{};                                ///< 0: keep no older versions
-  std::optional<Duration> scrub_interval = {};             ///< see ReplicationConfig
+  std::optional<Duration> scrub_interval = {};             ///< see GroupSettings
   Detection detection = {};
   std::vector<replica::RemoteReplica*> remote = {};  ///< must outlive the group
   std::map<std::string, TargetRole> roles = {};      ///< by store name

@@ -17,7 +17,7 @@
 
 namespace godwit::group {
 
-/// Concurrency and retry limits for copies to a store. See ReplicaTarget.
+/// Concurrency and retry limits for copies to a store. See StoreConfig.
 struct CopyLimits {
   std::size_t workers = Window::kMaxSize;  ///< the operator's limit for the follower's window
   std::uint32_t attempts = 8;

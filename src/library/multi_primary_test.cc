@@ -7,11 +7,11 @@ namespace {
 class MultiPrimary : public StoreTest {
  protected:
   MultiPrimary() {
-    config_ = {.name = "documents",
-               .data_dir = path("data"),
-               .region = "sgp1",
-               .topology = Topology::multi_primary,
-               .late_write_window = 1s};
+    config_ = {{.name = "documents",
+                .data_dir = path("data"),
+                .region = "sgp1",
+                .topology = Topology::multi_primary,
+                .late_write_window = 1s}};
     for (const std::string region : {"sgp1", "nyc3", "fra1"}) {
       config_.replicas.push_back({.name = region, .url = path(region), .region = region});
     }
@@ -351,6 +351,13 @@ TEST_F(MultiPrimary, quorums_that_would_miss_writes_are_refused) {
   EXPECT_EQ(refusal(1, 1), "");
   config_.topology = Topology::multi_primary;
   EXPECT_NE(refusal(2, 0).find("leaderless"), std::string::npos);
+}
+
+TEST_F(MultiPrimary, the_settings_of_a_target_are_refused) {
+  config_.replicas[1].bandwidth = "1MiB";
+  const auto valid = config_.validate();
+  ASSERT_FALSE(valid);
+  EXPECT_EQ(valid.error().code(), Code::invalid_argument);
 }
 
 TEST_F(MultiPrimary, a_write_may_wait_for_the_other_regions) {

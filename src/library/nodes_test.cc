@@ -14,12 +14,12 @@ class Nodes : public StoreTest {
 
   /// Returns the config of node `name`. The configs differ only in which store is local.
   [[nodiscard]] ReplicationConfig config_of(const std::string& name) const {
-    ReplicationConfig config{.name = "documents",
-                             .data_dir = path("data-" + name),
-                             .region = name,
-                             .topology = topology_,
-                             .health_check_timeout = health_check_timeout_,
-                             .late_write_window = 1s};
+    ReplicationConfig config{{.name = "documents",
+                              .data_dir = path("data-" + name),
+                              .region = name,
+                              .topology = topology_,
+                              .health_check_timeout = health_check_timeout_,
+                              .late_write_window = 1s}};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
       const std::string at = "127.0.0.1:" + std::to_string(ports_[i].number());
       StoreConfig replica{.name = kNames[i], .region = kNames[i]};

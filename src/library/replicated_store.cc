@@ -58,9 +58,10 @@ std::string to_string(const CloseReport& report) {
 ReplicatedStore::ReplicatedStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const ReplicationConfig& config) {
-  GODWIT_CHECK(config.validate());
-  auto impl = std::make_unique<Impl>(config);
-  GODWIT_CHECK(library::run(impl->engine, impl->session.open(config)));
+  GODWIT_TRY(const GroupConfig group, to_group_config(config));
+  GODWIT_CHECK(group.validate());
+  auto impl = std::make_unique<Impl>(group);
+  GODWIT_CHECK(library::run(impl->engine, impl->session.open(group)));
   return std::unique_ptr<ReplicatedStore>(new ReplicatedStore(std::move(impl)));
 }
 

@@ -195,6 +195,31 @@ TEST_F(StoreTest, close_waits_beyond_the_sync_timeout_while_bytes_move) {
   EXPECT_EQ(body_in_b("k").size(), body.size());
 }
 
+TEST_F(StoreTest, the_configured_primary_has_its_priority_after_a_switchover) {
+  config_.primary.priority = 0;  // with equal priorities, "b" would precede "p"
+  open();
+  ASSERT_TRUE(store_->move_primary({.to = "a"}));
+  EXPECT_TRUE(eventually([&] {
+    const auto plan = store_->move_primary({.dry_run = true});
+    return settled() && plan && plan->to == "p";
+  })) << diagnostics();
+}
+
+TEST_F(StoreTest, the_configured_primary_has_its_bandwidth_after_a_switchover) {
+  config_.primary.bandwidth = "1KiB";
+  open();
+  const std::string body(1'000'000, 'x');  // a quarter of an hour at the limit
+  ASSERT_TRUE(store_->put("as-primary", body));
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
+  ASSERT_TRUE(store_->move_primary({.to = "a"}));
+  ASSERT_TRUE(eventually([&] { return settled(); })) << diagnostics();
+  ASSERT_TRUE(store_->put("as-target", body));
+  ASSERT_TRUE(eventually([&] { return body_in_b("as-target") == body; }));
+  ASSERT_TRUE(store_->put("later", ""));
+  ASSERT_TRUE(eventually([&] { return fs::exists(path("p/later")); })) << diagnostics();
+  EXPECT_FALSE(fs::exists(path("p/as-target")));
+}
+
 TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
   open();
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
@@ -278,7 +303,7 @@ TEST_F(StoreTest, config_errors_name_the_field_and_the_nearest_match) {
   EXPECT_NE(refusal().find("did you mean 'fsync'?"), std::string::npos) << refusal();
   config_ = good;
   config_.targets[1].name = "a";
-  EXPECT_EQ(refusal(), "targets.name 'a' is used twice");
+  EXPECT_EQ(refusal(), "targets.a: the name 'a' is used twice");
   config_ = good;
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "jsno";

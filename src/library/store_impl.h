@@ -10,7 +10,7 @@
 namespace godwit {
 
 struct ReplicatedStore::Impl {
-  explicit Impl(const ReplicationConfig& config)
+  explicit Impl(const GroupSettings& config)
       : engine(config.max_pending_calls, config.event_loop), session(engine, config.log) {}
 
   /// Runs `work(session, args...)` on the engine thread and blocks until it has ended.

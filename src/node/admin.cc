@@ -50,7 +50,7 @@ asio::awaitable<std::uint64_t> writes_only_at(const Context& context,
 
 }  // namespace
 
-Task<void> add_target(Session& session, const ReplicaTarget& target) {
+Task<void> add_target(Session& session, const StoreConfig& target) {
   GODWIT_CO_TRY(auto* const group, session.with_primary());
   const Context context = session.context({});
   GODWIT_CO_TRY(const Member member, member_of(target));
@@ -107,7 +107,7 @@ Task<std::uint64_t> replace_target(Session& session, const std::string& target) 
   co_return abandoned;
 }
 
-Result<void> set_role(Session& session, const ReplicaTarget& target) {
+Result<void> set_role(Session& session, const StoreConfig& target) {
   GODWIT_CHECK(session.with_primary());
   session.stores().replicas().set_role(target.name, role_of(target));
   return {};
@@ -128,14 +128,6 @@ Task<void> resume(Session& session, const std::string& target) {
 Result<void> set_workers(Session& session, const std::string& target, std::size_t workers) {
   GODWIT_CHECK(check_workers(target, workers));
   return session.stores().set_workers(target, workers);
-}
-
-Result<void> set_bandwidth(Session& session, const std::string& target,
-                           const std::string& bandwidth) {
-  GODWIT_TRY(auto timetable, transfer::BandwidthTimetable::parse(bandwidth));
-  const auto member = session.stores().replicas().find(target);
-  if (member) (*member)->replica->set_bandwidth(std::move(timetable));
-  return {};
 }
 
 Result<void> set_alerts(Session& session, const AlertLimits& alerts) {

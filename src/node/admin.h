@@ -13,7 +13,7 @@
 namespace godwit::node {
 
 // Targets and settings.
-[[nodiscard]] Task<void> add_target(Session& session, const ReplicaTarget& target);
+[[nodiscard]] Task<void> add_target(Session& session, const StoreConfig& target);
 [[nodiscard]] Task<void> remove_target(Session& session, const std::string& target);
 /// Removes a target once the mode is satisfied without it. See Membership::retire.
 [[nodiscard]] Result<void> retire_target(Session& session, const std::string& target);
@@ -25,14 +25,11 @@ namespace godwit::node {
 [[nodiscard]] Task<std::uint64_t> replace_target(Session& session, const std::string& target);
 /// Applies the failover priority and the limits of `target`. REQUIRES: `is_read_replica` is as
 /// before.
-[[nodiscard]] Result<void> set_role(Session& session, const ReplicaTarget& target);
+[[nodiscard]] Result<void> set_role(Session& session, const StoreConfig& target);
 [[nodiscard]] Task<void> pause(Session& session, const std::string& target);
 [[nodiscard]] Task<void> resume(Session& session, const std::string& target);
 [[nodiscard]] Result<void> set_workers(Session& session, const std::string& target,
                                        std::size_t workers);
-/// Sets a target's bandwidth limit. Does nothing for a target that another node serves.
-[[nodiscard]] Result<void> set_bandwidth(Session& session, const std::string& target,
-                                         const std::string& bandwidth);
 [[nodiscard]] Result<void> set_alerts(Session& session, const AlertLimits& alerts);
 [[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
 [[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);

@@ -14,12 +14,12 @@ namespace godwit::node {
 /// is destroyed, and the destructor does not run on the engine thread.
 class Host {
  public:
-  explicit Host(const ReplicationConfig& config, Hosting hosting = {})
+  explicit Host(const GroupConfig& config, Hosting hosting = {})
       : engine_(config.max_pending_calls, config.event_loop),
         session_(engine_, config.log, std::move(hosting)) {}
 
   /// See ReplicatedStore::open.
-  [[nodiscard]] Task<void> open(const ReplicationConfig& config) {
+  [[nodiscard]] Task<void> open(const GroupConfig& config) {
     return run_on(engine_.world(), session_.open(config));
   }
   /// Rejects new calls, then runs Session::close.

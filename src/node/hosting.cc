@@ -8,7 +8,7 @@
 namespace godwit::node {
 namespace {
 
-Task<void> check_member(const Context& context, const ReplicationConfig& config, Shard first,
+Task<void> check_member(const Context& context, const GroupConfig& config, Shard first,
                         StoreOpener& opener, const Member& member) {
   GODWIT_CO_TRY(const auto store, opener.open(member));
   const Context limited = context.with_timeout(config.health_check_timeout);
@@ -36,7 +36,7 @@ Duration Hosting::limit_drain(Duration wanted) const {
   return tenure->is_valid() ? std::min<Duration>(wanted, std::chrono::seconds(1)) : Duration();
 }
 
-etcd::Options etcd_options_of(const EtcdConfig& etcd, const ReplicationConfig& config) {
+etcd::Options etcd_options_of(const EtcdConfig& etcd, const GroupConfig& config) {
   return {.endpoints = etcd.endpoints,
           .user = etcd.user,
           .password = etcd.password,
@@ -46,8 +46,7 @@ etcd::Options etcd_options_of(const EtcdConfig& etcd, const ReplicationConfig& c
           .timeout = config.failover.check_timeout};
 }
 
-Task<void> check_sharding(const Context& context, const ReplicationConfig& config,
-                          std::uint32_t shards) {
+Task<void> check_sharding(const Context& context, const GroupConfig& config, std::uint32_t shards) {
   GODWIT_CO_TRY(const Plan plan, make_plan(config));
   const auto client = http::make_client(context.world(), {.tls = {.ca_file = config.ca_file}});
   kv::RocksEngine unused;

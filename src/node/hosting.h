@@ -6,8 +6,8 @@
 #include "coordination/etcd.h"
 #include "coordination/owner_directory.h"
 #include "coordination/tenure.h"
-#include "godwit/config.h"
 #include "http/server.h"
+#include "node/group_config.h"
 #include "store/shard.h"
 
 namespace godwit::node {
@@ -33,13 +33,12 @@ struct Hosting {
 };
 
 /// Returns the options for calling `etcd` on behalf of the group `config`.
-[[nodiscard]] etcd::Options etcd_options_of(const EtcdConfig& etcd,
-                                            const ReplicationConfig& config);
+[[nodiscard]] etcd::Options etcd_options_of(const EtcdConfig& etcd, const GroupConfig& config);
 
 /// Checks, before any shard opens, that this node's stores and catalogs suit `shards` shards.
 /// Ignores unreachable stores, which each shard checks later. Changes nothing.
 /// Errors: those of `replica::check_marker_names` and `check_place`.
-[[nodiscard]] Task<void> check_sharding(const Context& context, const ReplicationConfig& config,
+[[nodiscard]] Task<void> check_sharding(const Context& context, const GroupConfig& config,
                                         std::uint32_t shards);
 
 }  // namespace godwit::node

@@ -76,7 +76,7 @@ Result<void> node::check_data_dir(Disk& disk, const Member& member, const std::s
               "objects could overwrite the catalog: use two directories that are not nested"));
 }
 
-Result<void> check_places(std::span<const ReplicationConfig> groups, const std::string& data_dir) {
+Result<void> check_places(std::span<const GroupConfig> groups, const std::string& data_dir) {
   RealWorld world;
   NoTransport transport;
   kv::RocksEngine engine;
@@ -84,9 +84,9 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
   add_schemes(registry, transport, engine);
   std::vector<std::string> data_dirs;
   if (!data_dir.empty()) data_dirs.push_back(data_dir);
-  for (const ReplicationConfig& group : groups) data_dirs.push_back(group.data_dir);
+  for (const GroupConfig& group : groups) data_dirs.push_back(group.data_dir);
   std::vector<LocatedStore> earlier;
-  for (const ReplicationConfig& group : groups) {
+  for (const GroupConfig& group : groups) {
     GODWIT_TRY(node::Plan plan, node::make_plan(group));
     if (plan.witness) plan.members.push_back(*plan.witness);
     for (node::Member& member : plan.members) {

@@ -14,13 +14,13 @@ namespace {
 /// How often a pending change checks the reports of the other nodes.
 constexpr Duration kMembershipInterval = std::chrono::milliseconds(100);
 
-bool lists_remote(const ReplicationConfig& config, const std::string& store) {
+bool lists_remote(const GroupConfig& config, const std::string& store) {
   return std::ranges::count(config.remote_stores(), store, &StoreConfig::name) > 0;
 }
 
 }  // namespace
 
-Result<void> Membership::check(const ReplicationConfig& config) const {
+Result<void> Membership::check(const GroupConfig& config) const {
   if (replicas().options().topology == Topology::leaderless) {
     return fail(Code::unsupported, "requires a restart, because the quorums depend on the stores");
   }
@@ -34,7 +34,7 @@ Result<void> Membership::check(const ReplicationConfig& config) const {
                   .with_hint("run `godwit switchover`, then reload again"));
 }
 
-Result<void> Membership::change_to(const ReplicationConfig& config) {
+Result<void> Membership::change_to(const GroupConfig& config) {
   GODWIT_CHECK(check(config));
   GODWIT_TRY(std::vector<peers::RemoteOptions> wanted, remote_replicas_of(config));
   const std::vector<replica::RemoteReplica*> current = links_.peers();
@@ -86,9 +86,10 @@ asio::awaitable<void> Membership::stop() {
   co_await tasks_.join();
 }
 
-void Membership::add(peers::RemoteOptions options, const ReplicationConfig& config) {
-  const auto target = std::ranges::find(config.targets, options.name, &ReplicaTarget::name);
-  const auto role = target == config.targets.end() ? group::TargetRole() : role_of(*target);
+void Membership::add(peers::RemoteOptions options, const GroupConfig& config) {
+  const group::TargetRole role = group_.with_primary == nullptr
+                                     ? group::TargetRole()
+                                     : role_of(*config.find_store(options.name));
   peers::RemoteNode& node = links_.add(std::move(options));
   group_.stores.add_remote(node.replica(), role);
   if (group_.with_primary == nullptr) {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "godwit/config.h"
+#include "node/group_config.h"
 #include "peers/links.h"
 
 namespace godwit::node {
@@ -26,7 +26,7 @@ class Membership {
   /// Starts adding and removing nodes until the remote stores are those of `config`.
   /// Errors, after which nothing has changed: precondition_failed if `config` lacks the current
   /// primary; unsupported if the group is leaderless, or has a single node before or after.
-  [[nodiscard]] Result<void> change_to(const ReplicationConfig& config);
+  [[nodiscard]] Result<void> change_to(const GroupConfig& config);
   /// Starts removing a local target. REQUIRES: the group has a primary.
   /// Errors: those of PrimaryReplica::check_removable.
   [[nodiscard]] Result<void> retire(const std::string& target);
@@ -41,8 +41,8 @@ class Membership {
     std::optional<catalog::FeedPosition> ours = {};    ///< of this node, to the remaining stores
   };
 
-  [[nodiscard]] Result<void> check(const ReplicationConfig& config) const;
-  void add(peers::RemoteOptions options, const ReplicationConfig& config);
+  [[nodiscard]] Result<void> check(const GroupConfig& config) const;
+  void add(peers::RemoteOptions options, const GroupConfig& config);
   void begin_departure(const std::string& store);
   void start();
   [[nodiscard]] asio::awaitable<void> run(Context context);

@@ -17,12 +17,13 @@
 #include "transfer/bandwidth.h"
 #include "world/window.h"
 
-namespace godwit {
-namespace node {
+namespace godwit::node {
 namespace {
 
-std::unexpected<Error> invalid_config(const std::string& what, const std::string& hint = {}) {
-  return fail(Error(Code::invalid_argument, what).with_hint(hint));
+/// Returns the field in which the user has listed `store`, for error messages.
+std::string field_of(const GroupConfig& config, const StoreConfig& store) {
+  if (config.topology != Topology::primary_replica) return "replicas." + store.name;
+  return store.name == config.configured_primary ? "primary" : "targets." + store.name;
 }
 
 Result<std::string> absolute(const std::string& path) {
@@ -32,9 +33,8 @@ Result<std::string> absolute(const std::string& path) {
   return fail(Code::invalid_argument, fmt::format("'{}': {}", path, error.message()));
 }
 
-/// `field` names the store in messages. `store` is a PrimaryStore or a ReplicaTarget.
-template <class S>
-Result<Member> make_member(const std::string& field, const S& store) {
+/// `field` names the store in messages.
+Result<Member> make_member(const std::string& field, const StoreConfig& store) {
   if (store.store && !store.url.empty()) {
     return fail(Code::invalid_argument, field + ": give a `url` or a `store`, not both");
   }
@@ -50,7 +50,7 @@ Result<Member> make_member(const std::string& field, const S& store) {
   return Member{.name = store.name, .spec = std::move(spec), .catalog = store.catalog};
 }
 
-Result<void> check_mergers(const ReplicationConfig& config) {
+Result<void> check_mergers(const GroupConfig& config) {
   Mergers mergers;
   for (const auto& [name, merger] : config.mergers) {
     const auto added = mergers.add(name, merger);
@@ -61,7 +61,7 @@ Result<void> check_mergers(const ReplicationConfig& config) {
   return {};
 }
 
-Result<void> check_numbers(const ReplicationConfig& config) {
+Result<void> check_numbers(const GroupConfig& config) {
   constexpr Duration kNone{};
   if (config.max_pending_calls == 0) return invalid_config("max_pending_calls must be at least 1");
   if (config.call_timeout < kNone) return invalid_config("call_timeout is negative");
@@ -89,8 +89,8 @@ Result<void> check_quorum(const std::string& name, std::size_t quorum, std::size
 }
 
 /// Validates the quorums, which must overlap so that a read sees all earlier writes.
-Result<void> check_quorums(const ReplicationConfig& config) {
-  const std::size_t stores = config.replicas.size();
+Result<void> check_quorums(const GroupConfig& config) {
+  const std::size_t stores = config.stores.size();
   if (config.topology != Topology::leaderless) {
     const bool is_set = config.write_quorum > 0 || config.read_quorum > 0;
     if (is_set)
@@ -129,7 +129,7 @@ Result<void> check_node_url(const std::string& name, const StoreConfig& store) {
 }
 
 /// Validates the settings for stores that other nodes serve.
-Result<void> check_nodes(const ReplicationConfig& config) {
+Result<void> check_nodes(const GroupConfig& config) {
   const std::string& listen = config.nodes.listen;
   const bool is_private =
       listen.starts_with("127.") || listen.starts_with("[::1]") || listen.starts_with("localhost:");
@@ -155,12 +155,11 @@ Result<void> check_nodes(const ReplicationConfig& config) {
       return invalid_config("targets: two stores have the node " + store.node,
                             "each store needs its own node");
     }
-    const std::string name = (has_primary ? "targets." : "replicas.") + store.name;
-    GODWIT_CHECK(
-        check_node_url(has_primary && store.name == config.primary.name ? "primary" : name, store));
+    GODWIT_CHECK(check_node_url(field_of(config, store), store));
   }
+  const std::size_t local = config.stores.size() - remote.size();
   if (!has_primary) {
-    if (remote.size() < config.replicas.size()) return {};
+    if (local > 0) return {};
     return invalid_config("replicas: every store is served by another node",
                           "give this node's store a `url`");
   }
@@ -169,9 +168,8 @@ Result<void> check_nodes(const ReplicationConfig& config) {
     return invalid_config("nodes.listen: no store of the group has a `node`",
                           "set `node` on the remote stores, or remove nodes.listen");
   }
-  if (remote.size() != config.targets.size()) {
-    return invalid_config(fmt::format("targets: this node serves {} stores",
-                                      config.targets.size() + 1 - remote.size()),
+  if (local != 1) {
+    return invalid_config(fmt::format("targets: this node serves {} stores", local),
                           "in a group with a primary, each node serves one store");
   }
   if (!listen.empty()) return {};
@@ -179,24 +177,9 @@ Result<void> check_nodes(const ReplicationConfig& config) {
                         "such as 0.0.0.0:7071");
 }
 
-Result<void> check_replicas(const ReplicationConfig& config) {
-  if (!config.primary.url.empty() || config.primary.store || !config.primary.node.empty() ||
-      !config.targets.empty()) {
-    return invalid_config(fmt::format("the topology {} has no `primary` and no `targets`",
-                                      to_string(config.topology)),
-                          "list all stores in `replicas`");
-  }
-  if (config.replicas.empty())
+Result<void> check_without_primary(const GroupConfig& config) {
+  if (config.stores.empty())
     return invalid_config("replicas: the list is empty", "add at least one store");
-  std::set<std::string> names;
-  for (const StoreConfig& store : config.replicas) {
-    GODWIT_CHECK(in_field("replicas.name", check_name("a store", store.name)));
-    if (!names.insert(store.name).second) {
-      return invalid_config(fmt::format("replicas.name: '{}' is used twice", store.name),
-                            "store names must be unique");
-    }
-    GODWIT_CHECK(in_field("replicas." + store.name + ".region", check_region(store.region)));
-  }
   GODWIT_CHECK(check_quorums(config));
   GODWIT_CHECK(check_nodes(config));
   if (config.on_insufficient_acks != OnInsufficientAcks::fail) {
@@ -215,40 +198,43 @@ Result<void> check_replicas(const ReplicationConfig& config) {
           .with_hint("without a primary, use last_write_wins, first_write_wins, merge or manual"));
 }
 
-Result<void> check_target(const ReplicaTarget& target) {
-  const auto bad = [&target](const std::string& what) {
-    return fail(Code::invalid_argument, fmt::format("targets.{}.{}", target.name, what));
-  };
-  GODWIT_CHECK(in_field("targets.name", check_name("a store", target.name)));
-  GODWIT_CHECK(in_field("targets." + target.name + ".region", check_region(target.region)));
-  if (target.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
-  if (target.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
-  if (target.retry_delay < Duration::zero()) return bad("retry_delay is negative");
-  if (target.max_retry_delay < target.retry_delay) {
-    return bad("max_retry_delay is shorter than retry_delay");
-  }
-  GODWIT_CHECK(in_field("targets." + target.name + ".bandwidth",
-                        transfer::BandwidthTimetable::parse(target.bandwidth)));
-  return check_workers(target.name, target.workers);
+Result<void> check_workers_in(const std::string& field, std::size_t workers) {
+  if (workers >= 1 && workers <= Window::kMaxSize) return {};
+  return invalid_config(fmt::format("{}.workers must be from 1 to {}", field, Window::kMaxSize));
 }
 
-Result<void> check_primary_and_targets(const ReplicationConfig& config) {
+/// Validates all settings of `store` except its location.
+Result<void> check_store_settings(const std::string& field, const StoreConfig& store) {
+  const auto bad = [&field](const std::string& what) { return invalid_config(field + "." + what); };
+  GODWIT_CHECK(in_field(field + ".name", check_name("a store", store.name)));
+  GODWIT_CHECK(in_field(field + ".region", check_region(store.region)));
+  if (store.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
+  if (store.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
+  if (store.retry_delay < Duration::zero()) return bad("retry_delay is negative");
+  if (store.retry_delay > store.max_retry_delay) {
+    return bad("retry_delay exceeds the maximum retry delay of " +
+               format_duration(store.max_retry_delay));
+  }
+  GODWIT_CHECK(
+      in_field(field + ".bandwidth", transfer::BandwidthTimetable::parse(store.bandwidth)));
+  return check_workers_in(field, store.workers);
+}
+
+Result<void> check_stores(const GroupConfig& config) {
+  std::set<std::string> names;
+  for (const StoreConfig& store : config.stores) {
+    const std::string field = field_of(config, store);
+    GODWIT_CHECK(check_store_settings(field, store));
+    if (!names.insert(store.name).second)
+      return invalid_config(fmt::format("{}: the name '{}' is used twice", field, store.name));
+  }
+  return {};
+}
+
+Result<void> check_with_primary(const GroupConfig& config) {
   if (config.write_quorum > 0 || config.read_quorum > 0) {
     return invalid_config("quorums apply only to the leaderless topology",
                           "remove write_quorum and read_quorum");
-  }
-  if (!config.replicas.empty()) {
-    return invalid_config("`replicas` applies only to a topology without a primary",
-                          "set the `topology`, or name a `primary` and `targets`");
-  }
-  GODWIT_CHECK(in_field("primary.region", check_region(config.primary.region)));
-  GODWIT_CHECK(in_field("primary", check_name("a store", config.primary.name)));
-  std::set<std::string> names{config.primary.name};
-  for (const ReplicaTarget& target : config.targets) {
-    GODWIT_CHECK(check_target(target));
-    if (!names.insert(target.name).second) {
-      return invalid_config(fmt::format("targets.name '{}' is used twice", target.name));
-    }
   }
   const FailoverConfig& failover = config.failover;
   if (failover.check_interval <= Duration())
@@ -258,7 +244,8 @@ Result<void> check_primary_and_targets(const ReplicationConfig& config) {
   if (failover.detection_window < failover.check_interval) {
     return invalid_config("failover.detection_window is shorter than failover.check_interval");
   }
-  const auto voters = std::ranges::count(config.targets, false, &ReplicaTarget::is_read_replica);
+  // One of the stores that are not read replicas is the primary.
+  const auto voters = std::ranges::count(config.stores, false, &StoreConfig::is_read_replica) - 1;
   const std::size_t required = config.min_sync_replicas;
   if (config.mode == Mode::semi_sync && (required == 0 || std::cmp_greater(required, voters))) {
     return invalid_config(
@@ -271,7 +258,7 @@ Result<void> check_primary_and_targets(const ReplicationConfig& config) {
 }
 
 /// Returns the witness, or nullopt if the group has none.
-Result<std::optional<Member>> witness_of(const ReplicationConfig& config) {
+Result<std::optional<Member>> witness_of(const GroupConfig& config) {
   if (config.coordinator.url.empty()) return std::nullopt;
   if (config.topology != Topology::primary_replica || config.remote_stores().empty()) {
     return invalid_config("coordinator applies only to a group with a primary and several nodes",
@@ -300,8 +287,8 @@ Result<std::optional<Member>> witness_of(const ReplicationConfig& config) {
 
 }  // namespace
 
-Quorums quorums_of(const ReplicationConfig& config) {
-  const std::size_t majority = config.replicas.size() / 2 + 1;
+Quorums quorums_of(const GroupConfig& config) {
+  const std::size_t majority = config.stores.size() / 2 + 1;
   const auto chosen = [majority](std::size_t quorum) { return quorum == 0 ? majority : quorum; };
   return {.write = chosen(config.write_quorum), .read = chosen(config.read_quorum)};
 }
@@ -321,64 +308,31 @@ Result<StoreSpec> parse_url(const std::string& url) {
 }
 
 Result<void> check_workers(const std::string& target, std::size_t workers) {
-  if (workers >= 1 && workers <= Window::kMaxSize) return {};
-  return fail(Code::invalid_argument,
-              fmt::format("targets.{}.workers must be from 1 to {}", target, Window::kMaxSize));
+  return check_workers_in("targets." + target, workers);
 }
 
-Result<Member> member_of(const ReplicaTarget& target) {
-  GODWIT_CHECK(check_target(target));
-  return make_member("targets." + target.name, target);
+Result<Member> member_of(const StoreConfig& target) {
+  const std::string field = "targets." + target.name;
+  GODWIT_CHECK(check_store_settings(field, target));
+  return make_member(field, target);
 }
 
-Result<Plan> make_plan(const ReplicationConfig& config) {
+Result<Plan> make_plan(const GroupConfig& config) {
   Plan plan;
   GODWIT_CHECK(in_field("name", check_name("a group", config.name)));
   if (config.data_dir.empty()) return fail(Code::invalid_argument, "data_dir is empty");
   GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
   GODWIT_CHECK(check_numbers(config));
   GODWIT_TRY(plan.witness, witness_of(config));
-  if (config.topology != Topology::primary_replica) {
-    GODWIT_CHECK(check_replicas(config));
-    for (const StoreConfig& store : config.replicas) {
-      if (!store.node.empty()) continue;
-      GODWIT_TRY(Member member, make_member("replicas." + store.name, store));
-      plan.members.push_back(std::move(member));
-    }
-    return plan;
-  }
-  GODWIT_CHECK(check_primary_and_targets(config));
-  if (config.primary.node.empty()) {
-    GODWIT_TRY(Member primary, make_member("primary", config.primary));
-    plan.members.push_back(std::move(primary));
-  }
-  for (const ReplicaTarget& target : config.targets) {
-    if (!target.node.empty()) continue;
-    GODWIT_TRY(Member member, member_of(target));
+  GODWIT_CHECK(check_stores(config));
+  const bool has_primary = config.topology == Topology::primary_replica;
+  GODWIT_CHECK(has_primary ? check_with_primary(config) : check_without_primary(config));
+  for (const StoreConfig& store : config.stores) {
+    if (!store.node.empty()) continue;
+    GODWIT_TRY(Member member, make_member(field_of(config, store), store));
     plan.members.push_back(std::move(member));
   }
   return plan;
 }
 
-}  // namespace node
-
-std::vector<StoreConfig> ReplicationConfig::remote_stores() const {
-  std::vector<StoreConfig> stores = replicas;
-  stores.push_back(primary);
-  for (const ReplicaTarget& target : targets) {
-    stores.push_back({.name = target.name,
-                      .url = target.url,
-                      .region = target.region,
-                      .store = target.store,
-                      .node = target.node});
-  }
-  std::erase_if(stores, [](const StoreConfig& store) { return store.node.empty(); });
-  return stores;
-}
-
-Result<void> ReplicationConfig::validate() const {
-  GODWIT_CHECK(node::make_plan(*this));
-  return {};
-}
-
-}  // namespace godwit
+}  // namespace godwit::node

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "crdt/merge.h"
-#include "godwit/config.h"
+#include "node/group_config.h"
 #include "store/spec.h"
 #include "world/disk.h"
 
@@ -22,10 +22,16 @@ struct Member {
 
 /// A validated config, in the form that the lower layers use.
 struct Plan {
-  std::vector<Member> members;  ///< this node's stores, the primary first
+  std::vector<Member> members;  ///< this node's stores, in the order of the config
   std::string data_dir;         ///< absolute
   std::optional<Member> witness;
 };
+
+/// Returns an invalid_argument error. `what` starts with the config field, if there is one.
+[[nodiscard]] inline std::unexpected<Error> invalid_config(const std::string& what,
+                                                           const std::string& hint = {}) {
+  return fail(Error(Code::invalid_argument, what).with_hint(hint));
+}
 
 /// Prefixes the error of `result`, if any, with the config field or the store that it concerns.
 template <class T>
@@ -34,9 +40,10 @@ template <class T>
   return fail(std::move(result).error().with_context(field));
 }
 
-// These two functions validate a target. Errors: invalid_argument, naming the field.
+// These two functions validate a target of an open group. Errors: invalid_argument, naming the
+// field.
 [[nodiscard]] Result<void> check_workers(const std::string& target, std::size_t workers);
-[[nodiscard]] Result<Member> member_of(const ReplicaTarget& target);
+[[nodiscard]] Result<Member> member_of(const StoreConfig& target);
 /// Parses a store URL from a config. Paths are relative to the working directory.
 /// Errors: invalid_argument, with the closest known scheme.
 [[nodiscard]] Result<StoreSpec> parse_url(const std::string& url);
@@ -46,10 +53,10 @@ struct Quorums {
   std::size_t write = 1;
   std::size_t read = 1;
 };
-[[nodiscard]] Quorums quorums_of(const ReplicationConfig& config);
+[[nodiscard]] Quorums quorums_of(const GroupConfig& config);
 
 /// Validates a config. Errors: invalid_argument, naming the field and suggesting a spelling.
-[[nodiscard]] Result<Plan> make_plan(const ReplicationConfig& config);
+[[nodiscard]] Result<Plan> make_plan(const GroupConfig& config);
 
 /// Checks that a store and `data_dir` do not overlap, after resolving symbolic links. Otherwise a
 /// put could overwrite a catalog, and a sync could copy or delete one. Performs blocking I/O.

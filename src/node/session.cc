@@ -54,7 +54,7 @@ CloseReport close_report_of(const GroupStatus& status) {
 Session::Session(Engine& engine, std::shared_ptr<LogSink> log, Hosting hosting)
     : engine_(engine), log_(std::move(log)), hosting_(std::move(hosting)), handlers_(this->log()) {}
 
-Task<void> Session::open(const ReplicationConfig& config) {
+Task<void> Session::open(const GroupConfig& config) {
   GODWIT_CO_TRY(const Plan plan, make_plan(config));
   region_ = config.region;
   call_timeout_ = config.call_timeout;
@@ -82,7 +82,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
   co_return opened;
 }
 
-Task<void> Session::open_group(const Context& context, const ReplicationConfig& config,
+Task<void> Session::open_group(const Context& context, const GroupConfig& config,
                                const Plan& plan) {
   auto prepare = [&disk = world().disk(), &plan] { return prepare_data_dir(disk, plan); };
   GODWIT_CO_CHECK(co_await run_blocking(world(), std::move(prepare)));
@@ -106,13 +106,15 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
     catalogs_.place(home_of(world(), plan.data_dir, config.name, member, hosting_));
     // Create a store's directory only at the first open. Later, its absence means a lost disk.
     if (is_first_open) co_await opener_->try_create(context, member, *store);
-    stores.push_back(
-        {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
+    stores.push_back({.name = member.name,
+                      .region = config.find_store(member.name)->region,
+                      .store = std::move(store)});
   }
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
   options.log = &log();
   options.is_shared = hosting_.tenure != nullptr;
-  if (decides_primary) options.primary = is_first_open ? config.primary.name : saved.state.primary;
+  if (decides_primary)
+    options.primary = is_first_open ? config.configured_primary : saved.state.primary;
   GODWIT_CO_TRY(auto base, co_await group::Group::open(context, catalogs_, std::move(options),
                                                        std::move(stores)));
   stores_ = base.get();
@@ -122,7 +124,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
     co_return Result<void>();
   }
   primary::PrimaryReplicaOptions roles{
-      .first = config.primary.name,
+      .first = config.configured_primary,
       .read_preference = config.read_preference,
       .max_staleness = config.max_staleness,
       .failover = config.failover,
@@ -144,7 +146,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   co_return Result<void>();
 }
 
-Task<void> Session::open_coordinator(const Context& context, const ReplicationConfig& config,
+Task<void> Session::open_coordinator(const Context& context, const GroupConfig& config,
                                      const Plan& plan) {
   if (plan.witness) {
     auto check = [&config] { return check_places(std::span(&config, 1), ""); };

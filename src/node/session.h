@@ -33,7 +33,7 @@ class Session {
   Session(Session&&) = delete;
 
   /// See ReplicatedStore::open. Leaves nothing open on failure.
-  [[nodiscard]] Task<void> open(const ReplicationConfig& config);
+  [[nodiscard]] Task<void> open(const GroupConfig& config);
   /// Waits up to `drain_for` for calls and reachable targets, then cancels the remaining work and
   /// releases everything. REQUIRES: Engine::refuse_calls has been called.
   [[nodiscard]] Task<CloseReport> close(Duration drain_for);
@@ -70,9 +70,9 @@ class Session {
   [[nodiscard]] Duration call_timeout() const { return call_timeout_; }
 
  private:
-  [[nodiscard]] Task<void> open_group(const Context& context, const ReplicationConfig& config,
+  [[nodiscard]] Task<void> open_group(const Context& context, const GroupConfig& config,
                                       const Plan& plan);
-  [[nodiscard]] Task<void> open_coordinator(const Context& context, const ReplicationConfig& config,
+  [[nodiscard]] Task<void> open_coordinator(const Context& context, const GroupConfig& config,
                                             const Plan& plan);
   [[nodiscard]] Result<void> listen_to_nodes(const NodeLink& nodes);
   [[nodiscard]] http::Transport& to_owners(http::Transport& client);

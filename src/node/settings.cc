@@ -1,11 +1,10 @@
 #include "node/settings.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace godwit::node {
 
-group::TargetRole role_of(const ReplicaTarget& target) {
+group::TargetRole role_of(const StoreConfig& target) {
   return {.priority = target.priority,
           .is_read_replica = target.is_read_replica,
           .sync_timeout = target.sync_timeout,
@@ -17,7 +16,7 @@ group::TargetRole role_of(const ReplicaTarget& target) {
                            .value_or(transfer::BandwidthTimetable())};
 }
 
-peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan) {
+peers::NodeInfo node_info_of(const GroupConfig& config, const Plan& plan) {
   peers::NodeInfo node{.store = plan.members.front().name};
   node.settings = {{"topology", std::string(to_string(config.topology))},
                    {"conflict_resolution", std::string(to_string(config.conflict_resolution))}};
@@ -30,12 +29,12 @@ peers::NodeInfo node_info_of(const ReplicationConfig& config, const Plan& plan) 
     node.settings["read_quorum"] = std::to_string(quorums.read);
   }
   if (config.topology == Topology::primary_replica) {
-    node.settings["primary"] = config.primary.name;
+    node.settings["primary"] = config.configured_primary;
     node.settings["mode"] = to_string(config.mode);
     node.settings["min_sync_replicas"] = std::to_string(config.min_sync_replicas);
     node.settings["failover_detection_window"] = format_duration(config.failover.detection_window);
-    for (const ReplicaTarget& target : config.targets) {
-      node.settings[read_replica_setting(target.name)] = target.is_read_replica ? "true" : "false";
+    for (const StoreConfig& store : config.stores) {
+      node.settings[read_replica_setting(store.name)] = store.is_read_replica ? "true" : "false";
     }
     node.settings["etcd"] = config.etcd.endpoints.empty() ? "none" : "below " + config.etcd.prefix;
     // Omit the endpoint, because each site may reach the same service at another address.
@@ -52,14 +51,7 @@ void update_settings(peers::Links& links, const GroupState& state) {
   if (state.epoch > catalog::kFirstEpoch) links.set_setting("primary", "");
 }
 
-std::string region_of(const ReplicationConfig& config, const std::string& store) {
-  const auto replica = std::ranges::find(config.replicas, store, &StoreConfig::name);
-  if (replica != config.replicas.end()) return replica->region;
-  const auto target = std::ranges::find(config.targets, store, &ReplicaTarget::name);
-  return target == config.targets.end() ? config.primary.region : target->region;
-}
-
-Result<std::vector<peers::RemoteOptions>> remote_replicas_of(const ReplicationConfig& config) {
+Result<std::vector<peers::RemoteOptions>> remote_replicas_of(const GroupConfig& config) {
   const NodeLink& link = config.nodes;
   std::optional<http::TlsOptions> tls;
   if (!link.client_ca_file.empty()) {
@@ -78,7 +70,7 @@ Result<std::vector<peers::RemoteOptions>> remote_replicas_of(const ReplicationCo
   return remote;
 }
 
-Result<group::GroupOptions> group_options_of(const ReplicationConfig& config, const Plan& plan,
+Result<group::GroupOptions> group_options_of(const GroupConfig& config, const Plan& plan,
                                              std::vector<replica::RemoteReplica*> remote) {
   group::GroupOptions options{.group = config.name,
                               .region = config.region,
@@ -99,10 +91,9 @@ Result<group::GroupOptions> group_options_of(const ReplicationConfig& config, co
                               .scrub_interval = config.scrub_interval,
                               .detection = config.detection,
                               .remote = std::move(remote)};
-  for (const ReplicaTarget& target : config.targets) options.roles[target.name] = role_of(target);
   if (config.topology == Topology::primary_replica) {
-    options.configured_primary = config.primary.name;
-    options.roles[config.primary.name] = role_of(ReplicaTarget());
+    options.configured_primary = config.configured_primary;
+    for (const StoreConfig& store : config.stores) options.roles[store.name] = role_of(store);
   }
   if (config.topology == Topology::primary_replica && options.remote.empty()) {
     const FailoverConfig& checks = config.failover;

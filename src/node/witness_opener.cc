@@ -18,7 +18,7 @@ Result<std::unique_ptr<Coordinator>> open_witness(World& world, http::Transport&
   return make_witness(std::move(store), group);
 }
 
-Task<void> probe_witness(const Context& context, const ReplicationConfig& config) {
+Task<void> probe_witness(const Context& context, const GroupConfig& config) {
   GODWIT_CO_TRY(const Plan plan, make_plan(config));
   http::ClientOptions options;
   options.tls.ca_file = config.ca_file;

@@ -18,6 +18,6 @@ namespace godwit::node {
 
 /// Tests the conditional writes of the group's witness and reads the group's state, on a new
 /// connection. REQUIRES: the group has a witness.
-[[nodiscard]] Task<void> probe_witness(const Context& context, const ReplicationConfig& config);
+[[nodiscard]] Task<void> probe_witness(const Context& context, const GroupConfig& config);
 
 }  // namespace godwit::node

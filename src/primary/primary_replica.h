@@ -15,7 +15,7 @@ namespace godwit::primary {
 struct PrimaryReplicaOptions {
   std::string first;  ///< the initial primary of a new group
   ReadPreference read_preference = ReadPreference::primary;
-  Duration max_staleness{};  ///< see ReplicationConfig
+  Duration max_staleness{};  ///< see GroupSettings
   FailoverConfig failover = {};
   /// The other nodes, if each store has its own node. They must outlive the group.
   std::vector<OtherNode*> nodes = {};

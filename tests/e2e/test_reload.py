@@ -73,6 +73,29 @@ def test_each_kind_of_error_has_its_exit_code(daemon):
     assert daemon.cli("status", "--ready", expect=1).stdout.startswith("not ready: ")
 
 
+def test_the_configured_primary_has_a_priority_and_a_bandwidth_as_a_target(daemon):
+    def configure(keys):
+        text = daemon.configure().config_path.read_text()
+        return daemon.write_config(text.replace('primary = "a"', f'primary = {{ store = "a", {keys} }}'))
+
+    def successor():
+        return json.loads(daemon.wait_settled().cli("switchover", "--json").stdout)["to"]
+
+    configure('priority = 2, bandwidth = "1KiB"').start().wait_settled()
+    daemon.cli("switchover", "b", "--yes")
+    eventually(lambda: successor() == "c")  # With equal priorities, "a" would precede "c".
+    daemon.put("large", b"x" * 1_000_000)  # A quarter of an hour at the limit.
+    eventually((daemon.home / "c/large").exists)
+    daemon.put("empty", b"")
+    eventually((daemon.home / "a/empty").exists)
+    assert not (daemon.home / "a/large").exists()
+
+    report = json.loads(configure("priority = 0").cli("config", "reload", "--json").stdout)
+    assert report["applied"] == ["groups.g.targets.a.bandwidth", "groups.g.targets.a.priority"]
+    eventually((daemon.home / "a/large").exists)
+    eventually(lambda: successor() == "a")
+
+
 def test_the_first_primary_is_retired_after_a_switchover(daemon):
     group = 'mode = "semi_sync"\n'
     daemon.configure(group=group).start().wait_settled()

@@ -16,6 +16,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     return 0;
   }
   for (const auto& [name, spec] : config->stores) must(!spec.scheme.empty());
-  for (const ReplicationConfig& group : config->groups) must(group.validate().has_value());
+  for (const GroupConfig& group : config->groups) must(group.validate().has_value());
   return 0;
 }

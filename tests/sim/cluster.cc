@@ -59,13 +59,15 @@ group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster
 }
 
 /// Returns a config that lists those of `stores` that other nodes serve.
-ReplicationConfig remote_stores(const Cluster::Options& cluster, const Cluster::Node& node,
-                                const std::string& group, const Cluster::Names& stores) {
-  ReplicationConfig config{.name = group};
+GroupConfig remote_stores(const Cluster::Options& cluster, const Cluster::Node& node,
+                          const std::string& group, const Cluster::Names& stores) {
+  GroupConfig config{{.name = group}};
   const std::string port = group == Cluster::kHomeGroup ? ":" + std::to_string(kHomePort) : "";
   for (const std::string& name : stores) {
     if (!cluster.nodes || name == node.name) continue;
-    config.replicas.push_back({.name = name, .region = name, .node = "http://" + name + port});
+    // Like the initial stores, an added store has no timeout besides that of the write.
+    config.stores.push_back(
+        {.name = name, .region = name, .sync_timeout = {}, .node = "http://" + name + port});
   }
   return config;
 }

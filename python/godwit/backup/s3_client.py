@@ -19,7 +19,7 @@ from ..errors import GodwitError, InvalidArgumentError, NotFoundError
 from .metadata import BackupMetadata
 
 if TYPE_CHECKING:
-    from .._native import ObjectInfo, TargetSpec
+    from .._native import ObjectInfo, StoreSpec
 
 Progress = Callable[[int], object]
 
@@ -68,7 +68,7 @@ class S3Client:
     def __repr__(self) -> str:
         return f"<S3Client {self.bucket_name} in {self.region}>"
 
-    def spec(self, name: str) -> TargetSpec:
+    def spec(self, name: str) -> StoreSpec:
         """Returns the spec for using this bucket as a store in a replicated group."""
         return {"name": name, "url": self.url, "region": self.region, "secrets": self._secrets}
 

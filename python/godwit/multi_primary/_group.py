@@ -19,7 +19,7 @@ from ..stores.replication._group import CALL_SECONDS
 from ._nodes import node_spec
 
 if TYPE_CHECKING:
-    from .._native import GroupSpec, ObjectInfo, PrimarySpec, Receipt
+    from .._native import GroupSpec, ObjectInfo, Receipt, StoreSpec
 
 T = TypeVar("T")
 
@@ -211,7 +211,7 @@ def open_engine(
     nodes: dict[str, Any], home: str, name: str, data_dir: str, closing: ExitStack, how: GroupSpec
 ) -> _native.ReplicatedStore:
     """Opens the engine for `nodes`. `how` holds the topology and other group settings."""
-    replicas: list[PrimarySpec] = []
+    replicas: list[StoreSpec] = []
     for each, node in nodes.items():
         # Each node is its own region, so that a write can select a node by region.
         replicas.append({"name": each, "region": each})

@@ -21,7 +21,7 @@ from ..stores._store import settled, spec_of
 from ._values import pack, unpack
 
 if TYPE_CHECKING:
-    from .._native import OwnStore, PrimarySpec
+    from .._native import OwnStore, StoreSpec
 
 _IDS = ".godwit/ids"
 
@@ -71,7 +71,7 @@ def _last_name(store: OwnStore) -> str:
         return ""
 
 
-def node_spec(node: Any) -> PrimarySpec:
+def node_spec(node: Any) -> StoreSpec:
     """Returns the spec with which the engine opens `node`."""
     is_plain = hasattr(node, "put") and hasattr(node, "get") and not hasattr(node, "save")
     return {"store": PlainNode(node)} if is_plain else spec_of(node)

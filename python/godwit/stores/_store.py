@@ -14,7 +14,7 @@ from ..errors import InvalidArgumentError, NotFoundError
 from ._items import Item, Items, all_keys, names_in, pack, unpack
 
 if TYPE_CHECKING:
-    from .._native import PrimarySpec
+    from .._native import StoreSpec
 
 _METHODS = ("save", "get", "delete", "exists", "list_ids")
 _WRAPPED = "godwit_bytes"
@@ -32,7 +32,7 @@ class Store(Items[_native.Store]):
     def __repr__(self) -> str:
         return f"<godwit store {self.url}>"
 
-    def spec(self) -> PrimarySpec:
+    def spec(self) -> StoreSpec:
         """Returns the spec with which the engine opens this store.
 
         Closes the store first, because an embedded database can be opened only once.
@@ -44,7 +44,7 @@ class Store(Items[_native.Store]):
 class MemoryStore(Store):
     """An in-memory store for tests. The contents are lost when the process exits."""
 
-    def spec(self) -> PrimarySpec:
+    def spec(self) -> StoreSpec:
         return {"store": _InMemory(self.url, self._keeper())}
 
 
@@ -128,7 +128,7 @@ def settled(store: Any) -> Any:
     return os.path.abspath(os.path.expanduser(path)) if path and not is_url else store
 
 
-def spec_of(store: Any) -> PrimarySpec:
+def spec_of(store: Any) -> StoreSpec:
     """Returns the engine's spec for a URL, a path, a `Store` or a custom store object."""
     if isinstance(store, (str, os.PathLike)):
         text = os.fspath(store)

@@ -182,7 +182,7 @@ Task<Reply> store_role(Call& call) {
 /// Switches over to the configured primary.
 Task<Reply> failback(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  co_return co_await move_primary_to(call, MoveKind::switchover, group->config->primary.name);
+  co_return co_await move_primary_to(call, MoveKind::switchover, group->config->configured_primary);
 }
 
 Task<Reply> replicate(Call& call) {

@@ -59,9 +59,9 @@ Task<Reply> remove_target(Call& call) {
 }
 
 Task<Reply> set_workers(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   const auto workers = call.body["workers"].get<std::size_t>();
-  co_return action_reply(
-      call, co_await call_group(call, node::set_workers, call.path["target"], workers));
+  co_return action_reply(call, co_await Groups::set_workers(*group, call.path["target"], workers));
 }
 
 /// Returns the entry [stores.`name`]. Fails if the config file (`on_disk`) and the
@@ -88,27 +88,19 @@ Result<StoreSpec> store_of(const Call& call, const config::Config& on_disk,
           .with_hint("restart the daemon, then run `godwit status` for the remaining steps"));
 }
 
-/// Returns the config entry for the store at `url`, whether a target or the initial primary.
-std::optional<ReplicaTarget> entry_of(const config::Config& on_disk, const std::string& group,
-                                      const std::string& url) {
-  const auto found = std::ranges::find(on_disk.groups, group, &ReplicationConfig::name);
+/// Returns the config entry for the store at `url`.
+std::optional<StoreConfig> entry_of(const config::Config& on_disk, const std::string& group,
+                                    const std::string& url) {
+  const auto found = std::ranges::find(on_disk.groups, group, &GroupConfig::name);
   if (found == on_disk.groups.end()) return std::nullopt;
-  const StoreConfig& primary = found->primary;
-  if (primary.url == url) {
-    return ReplicaTarget{.name = primary.name,
-                         .url = url,
-                         .region = primary.region,
-                         .secrets = primary.secrets,
-                         .catalog = primary.catalog};
-  }
-  const auto target = std::ranges::find(found->targets, url, &ReplicaTarget::url);
-  if (target == found->targets.end()) return std::nullopt;
-  return *target;
+  const auto store = std::ranges::find(found->stores, url, &StoreConfig::url);
+  if (store == found->stores.end()) return std::nullopt;
+  return *store;
 }
 
 /// Returns `target` with the name and the location of [stores.`name`].
-ReplicaTarget at_store(ReplicaTarget target, const config::Config& on_disk, const std::string& name,
-                       const StoreSpec& store) {
+StoreConfig at_store(StoreConfig target, const config::Config& on_disk, const std::string& name,
+                     const StoreSpec& store) {
   target.name = name;
   target.region = on_disk.regions.contains(name) ? on_disk.regions.at(name) : name;
   target.url = store.to_url();
@@ -118,7 +110,7 @@ ReplicaTarget at_store(ReplicaTarget target, const config::Config& on_disk, cons
 }
 
 /// Returns `target` with the request's fields as overrides.
-ReplicaTarget with_fields_of(const Call& call, ReplicaTarget target) {
+StoreConfig with_fields_of(const Call& call, StoreConfig target) {
   if (call.body.contains("priority")) target.priority = call.body["priority"].get<int>();
   if (call.body.contains("is_read_replica")) {
     target.is_read_replica = call.body["is_read_replica"].get<bool>();
@@ -131,7 +123,7 @@ Task<Reply> add_target(Call& call) {
   GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
   GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk, field(call, "store")));
   const auto entry = entry_of(on_disk, group->config->name, store.to_url());
-  const ReplicaTarget target = entry.value_or(at_store({}, on_disk, field(call, "store"), store));
+  const StoreConfig target = entry.value_or(at_store({}, on_disk, field(call, "store"), store));
   GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, with_fields_of(call, target)));
   std::string note = "initial sync started; godwit status shows the progress";
   if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
@@ -140,13 +132,13 @@ Task<Reply> add_target(Call& call) {
 
 /// Returns the new target that replaces `old`. Without an entry in the config, it inherits the
 /// settings of `old`.
-Result<ReplicaTarget> successor_of(const Call& call, const ReplicationConfig& running,
-                                   const config::Config& on_disk, const std::string& old) {
+Result<StoreConfig> successor_of(const Call& call, const GroupConfig& running,
+                                 const config::Config& on_disk, const std::string& old) {
   const std::string name = field(call, "with");
   GODWIT_TRY(const StoreSpec store, store_of(call, on_disk, name));
-  const auto configured = std::ranges::find(running.targets, old, &ReplicaTarget::name);
-  const ReplicaTarget target = at_store(
-      configured == running.targets.end() ? ReplicaTarget() : *configured, on_disk, name, store);
+  const StoreConfig* const configured = running.find_store(old);
+  const StoreConfig target =
+      at_store(configured == nullptr ? StoreConfig() : *configured, on_disk, name, store);
   return entry_of(on_disk, running.name, target.url).value_or(target);
 }
 
@@ -154,7 +146,7 @@ Result<ReplicaTarget> successor_of(const Call& call, const ReplicationConfig& ru
 Task<std::string> replace_with_other(Call& call, ServedGroup& group, bool is_dry_run) {
   const std::string old = call.path["target"];
   GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
-  GODWIT_CO_TRY(const ReplicaTarget added, successor_of(call, *group.config, on_disk, old));
+  GODWIT_CO_TRY(const StoreConfig added, successor_of(call, *group.config, on_disk, old));
   const auto check = [&](node::Session& session) -> Result<void> {
     GODWIT_CHECK(session.with_primary());
     const group::ReplicaSet& replicas = session.stores().replicas();
@@ -172,7 +164,7 @@ Task<std::string> replace_with_other(Call& call, ServedGroup& group, bool is_dry
       "{1} stays until the group can do without it, and keeps its objects.\n"
       "Edit the config too, or a restart undoes this: {2}.",
       added.name, old,
-      old == group.config->primary.name
+      old == group.config->configured_primary
           ? fmt::format("name the current primary in `primary`, and list {} in `targets`",
                         added.name)
           : fmt::format("list {} instead of {} in `targets`", added.name, old));

@@ -96,7 +96,7 @@ Task<void> Front::open() {
 }
 
 Task<void> Front::check_storage() {
-  const ReplicationConfig group = config_.groups.front();  // a reload may replace `config_`
+  const GroupConfig group = config_.groups.front();  // a reload may replace `config_`
   co_return co_await node::check_sharding(Context(world_), group, config_.layout.shards);
 }
 
@@ -129,7 +129,7 @@ Result<void> Front::open_ports() {
 
 Result<void> Front::join_etcd() {
   const config::Layout& layout = config_.layout;
-  const ReplicationConfig& group = config_.groups.front();
+  const GroupConfig& group = config_.groups.front();
   GODWIT_TRY(etcd_,
              etcd::Client::make(*etcd_transport_, node::etcd_options_of(layout.etcd, group)));
   // A node with another number of shards must not take any of these shards.

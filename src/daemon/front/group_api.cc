@@ -101,7 +101,7 @@ class GroupCall {
   [[nodiscard]] asio::awaitable<void> collect_events(Context context, std::uint32_t shard,
                                                      std::string& events,
                                                      ConditionVariable& changed);
-  [[nodiscard]] const ReplicationConfig& config() const { return group_.config.groups.front(); }
+  [[nodiscard]] const GroupConfig& config() const { return group_.config.groups.front(); }
 
   const ShardedGroup& group_;
   ApiRequest& request_;
@@ -346,7 +346,8 @@ Task<Reply> GroupCall::follow_events() {
 
 /// Moves the primaries of all shards to the same store, unless they are there already.
 Task<Reply> GroupCall::move_primary() {
-  std::string to = question_.path.ends_with("/failback") ? config().primary.name : parameter("to");
+  std::string to =
+      question_.path.ends_with("/failback") ? config().configured_primary : parameter("to");
   if (to.empty()) {
     const Reply plan = co_await ask(0, {"POST", question_.path});
     if (has_failed(plan)) co_return plan;

@@ -24,20 +24,18 @@ config::Config LocalShards::config_of(config::Config whole, std::uint32_t index)
   whole.api = {.operate_token = addresses_.loopback.token,
                .metrics_alias = whole.api.metrics_alias};
   whole.log.access_file.clear();
-  ReplicationConfig& group = whole.groups.front();
+  GroupConfig& group = whole.groups.front();
   group.data_dir += shard.path();
   group.etcd.prefix += shard.path();
   whole.layout.etcd.prefix = group.etcd.prefix;
   group.coordinator.url = witness_of_shard(group.coordinator.url, shard);
-  const auto address = [&](auto& store) {
-    if (store.node.empty()) return;
+  for (StoreConfig& store : group.stores) {
+    if (store.node.empty()) continue;
     if (whole.layout.shared_stores.contains(store.name))
       store.node = "http://" + OwnerDirectory::host_of(store.region, index);
     if (store.node.ends_with('/')) store.node.pop_back();
     store.node += shard.path();
-  };
-  address(group.primary);
-  std::ranges::for_each(group.targets, address);
+  }
   return whole;
 }
 

@@ -92,8 +92,7 @@ std::optional<Attention> comparison_problem(const TargetStatus& target, const Gr
 }
 
 /// Reports a lag or a queue length above its alert threshold.
-std::optional<Attention> threshold_problem(const TargetStatus& target,
-                                           const ReplicationConfig& config) {
+std::optional<Attention> threshold_problem(const TargetStatus& target, const GroupConfig& config) {
   if (!target.is_known) return std::nullopt;
   const Duration max_lag = config.alerts.lag.value_or(config.max_replication_lag);
   if (target.lag > max_lag) {
@@ -142,7 +141,7 @@ std::optional<Attention> standing_problem(const TargetStatus& target) {
 }
 
 /// Returns the name of the group's coordinator, for messages.
-std::string coordinator_name(const ReplicationConfig& config) {
+std::string coordinator_name(const GroupConfig& config) {
   return config.coordinator.url.empty() ? "etcd" : "the witness";
 }
 
@@ -162,7 +161,7 @@ std::optional<Attention> quorum_problem(const GroupStatus& status) {
 }
 
 /// Returns the problems that concern the group or its primary.
-std::vector<Attention> group_problems(const GroupStatus& status, const ReplicationConfig& config,
+std::vector<Attention> group_problems(const GroupStatus& status, const GroupConfig& config,
                                       const std::string& last_scan_error) {
   std::vector<Attention> problems;
   const auto add = [&problems](const char* kind, std::string message) {
@@ -202,8 +201,8 @@ std::vector<Attention> group_problems(const GroupStatus& status, const Replicati
 }
 
 /// Reports a primary other than the configured one. Failback is never automatic.
-std::optional<Attention> moved_primary(const GroupStatus& status, const ReplicationConfig& config) {
-  const std::string& configured = config.primary.name;
+std::optional<Attention> moved_primary(const GroupStatus& status, const GroupConfig& config) {
+  const std::string& configured = config.configured_primary;
   const bool is_known = !status.primary.empty() && !configured.empty();
   if (!is_known || status.primary == configured) return std::nullopt;
   return Attention{
@@ -216,7 +215,7 @@ std::optional<Attention> moved_primary(const GroupStatus& status, const Replicat
 }
 
 /// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
-std::vector<Attention> review_problems(const GroupStatus& status, const ReplicationConfig& config) {
+std::vector<Attention> review_problems(const GroupStatus& status, const GroupConfig& config) {
   std::vector<Attention> problems;
   if (status.conflicts > 0) {
     const char* const consequence =
@@ -304,7 +303,7 @@ std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
 }
 
 /// `group` is the option that names the group in a command.
-std::string remedy_for_refusal(const GroupStatus& status, const ReplicationConfig& config,
+std::string remedy_for_refusal(const GroupStatus& status, const GroupConfig& config,
                                const std::string& group) {
   const std::string& store = status.refusal->store;
   if (!store.empty() && store != status.primary) {
@@ -320,17 +319,17 @@ std::string remedy_for_refusal(const GroupStatus& status, const ReplicationConfi
 }
 
 /// Returns true if the primary refuses writes because its catalog in PostgreSQL fails.
-bool has_failed_database(const GroupStatus& status, const ReplicationConfig& config) {
+bool has_failed_database(const GroupStatus& status, const GroupConfig& config) {
   const auto is_remote = [&](const auto& store) {
     return store.name == status.primary && !store.catalog.empty();
   };
   return status.refusal && status.refusal->store.empty() &&
-         (is_remote(config.primary) || std::ranges::any_of(config.targets, is_remote));
+         std::ranges::any_of(config.stores, is_remote);
 }
 
 /// Returns the remedy for a problem that `group_problems` reported.
 std::string group_remedy(const std::string& kind, const GroupStatus& status,
-                         const ReplicationConfig& config) {
+                         const GroupConfig& config) {
   const std::string group = " --group " + config.name;
   const std::string coordinator = coordinator_name(config);
   const bool has_not_started = status.epoch == 0 && !status.coordinator_error.empty();
@@ -421,7 +420,7 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
 
 }  // namespace
 
-std::vector<Attention> attention_of(const GroupStatus& status, const ReplicationConfig& config,
+std::vector<Attention> attention_of(const GroupStatus& status, const GroupConfig& config,
                                     const std::string& last_scan_error) {
   std::vector<Attention> problems = group_problems(status, config, last_scan_error);
   for (Attention& problem : problems) problem.todo = group_remedy(problem.kind, status, config);
@@ -452,7 +451,7 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
   return problems;
 }
 
-std::string_view readiness_of(const GroupStatus& status, const ReplicationConfig& config) {
+std::string_view readiness_of(const GroupStatus& status, const GroupConfig& config) {
   const auto works = [](Health health) {
     return health == Health::healthy || health == Health::degraded;
   };

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "daemon/common/shapes.h"
-#include "godwit/config.h"
 #include "godwit/status.h"
+#include "node/group_config.h"
 
 // Human-readable descriptions of a group's status, shared by the API, the CLI and the console.
 namespace godwit::daemon {
@@ -21,13 +21,12 @@ namespace godwit::daemon {
 /// A command in a remedy comes first or after ": ", and ends at "; ", so that the CLI can print it
 /// on its own line.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
-                                                  const ReplicationConfig& config,
+                                                  const GroupConfig& config,
                                                   const std::string& last_scan_error = {});
 
 /// Returns "open" if this node can serve the group's reads. Otherwise returns what is missing:
 /// "no_store", "no_primary" or "no_quorum".
-[[nodiscard]] std::string_view readiness_of(const GroupStatus& status,
-                                            const ReplicationConfig& config);
+[[nodiscard]] std::string_view readiness_of(const GroupStatus& status, const GroupConfig& config);
 
 /// Returns "primary" if `store` accepts writes, "away" if it should but is unreachable, "target" if
 /// it follows a primary, and "" if it is not in the group.

@@ -13,10 +13,10 @@ TargetStatus target(const std::string& name) {
   return status;
 }
 
-ReplicationConfig group_config() { return {.name = "g", .primary = {.name = "a"}}; }
+GroupConfig group_config() { return {{.name = "g"}, {{.name = "a"}}, "a"}; }
 
 std::vector<std::string> lines_of(const GroupStatus& status,
-                                  const ReplicationConfig& config = group_config()) {
+                                  const GroupConfig& config = group_config()) {
   std::vector<std::string> lines;
   for (const Attention& each : attention_of(status, config)) {
     lines.push_back(each.kind + "|" + each.target + "|" + each.message);
@@ -54,7 +54,7 @@ TEST(Attention, names_a_failing_witness) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.coordinator_error = "refused";
-  ReplicationConfig config = group_config();
+  GroupConfig config = group_config();
   config.coordinator.url = "s3://witness";
   EXPECT_EQ(
       lines_of(status, config),
@@ -95,7 +95,7 @@ TEST(Attention, reports_comparison_results_with_a_remedy) {
   TargetStatus fuller = target("c");
   fuller.last_comparison = LastComparison{.when = now - 2s, .by = ComparedBy::scan, .extra = 2000};
   status.targets = {lacking, fuller};
-  ReplicationConfig config = group_config();
+  GroupConfig config = group_config();
   EXPECT_EQ(lines_of(status, config),
             (std::vector<std::string>{
                 "differs|b|differs from the primary in 202 objects (found by verify 3h 02m ago)",
@@ -121,7 +121,7 @@ TEST(Attention, suggests_keeping_extra_objects_before_removing_them) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.targets[0].last_comparison = LastComparison{.extra = 5};
-  const std::string todo = attention_of(status, {.name = "g"})[0].todo;
+  const std::string todo = attention_of(status, {{.name = "g"}})[0].todo;
   const std::size_t back = todo.find("to keep these objects");
   const std::size_t gone = todo.find("godwit jobs repair b --group g --delete");
   EXPECT_LT(back, gone) << todo;
@@ -137,7 +137,7 @@ TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{
                 "writes_refused||primary a has refused writes for 3m 00s: disk full"}));
-  EXPECT_NE(attention_of(status, {.name = "g"})[0].todo.find("godwit switchover --group g"),
+  EXPECT_NE(attention_of(status, {{.name = "g"}})[0].todo.find("godwit switchover --group g"),
             std::string::npos);
   status.refusal->store = "";
   const Attention own = attention_of(status, group_config())[0];
@@ -175,7 +175,7 @@ TEST(Attention, reports_a_single_copy) {
 TEST(Attention, announces_a_pending_automatic_failover) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
-  ReplicationConfig config = group_config();
+  GroupConfig config = group_config();
   config.failover.automatic = true;
   EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("automatic failover should follow"));
   config.failover.automatic = false;
@@ -189,15 +189,15 @@ TEST(Attention, explains_a_blocked_failover_and_the_manual_override) {
   status.targets = {target("b")};
   status.failover_hold =
       FailoverHold{.why = "the last failover was at 21:00:38", .until = now + 190s};
-  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
+  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo,
             "automatic failover is blocked for 3m 10s more: the last failover was at 21:00:38; "
             "to fail over now: godwit failover --group g --yes");
   status.failover_hold = FailoverHold{.why = "no target answers either"};
-  EXPECT_TRUE(attention_of(status, {.name = "g"})[0].todo.starts_with(
+  EXPECT_TRUE(attention_of(status, {{.name = "g"}})[0].todo.starts_with(
       "automatic failover is blocked: no target answers either; "));
   status = {.primary = "a", .primary_health = Health::healthy, .failover_is_paused = true};
   status.targets = {target("b")};
-  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo, "godwit failover --resume --group g");
+  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo, "godwit failover --resume --group g");
 }
 
 TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
@@ -213,7 +213,7 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   EXPECT_TRUE(
       attention_of(status, group_config())[0].todo.starts_with("check that the daemon of nyc3 is"));
   status.targets.back().state = State::paused;
-  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo, "godwit targets resume nyc3 --group g");
+  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo, "godwit targets resume nyc3 --group g");
   EXPECT_EQ(summary_of(status.targets[0], status),
             "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;
@@ -227,7 +227,7 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
 
 TEST(Attention, a_node_is_ready_without_a_primary_only_if_its_reads_need_none) {
   GroupStatus status{.primary = "a", .primary_health = Health::degraded, .targets = {target("b")}};
-  ReplicationConfig config;
+  GroupConfig config;
   EXPECT_EQ(readiness_of(status, config), "open");
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(readiness_of(status, config), "no_primary");
@@ -307,7 +307,7 @@ TEST(Attention, names_the_review_command_for_each_kind_of_item) {
                 "removals_held||2000 removals are on hold: external clients removed more than "
                 "1000 objects in an hour, or a store may have been emptied or restored",
                 "dead_letters|b|has 3 dead letters"}));
-  const auto all = attention_of(status, {.name = "g"});
+  const auto all = attention_of(status, {{.name = "g"}});
   EXPECT_EQ(all[0].todo, "godwit review --kind conflict --group g");
   EXPECT_TRUE(all[1].todo.starts_with("godwit review --kind removal --group g; "));
   EXPECT_EQ(all[2].todo, "godwit review --kind dead_letter --store b --group g");
@@ -318,13 +318,13 @@ TEST(Attention, reports_a_primary_other_than_the_configured_one) {
       .primary = "b", .primary_health = Health::healthy, .last_failover = WallTime()};
   status.targets = {target("a")};
   EXPECT_EQ(
-      lines_of(status, {.primary = {.name = "a"}}),
+      lines_of(status, {.configured_primary = "a"}),
       std::vector<std::string>{"primary_moved||the primary is b, but the configured primary is a"});
-  EXPECT_TRUE(lines_of(status, {.primary = {.name = "b"}}).empty());
+  EXPECT_TRUE(lines_of(status, {.configured_primary = "b"}).empty());
 }
 
 TEST(Attention, reports_exceeded_alert_limits) {
-  ReplicationConfig config = group_config();
+  GroupConfig config = group_config();
   config.max_replication_lag = std::chrono::seconds(5);
   config.alerts.queue = 10;
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};

@@ -110,7 +110,6 @@ void check_drill(const NodeFacts& node, const GroupFacts& group, CheckList& chec
 void check_failover(const GroupFacts& group, CheckList& checks) {
   CheckResult check{.id = "failover",
                     .why = "if the primary is lost, writes fail until an operator intervenes"};
-  const auto is_promotable = [](const ReplicaTarget& target) { return !target.is_read_replica; };
   if (!group.config.failover.automatic) {
     check.severity = Severity::advice;
     check.what = "automatic failover is off";
@@ -121,7 +120,7 @@ void check_failover(const GroupFacts& group, CheckList& checks) {
     check.what = "automatic failover requires a witness or etcd";
     check.todo =
         "set coordinator = \"s3://BUCKET\" on all nodes, with a bucket at another location";
-  } else if (std::ranges::none_of(group.config.targets, is_promotable)) {
+  } else if (std::ranges::count(group.config.stores, false, &StoreConfig::is_read_replica) < 2) {
     check.severity = Severity::warning;
     check.what = "no target may become primary: all are read replicas";
     check.todo = "remove is_read_replica from at least one target";
@@ -132,7 +131,7 @@ void check_failover(const GroupFacts& group, CheckList& checks) {
 }
 
 void check_configured_primary(const GroupFacts& group, CheckList& checks) {
-  const std::string& configured = group.config.primary.name;
+  const std::string& configured = group.config.configured_primary;
   if (group.status.primary == configured)
     return checks.pass("home", "the primary is " + configured);
   checks.flag({.id = "home",

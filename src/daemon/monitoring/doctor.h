@@ -8,9 +8,9 @@
 #include "daemon/common/json.h"
 #include "daemon/monitoring/attention.h"
 #include "daemon/monitoring/node_state.h"
-#include "godwit/config.h"
 #include "godwit/status.h"
 #include "json/shape.h"
+#include "node/group_config.h"
 #include "world/disk.h"
 
 // Checks the daemon's configuration and state against best practices. Does no I/O: the caller
@@ -19,7 +19,7 @@ namespace godwit::daemon {
 
 /// The inputs for checking a group.
 struct GroupFacts {
-  ReplicationConfig config;
+  GroupConfig config;
   bool detects = false;  ///< external change detection is enabled
   bool open = true;      ///< if false, the fields below are not set
   GroupStatus status;

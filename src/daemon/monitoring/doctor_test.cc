@@ -30,7 +30,8 @@ Facts healthy_facts() {
                 .since_scrape = 15s};
   GroupFacts group{.detects = true};
   group.config.name = "backups";
-  group.config.primary = {.name = "sgp1", .region = "sgp1"};
+  group.config.configured_primary = "sgp1";
+  group.config.stores = {{.name = "sgp1", .region = "sgp1"}};
   group.config.mode = Mode::semi_sync;
   group.config.keep_versions = 24h;
   group.status = {.name = "backups",
@@ -39,7 +40,7 @@ Facts healthy_facts() {
                   .primary_region = "sgp1",
                   .primary_health = Health::healthy};
   for (const char* name : {"nyc3", "fra1"}) {
-    group.config.targets.push_back({.name = name, .region = name});
+    group.config.stores.push_back({.name = name, .region = name});
     TargetStatus target{.name = name, .region = name, .health = Health::healthy};
     target.caught_up = true;
     target.last_comparison = LastComparison{.when = kNow - 24h, .compared = 7};
@@ -95,7 +96,8 @@ const std::vector<Case>& cases() {
       {"failover", advice, "", [](Facts& f) { f.groups[0].config.failover.automatic = false; }},
       {"failover", warning, "",
        [](Facts& f) {
-         for (ReplicaTarget& target : f.groups[0].config.targets) target.is_read_replica = true;
+         for (StoreConfig& store : f.groups[0].config.stores)
+           store.is_read_replica = store.name != "sgp1";
        }},
       {"home", advice, "",
        [](Facts& f) {

@@ -35,7 +35,7 @@ std::vector<CheckResult> find_open_ports(const config::Config& config) {
                         .why = "an eavesdropper can read objects and replay requests",
                         .todo = "set s3.certificate_file, or listen on 127.0.0.1 behind a proxy"});
   }
-  for (const ReplicationConfig& group : config.groups) {
+  for (const GroupConfig& group : config.groups) {
     if (is_plain_and_reachable(group.nodes.listen, group.nodes.certificate_file)) {
       findings.push_back({.id = "nodes_tls",
                           .severity = Severity::warning,
@@ -54,7 +54,7 @@ std::vector<CheckResult> find_open_ports(const config::Config& config) {
 asio::awaitable<std::vector<CheckResult>> find_public_versions(const Context& context,
                                                                config::Config config) {
   std::vector<CheckResult> findings;
-  for (const ReplicationConfig& group : config.groups) {
+  for (const GroupConfig& group : config.groups) {
     if (group.keep_versions == Duration::zero()) continue;
     for (auto& [name, spec] : config.detect[group.name].places) {
       const auto coding = coding::take_coding(spec);

@@ -24,37 +24,24 @@ LogLevel level_of(EventType type) {
   }
 }
 
-/// Returns `config` with `target` added or replaced. The configured primary keeps its entry even
-/// while another store is primary, because a failback returns to it.
-ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
-  if (target.name == config.primary.name) {
-    config.primary = {.name = std::move(target.name),
-                      .url = std::move(target.url),
-                      .region = std::move(target.region),
-                      .secrets = std::move(target.secrets),
-                      .catalog = std::move(target.catalog)};
-    return config;
+/// Returns `config` with the entry of `store` added or replaced.
+GroupConfig with_store(GroupConfig config, StoreConfig store) {
+  const auto entry = std::ranges::find(config.stores, store.name, &StoreConfig::name);
+  if (entry == config.stores.end()) {
+    config.stores.push_back(std::move(store));
+  } else {
+    *entry = std::move(store);
   }
-  std::erase_if(config.targets,
-                [&](const ReplicaTarget& other) { return other.name == target.name; });
-  config.targets.push_back(std::move(target));
   return config;
 }
 
-void forget_target(ServedGroup& group, const std::string& target) {
-  auto config = std::make_shared<ReplicationConfig>(*group.config);
-  std::erase_if(config->targets, [&](const ReplicaTarget& other) { return other.name == target; });
-  group.config = std::move(config);
-}
-
 /// Adds and removes the remote entries of `stores`, so that their names are those in `wanted`.
-template <class S>
-void match_remote(std::vector<S>& stores, const std::vector<S>& wanted) {
-  const auto is_missing = [](const S& store, const std::vector<S>& list) {
-    return !store.node.empty() && std::ranges::count(list, store.name, &S::name) == 0;
+void match_remote(std::vector<StoreConfig>& stores, const std::vector<StoreConfig>& wanted) {
+  const auto is_missing = [](const StoreConfig& store, const std::vector<StoreConfig>& list) {
+    return !store.node.empty() && std::ranges::count(list, store.name, &StoreConfig::name) == 0;
   };
-  std::erase_if(stores, [&](const S& store) { return is_missing(store, wanted); });
-  for (const S& store : wanted) {
+  std::erase_if(stores, [&](const StoreConfig& store) { return is_missing(store, wanted); });
+  for (const StoreConfig& store : wanted) {
     if (is_missing(store, stores)) stores.push_back(store);
   }
 }
@@ -71,8 +58,15 @@ asio::awaitable<void> close_group(ServedGroup& group, Duration drain, GroupClosi
 
 }  // namespace
 
+void ServedGroup::forget_store(const std::string& store) {
+  if (store == config->configured_primary) return;
+  auto changed = std::make_shared<GroupConfig>(*config);
+  std::erase_if(changed->stores, [&](const StoreConfig& other) { return other.name == store; });
+  config = std::move(changed);
+}
+
 asio::awaitable<void> Groups::open_group(ServedGroup& group) {
-  const std::shared_ptr<const ReplicationConfig> config = group.config;
+  const std::shared_ptr<const GroupConfig> config = group.config;
   LogSink& log = *config->log;
   warn_if_failed(log, "cannot load earlier events",
                  co_await run_blocking(world_, [&group] { return group.record->load(); }));
@@ -95,9 +89,9 @@ asio::awaitable<void> Groups::open_group(ServedGroup& group) {
     group.detector =
         std::make_unique<ChangeDetector>(world_, *group.host, group.detect, config->log);
   }
-  log.write(LogLevel::info, "group is open",
-            {{"primary", config->primary.url},
-             {"targets", config->targets.size() + config->replicas.size()}});
+  log.write(
+      LogLevel::info, "group is open",
+      {{"configured_primary", config->configured_primary}, {"stores", config->stores.size()}});
 }
 
 /// Sends the group's events to the subscribers, the event file and the log. The handler has its
@@ -132,12 +126,12 @@ Result<void> Groups::prepare(const config::Config& config) {
   const std::size_t max_loops = RealThread::hardware_threads();
   std::vector<std::shared_ptr<EventLoop>> loops(max_loops);
   std::size_t turn = config.s3 ? 1 : 0;
-  for (const ReplicationConfig& configured : config.groups) {
+  for (const GroupConfig& configured : config.groups) {
     const bool has_buckets = config.s3 && config.s3->gateway.uses(configured.name);
     std::shared_ptr<EventLoop>& loop = loops[has_buckets ? 0 : turn++ % max_loops];
     if (!loop) loop = make_event_loop();
     ServedGroup& group = groups_[configured.name];
-    auto prepared = std::make_shared<ReplicationConfig>(configured);
+    auto prepared = std::make_shared<GroupConfig>(configured);
     prepared->log = std::make_shared<GroupLog>(log_, configured.name);
     prepared->event_loop = loop;
     group.config = std::move(prepared);
@@ -154,7 +148,7 @@ Result<void> Groups::prepare(const config::Config& config) {
 /// because each group protects its own subdirectory.
 asio::awaitable<void> make_data_dir_private(World& world, const config::Config& config) {
   std::vector<std::string> own;
-  for (const ReplicationConfig& group : config.groups) own.push_back(group.data_dir);
+  for (const GroupConfig& group : config.groups) own.push_back(group.data_dir);
   if (own.empty()) co_return;
   auto protect = [&disk = world.disk(), &directory = config.node.data_dir, own = std::move(own)] {
     return make_private_directory(disk, directory, own);
@@ -163,7 +157,7 @@ asio::awaitable<void> make_data_dir_private(World& world, const config::Config& 
 }
 
 Task<void> Groups::open(const config::Config& config) {
-  for (const ReplicationConfig& group : config.groups) {
+  for (const GroupConfig& group : config.groups) {
     for (const std::string& key : config::ineffective_keys(config, group)) {
       log_.line(LogLevel::warning,
                 "this setting has no effect in a group where all stores accept writes", group.name,
@@ -211,56 +205,55 @@ asio::awaitable<void> Groups::sample_history() {
 }
 
 /// Checks that adding `target` to `group` would not overlap a store of any group.
-Result<void> Groups::check_location(const ServedGroup& group, const ReplicaTarget& target) const {
-  std::vector<ReplicationConfig> configs;
+Result<void> Groups::check_location(const ServedGroup& group, const StoreConfig& target) const {
+  std::vector<GroupConfig> configs;
   for (const auto& [name, other] : groups_) {
-    configs.push_back(&other == &group ? with_target(*other.config, target) : *other.config);
+    configs.push_back(&other == &group ? with_store(*other.config, target) : *other.config);
   }
   return check_places(configs, data_dir_);
 }
 
-Task<void> Groups::add_target(ServedGroup& group, ReplicaTarget target) {
+Task<void> Groups::add_target(ServedGroup& group, StoreConfig target) {
   GODWIT_CO_CHECK(check_location(group, target));
   GODWIT_CO_TRY(StoreSpec spec, parse_store_url(target.url, "/"));
   GODWIT_CO_CHECK(co_await group.host->call(node::add_target, target));
   if (group.detector) group.detector->add_store(target.name, spec);
   group.detect.places[target.name] = std::move(spec);
-  group.config = std::make_shared<ReplicationConfig>(with_target(*group.config, std::move(target)));
+  group.config = std::make_shared<GroupConfig>(with_store(*group.config, std::move(target)));
   co_return Result<void>();
 }
 
 Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) {
   GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
-  forget_target(group, target);
+  group.forget_store(target);
   co_return Result<void>();
 }
 
 Task<void> Groups::retire_target(ServedGroup& group, const std::string& target) {
   GODWIT_CO_CHECK(co_await group.host->call(node::retire_target, target));
-  forget_target(group, target);
+  group.forget_store(target);
   co_return Result<void>();
 }
 
-Task<void> Groups::set_configured_primary(ServedGroup& group, const StoreConfig& primary,
-                                          std::optional<ReplicaTarget> former) {
-  const auto set_roles = [&](node::Session& session) -> Result<void> {
-    if (former) GODWIT_CHECK(node::set_role(session, *former));
-    return node::set_role(session, {.name = primary.name});
-  };
-  GODWIT_CO_CHECK(co_await group.host->call(set_roles));
-  auto config = std::make_shared<ReplicationConfig>(*group.config);
-  config->primary = primary;
-  std::erase_if(config->targets,
-                [&](const ReplicaTarget& target) { return target.name == primary.name; });
-  if (former) config->targets.push_back(*std::move(former));
+Task<void> Groups::set_role(ServedGroup& group, StoreConfig store) {
+  GODWIT_CO_CHECK(co_await group.host->call(node::set_role, store));
+  group.config = std::make_shared<GroupConfig>(with_store(*group.config, std::move(store)));
+  co_return Result<void>();
+}
+
+Task<void> Groups::set_workers(ServedGroup& group, const std::string& target, std::size_t workers) {
+  GODWIT_CO_CHECK(co_await group.host->call(node::set_workers, target, workers));
+  auto config = std::make_shared<GroupConfig>(*group.config);
+  for (StoreConfig& store : config->stores) {
+    if (store.name == target) store.workers = workers;
+  }
   group.config = std::move(config);
   co_return Result<void>();
 }
 
-Task<void> Groups::set_remote_stores(ServedGroup& group, const ReplicationConfig& wanted) {
-  auto config = std::make_shared<ReplicationConfig>(*group.config);
-  match_remote(config->targets, wanted.targets);
-  match_remote(config->replicas, wanted.replicas);
+Task<void> Groups::set_remote_stores(ServedGroup& group, const GroupConfig& wanted) {
+  auto config = std::make_shared<GroupConfig>(*group.config);
+  match_remote(config->stores, wanted.stores);
   // Other settings, such as min_sync_replicas, keep their running values and must still fit.
   GODWIT_CO_CHECK(config->validate());
   const auto change = [&config](node::Session& session) {

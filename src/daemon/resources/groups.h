@@ -19,7 +19,7 @@ namespace godwit::daemon {
 
 /// The daemon's state for one group.
 struct ServedGroup {
-  std::shared_ptr<const ReplicationConfig> config;  ///< immutable; replaced on every change
+  std::shared_ptr<const GroupConfig> config;  ///< immutable; replaced on every change
   config::DetectConfig detect;
   std::unique_ptr<node::Host> host;          ///< null until the group is open
   std::optional<Error> failure;              ///< why opening failed; cleared only by a restart
@@ -28,6 +28,9 @@ struct ServedGroup {
   std::unique_ptr<DrillRecord> drills;
   std::shared_ptr<EventRecord> record;
 
+  /// Removes a store that has left the group from `config`. The configured primary keeps its entry,
+  /// without which the config would be invalid.
+  void forget_store(const std::string& store);
   /// See `ChangeDetector::last_scan_error`.
   [[nodiscard]] std::string last_scan_error() const {
     return detector ? detector->last_scan_error() : std::string();
@@ -66,18 +69,16 @@ class Groups {
 
   // These methods change an open group and its `config`. They return the errors of the functions
   // in node/admin.h; `add_target` also those of `check_places`.
-  [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
+  [[nodiscard]] Task<void> add_target(ServedGroup& group, StoreConfig target);
   [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
   /// Like `remove_target`, but the store stays until the mode is satisfied without it.
   [[nodiscard]] static Task<void> retire_target(ServedGroup& group, const std::string& target);
-  /// Makes the target `primary.name` the configured primary, and the configured primary the target
-  /// `former`, unless that store has been removed. Does not move the primary.
-  [[nodiscard]] static Task<void> set_configured_primary(ServedGroup& group,
-                                                         const StoreConfig& primary,
-                                                         std::optional<ReplicaTarget> former);
+  /// Applies the settings that `store` has while it is a target.
+  [[nodiscard]] static Task<void> set_role(ServedGroup& group, StoreConfig store);
+  [[nodiscard]] static Task<void> set_workers(ServedGroup& group, const std::string& target,
+                                              std::size_t workers);
   /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
-  [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group,
-                                                    const ReplicationConfig& wanted);
+  [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group, const GroupConfig& wanted);
   /// Renews the token and the certificate for other nodes, but leaves `config` unchanged.
   [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& link);
 
@@ -88,7 +89,7 @@ class Groups {
 
  private:
   [[nodiscard]] Result<void> check_location(const ServedGroup& group,
-                                            const ReplicaTarget& target) const;
+                                            const StoreConfig& target) const;
   [[nodiscard]] asio::awaitable<void> open_group(ServedGroup& group);
   [[nodiscard]] asio::awaitable<void> publish_events(node::Host& host, const ServedGroup& group);
 

@@ -31,15 +31,12 @@ struct CertificateFile {
 };
 
 /// Returns this node's stores in a group, by name.
-std::map<std::string, StoreSpec> local_specs(const ReplicationConfig& group) {
+std::map<std::string, StoreSpec> local_specs(const GroupConfig& group) {
   std::map<std::string, StoreSpec> specs;
-  const auto add = [&specs](const auto& store) {
-    if (!store.node.empty() || store.url.empty()) return;
+  for (const StoreConfig& store : group.stores) {
+    if (!store.node.empty() || store.url.empty()) continue;
     if (auto spec = parse_store_url(store.url, "/")) specs[store.name] = *std::move(spec);
-  };
-  add(group.primary);
-  std::ranges::for_each(group.targets, add);
-  std::ranges::for_each(group.replicas, add);
+  }
   return specs;
 }
 
@@ -51,7 +48,7 @@ std::vector<CertificateFile> certificate_files(const config::Config& config, con
       {"", s3, config.s3 ? config.s3->certificate_file : "", s3},
       {.setting = "node.ca_file", .path = config.node.ca_file, .is_ca = true}};
   for (const auto& [name, served] : groups.all()) {
-    const ReplicationConfig& group = *served.config;
+    const GroupConfig& group = *served.config;
     const std::string table = fmt::format("groups.{}.", name);
     const std::string nodes = table + "nodes_certificate";
     files.push_back({name, nodes, group.nodes.certificate_file, nodes});

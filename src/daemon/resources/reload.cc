@@ -13,7 +13,7 @@ namespace {
 std::string path_of(const std::string& group) { return fmt::format("groups.{}.", group); }
 
 std::string path_of(const std::string& group, const std::string& target) {
-  return fmt::format("groups.{}.targets.{}.", group, target);
+  return config::entry_path(group, target) + ".";
 }
 
 /// Extracts the target names from keys of the form "groups.G.targets.NAME.KEY".
@@ -29,49 +29,31 @@ std::set<std::string> targets_of(const std::set<std::string>& keys, const std::s
   return names;
 }
 
-std::set<std::string> remote_names(const ReplicationConfig& group) {
+std::set<std::string> remote_names(const GroupConfig& group) {
   std::set<std::string> names;
   for (const StoreConfig& store : group.remote_stores()) names.insert(store.name);
   return names;
 }
 
-std::set<std::string> local_names(const ReplicationConfig& group) {
-  std::set<std::string> names{group.primary.name};
-  for (const ReplicaTarget& target : group.targets) names.insert(target.name);
-  for (const StoreConfig& replica : group.replicas) names.insert(replica.name);
-  for (const std::string& remote : remote_names(group)) names.erase(remote);
+std::set<std::string> local_names(const GroupConfig& group) {
+  std::set<std::string> names;
+  for (const StoreConfig& store : group.stores) {
+    if (store.node.empty()) names.insert(store.name);
+  }
   return names;
 }
 
-const ReplicaTarget* find(const ReplicationConfig& group, const std::string& target) {
-  const auto found = std::ranges::find(group.targets, target, &ReplicaTarget::name);
-  return found == group.targets.end() ? nullptr : &*found;
-}
-
-/// Returns the entry of `store` in `group`. The configured primary has a target's default settings.
-std::optional<ReplicaTarget> as_target(const ReplicationConfig& group, const std::string& store) {
-  if (const ReplicaTarget* const target = find(group, store)) return *target;
-  const StoreConfig& primary = group.primary;
-  if (primary.name != store) return std::nullopt;
-  return ReplicaTarget{.name = store,
-                       .url = primary.url,
-                       .region = primary.region,
-                       .secrets = primary.secrets,
-                       .node = primary.node,
-                       .catalog = primary.catalog};
-}
-
 /// Returns why the new `primary` setting of `wanted` needs a restart, or an empty string.
-std::string why_primary_needs_restart(const ServedGroup& group, const ReplicationConfig& wanted) {
-  const ReplicationConfig& running = *group.config;
+std::string why_primary_needs_restart(const ServedGroup& group, const GroupConfig& wanted) {
+  const GroupConfig& running = *group.config;
   if (running.topology != wanted.topology) return "requires a restart";
   if (group.detect.any()) {
     return "requires a restart, because `detect_changes` watches the configured primary";
   }
-  for (const std::string& store : {running.primary.name, wanted.primary.name}) {
-    const auto before = as_target(running, store);
-    const auto after = as_target(wanted, store);
-    if (!before || !after) continue;
+  for (const std::string& store : {running.configured_primary, wanted.configured_primary}) {
+    const StoreConfig* const before = running.find_store(store);
+    const StoreConfig* const after = wanted.find_store(store);
+    if (before == nullptr || after == nullptr) continue;
     if (before->url != after->url || before->node != after->node ||
         before->region != after->region || before->is_read_replica != after->is_read_replica) {
       return fmt::format(
@@ -101,7 +83,7 @@ asio::awaitable<ReloadReport> Reload::run() {
   apply_definitions("nodes.");
   apply_definitions("stores.");
   running_.config.stores.insert(new_config_.stores.begin(), new_config_.stores.end());
-  for (const ReplicationConfig& group : new_config_.groups) {
+  for (const GroupConfig& group : new_config_.groups) {
     co_await apply_group(group);
   }
   // Groups that still use a deleted store are unaffected.
@@ -214,7 +196,7 @@ void Reload::apply_definitions(const std::string& section) {
   }
 }
 
-asio::awaitable<void> Reload::apply_group(const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_group(const GroupConfig& wanted) {
   const auto group = running_.groups.find(wanted.name);
   // A new group needs a restart.
   if (!group) co_return;
@@ -232,7 +214,7 @@ void Reload::apply_hook_secret(ServedGroup& group, const std::string& name) {
   mark_applied(path_of(name) + "hook_secret");
 }
 
-asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const GroupConfig& wanted) {
   const std::string path = path_of(wanted.name);
   // The token and the certificate suit only the port that they were validated for.
   const NodeLink running = group.config->nodes;
@@ -246,7 +228,7 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
   if (!is_same_port || !keeps_client_files) co_return;
   const auto renewed = co_await perform(running_.groups.renew_nodes(group, wanted.nodes));
   if (renewed && !is_dry_run_) {  // links to nodes that are added later need the new token too
-    auto config = std::make_shared<ReplicationConfig>(*group.config);
+    auto config = std::make_shared<GroupConfig>(*group.config);
     config->nodes = wanted.nodes;
     group.config = std::move(config);
   }
@@ -259,8 +241,8 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const ReplicationC
 
 /// Applies the `primary` setting. Returns false if the setting is refused, together with the list
 /// of targets, which is only valid with that setting.
-asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const ReplicationConfig& wanted) {
-  if (group.config->primary.name == wanted.primary.name) co_return true;
+asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const GroupConfig& wanted) {
+  if (group.config->configured_primary == wanted.configured_primary) co_return true;
   const std::string path = path_of(wanted.name);
   if (const std::string why = why_primary_needs_restart(group, wanted); !why.empty()) {
     mark_for_restart(path + "primary", why);
@@ -272,19 +254,19 @@ asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const Replicatio
   co_return changed.has_value();
 }
 
-/// Swaps the entries of the old and the new configured primary. If `wanted` omits the old one, that
-/// store becomes a target for `apply_regions` or `apply_targets` to remove.
-Task<void> Reload::change_primary(ServedGroup& group, const ReplicationConfig& wanted) {
+/// Makes another store the configured primary, without moving the primary. If `wanted` omits the
+/// old store, `apply_regions` or `apply_targets` then removes it like any other target.
+Task<void> Reload::change_primary(ServedGroup& group, const GroupConfig& wanted) {
   GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
-  const std::shared_ptr<const ReplicationConfig> running = group.config;
-  const std::string& old = running->primary.name;
-  const std::string& name = wanted.primary.name;
-  if (find(*running, name) == nullptr) {
+  const std::shared_ptr<const GroupConfig> running = group.config;
+  const std::string& old = running->configured_primary;
+  const std::string& name = wanted.configured_primary;
+  if (running->find_store(name) == nullptr) {
     co_return fail(Error(Code::precondition_failed, fmt::format("'{}' is not a target", name))
                        .with_hint("add the store as a target and switch over first"));
   }
   // In the first epoch, all nodes must have the same setting; see node::update_settings.
-  if (status.epoch <= catalog::kFirstEpoch || !as_target(wanted, status.primary)) {
+  if (status.epoch <= catalog::kFirstEpoch || wanted.find_store(status.primary) == nullptr) {
     co_return fail(
         Error(Code::precondition_failed, fmt::format("'{}' is the primary", status.primary))
             .with_hint(fmt::format("run `godwit switchover {}`, then reload again", name)));
@@ -295,27 +277,27 @@ Task<void> Reload::change_primary(ServedGroup& group, const ReplicationConfig& w
   };
   const bool is_member = !running->remote_stores().empty() || status.primary == old ||
                          std::ranges::any_of(status.targets, is_old);
-  const bool is_kept = find(wanted, old) != nullptr;
-  std::optional<ReplicaTarget> former;
-  if (is_member) former = as_target(is_kept ? wanted : *running, old);
-  GODWIT_CO_CHECK(co_await perform(Groups::set_configured_primary(group, wanted.primary, former)));
-  mark_applied(path_of(wanted.name, name));
-  if (is_member && is_kept) mark_applied(path_of(wanted.name, old));
-  if (is_member && !is_kept) {
+  if (!is_dry_run_) {
+    auto config = std::make_shared<GroupConfig>(*running);
+    config->configured_primary = name;
+    group.config = std::move(config);
+    if (!is_member) group.forget_store(old);
+  }
+  if (!is_member) {  // `apply_targets` adds the store again if `wanted` lists it
     const std::string key = path_of(wanted.name, old) + "store";
-    running_.config.settings[key] = old;  // so that the next reload repeats a removal that fails
+    running_.config.settings.erase(key);
     changed_.insert(key);
   }
   co_return Result<void>();
 }
 
 /// Adds and removes the stores of other nodes.
-asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const GroupConfig& wanted) {
   std::vector<std::string> changed;
   std::ranges::set_symmetric_difference(remote_names(*group.config), remote_names(wanted),
                                         std::back_inserter(changed));
   if (changed.empty()) co_return;
-  const ReplicationConfig& running = *group.config;
+  const GroupConfig& running = *group.config;
   // The quorums of a leaderless group depend on its size. `listen` differs if the group changes
   // between one node and several.
   const bool is_reloadable =
@@ -340,21 +322,22 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const Replicatio
 
 /// Adds targets before removing any, so that a replacement keeps enough targets at all times. If an
 /// addition fails, the old targets stay, since one of them may hold the only copy.
-asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const ReplicationConfig& wanted) {
+asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const GroupConfig& wanted) {
   std::vector<std::string> old;
   std::string missing;
   for (const std::string& name : targets_of(changed_, wanted.name)) {
-    if (const ReplicaTarget* target = find(wanted, name)) {
+    if (const StoreConfig* target = wanted.find_store(name)) {
       const std::size_t refusals = report_.refused.size();
       co_await apply_target(group, *target);
-      if (report_.refused.size() > refusals && find(*group.config, name) == nullptr) missing = name;
+      if (report_.refused.size() > refusals && group.config->find_store(name) == nullptr)
+        missing = name;
     } else {
       old.push_back(name);
     }
   }
   for (const std::string& name : old) {
     const std::string path = path_of(wanted.name, name);
-    if (!as_target(*group.config, name)) {
+    if (group.config->find_store(name) == nullptr) {
       mark_applied(path);  // already removed through the API
     } else if (!missing.empty()) {
       mark_refused(path, fmt::format("the target is kept until '{}' is a target", missing));
@@ -366,22 +349,18 @@ asio::awaitable<void> Reload::apply_targets(ServedGroup& group, const Replicatio
   }
 }
 
-asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarget& wanted) {
+asio::awaitable<void> Reload::apply_target(ServedGroup& group, const StoreConfig& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
-  const ReplicaTarget* served = find(*group.config, wanted.name);
-  const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
-  if (!wanted.node.empty()) {
-    // The target's own node applies these limits.
-    mark_applied(path + "workers");
-    mark_applied(path + "bandwidth");
-  } else if (served == nullptr && same != group.config->targets.end()) {
+  const StoreConfig* served = group.config->find_store(wanted.name);
+  const auto same = std::ranges::find(group.config->stores, wanted.url, &StoreConfig::url);
+  if (served == nullptr && same != group.config->stores.end()) {
     mark_refused(path, fmt::format("the store is already in this group as '{}'; keep that name",
                                    same->name));
   } else if (served == nullptr) {
     const auto added = co_await perform(running_.groups.add_target(group, wanted));
     mark_result(path, added);
-  } else if (was_configured(path)) {
-    co_await apply_limits(group, wanted);
+  } else if (was_configured(path + "store")) {
+    co_await apply_role(group, wanted);
   } else if (wanted.url != served->url) {
     mark_refused(path, "a target of that name was added with another store");
   } else {
@@ -389,17 +368,26 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const ReplicaTarg
   }
 }
 
-asio::awaitable<void> Reload::apply_limits(ServedGroup& group, const ReplicaTarget& wanted) {
+/// Applies the target keys of a store that stays in the group. `is_read_replica` needs a restart,
+/// because it determines which stores acknowledge writes.
+asio::awaitable<void> Reload::apply_role(ServedGroup& group, const StoreConfig& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
-  if (has_changed(path + "bandwidth")) {
-    const auto set =
-        co_await perform(group.host->call(node::set_bandwidth, wanted.name, wanted.bandwidth));
-    mark_result(path + "bandwidth", set);
-  }
-  if (!has_changed(path + "workers")) co_return;
-  const auto set =
-      co_await perform(group.host->call(node::set_workers, wanted.name, wanted.workers));
-  mark_result(path + "workers", set);
+  StoreConfig store = *group.config->find_store(wanted.name);
+  std::vector<std::string> keys;
+  const auto take = [&](const char* key, auto setting) {
+    if (!has_changed(path + key)) return;
+    store.*setting = wanted.*setting;
+    keys.push_back(path + key);
+  };
+  take("priority", &StoreConfig::priority);
+  take("sync_timeout", &StoreConfig::sync_timeout);
+  take("max_retry_attempts", &StoreConfig::max_retry_attempts);
+  take("retry_delay", &StoreConfig::retry_delay);
+  take("workers", &StoreConfig::workers);
+  take("bandwidth", &StoreConfig::bandwidth);
+  if (store.is_read_replica == wanted.is_read_replica) mark_applied(path + "is_read_replica");
+  const auto set = co_await perform(Groups::set_role(group, std::move(store)));
+  for (const std::string& key : keys) mark_result(key, set);
 }
 
 void Reload::note_departure(const std::string& group, const std::string& store) {

@@ -36,19 +36,15 @@ class Reload : private CommonReload {
   void apply_credential_files();
   [[nodiscard]] asio::awaitable<void> apply_unused_nodes();
   void apply_definitions(const std::string& section);
-  [[nodiscard]] asio::awaitable<void> apply_group(const ReplicationConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_group(const GroupConfig& wanted);
   void apply_hook_secret(ServedGroup& group, const std::string& name);
-  [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group,
-                                                  const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<bool> apply_primary(ServedGroup& group,
-                                                    const ReplicationConfig& wanted);
-  [[nodiscard]] Task<void> change_primary(ServedGroup& group, const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> apply_regions(ServedGroup& group,
-                                                    const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group,
-                                                    const ReplicationConfig& wanted);
-  [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const ReplicaTarget& wanted);
-  [[nodiscard]] asio::awaitable<void> apply_limits(ServedGroup& group, const ReplicaTarget& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group, const GroupConfig& wanted);
+  [[nodiscard]] asio::awaitable<bool> apply_primary(ServedGroup& group, const GroupConfig& wanted);
+  [[nodiscard]] Task<void> change_primary(ServedGroup& group, const GroupConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_regions(ServedGroup& group, const GroupConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_targets(ServedGroup& group, const GroupConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_target(ServedGroup& group, const StoreConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_role(ServedGroup& group, const StoreConfig& wanted);
 
   void note_departure(const std::string& group, const std::string& store);
   /// Runs `change`, except in a dry run.

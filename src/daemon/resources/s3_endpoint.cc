@@ -35,7 +35,7 @@ objects::Groups open_groups(const objects::Config& config, const Groups& groups)
 
 /// Returns a function that applies the rule of /readyz to the gateway's groups, on their thread.
 std::function<bool()> readiness_check(const objects::Config& config, const Groups& groups) {
-  std::vector<std::pair<group::GroupInterface*, ReplicationConfig>> used;
+  std::vector<std::pair<group::GroupInterface*, GroupConfig>> used;
   for (const auto& [name, served] : groups.all()) {
     if (!config.uses(name)) continue;
     if (!served.host) return [] { return false; };
@@ -51,12 +51,14 @@ std::function<bool()> readiness_check(const objects::Config& config, const Group
 std::optional<AdoptedService> adopted_service(const objects::Config& config, const Groups& groups) {
   const auto group = groups.all().find(config.new_buckets_in);
   if (group == groups.all().end() || !group->second.host) return std::nullopt;
-  const ReplicationConfig& settings = *group->second.config;
-  Result<StoreSpec> spec = parse_store_url(settings.primary.url, "/");
+  const GroupConfig& settings = *group->second.config;
+  const StoreConfig* const primary = settings.find_store(settings.configured_primary);
+  if (primary == nullptr) return std::nullopt;
+  Result<StoreSpec> spec = parse_store_url(primary->url, "/");
   const bool is_service = spec && spec->scheme == "s3" && spec->name == s3::kAllBuckets;
   if (!is_service || !coding::take_coding(*spec)) return std::nullopt;
-  spec->secrets = settings.primary.secrets;
-  return AdoptedService{settings.primary.name, *std::move(spec), settings.ca_file};
+  spec->secrets = primary->secrets;
+  return AdoptedService{primary->name, *std::move(spec), settings.ca_file};
 }
 
 }  // namespace

@@ -6,15 +6,14 @@
 
 namespace godwit::daemon {
 
-Result<void> SharedPort::open(World& world, const std::vector<ReplicationConfig>& groups,
-                              LogSink& log) {
-  const auto listens = [](const ReplicationConfig& group) { return !group.nodes.listen.empty(); };
+Result<void> SharedPort::open(World& world, const std::vector<GroupConfig>& groups, LogSink& log) {
+  const auto listens = [](const GroupConfig& group) { return !group.nodes.listen.empty(); };
   if (std::ranges::count_if(groups, listens) < 2) return {};
   GODWIT_TRY(auto options,
              peers::port_options_of(std::ranges::find_if(groups, listens)->nodes, log));
   GODWIT_TRY(server_,
              http::listen(world, std::move(options), std::bind_front(&SharedPort::serve, this)));
-  for (const ReplicationConfig& group : groups)
+  for (const GroupConfig& group : groups)
     inlets_.try_emplace(group.name, world, server_->endpoint());
   return {};
 }

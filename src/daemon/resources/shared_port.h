@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "godwit/config.h"
 #include "http/inlet.h"
+#include "node/group_config.h"
 
 namespace godwit::daemon {
 
@@ -14,7 +14,7 @@ namespace godwit::daemon {
 class SharedPort {
  public:
   /// Listens if more than one of `groups` has other nodes. Errors: those of `http::listen`.
-  [[nodiscard]] Result<void> open(World& world, const std::vector<ReplicationConfig>& groups,
+  [[nodiscard]] Result<void> open(World& world, const std::vector<GroupConfig>& groups,
                                   LogSink& log);
   /// Returns the way in which `group` listens on this port, or else `otherwise`.
   [[nodiscard]] http::ServerFactory factory_of(const std::string& group,

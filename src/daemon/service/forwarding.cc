@@ -113,10 +113,10 @@ Task<std::string> receive_forwarded(Service& service, std::string group, std::st
 }
 
 /// Returns the configs of the call's group, or of all open groups if the call names none.
-std::vector<const ReplicationConfig*> groups_in_scope(const Call& call) {
+std::vector<const GroupConfig*> groups_in_scope(const Call& call) {
   const std::string only =
       call.path.contains("group") ? call.path.at("group") : call.argument("group");
-  std::vector<const ReplicationConfig*> configs;
+  std::vector<const GroupConfig*> configs;
   for (const auto& [name, group] : call.service.groups().all()) {
     if (group.host && (only.empty() || only == name)) configs.push_back(group.config.get());
   }
@@ -126,15 +126,12 @@ std::vector<const ReplicationConfig*> groups_in_scope(const Call& call) {
 /// Returns the node that `at` names as STORE or GROUP/STORE, or nullopt for this node.
 Result<std::optional<NodeRef>> find_node(const Call& call, const std::string& at) {
   std::vector<std::optional<NodeRef>> matches;
-  for (const ReplicationConfig* const group : groups_in_scope(call)) {
-    const auto consider = [&](const auto& store) {
+  for (const GroupConfig* const group : groups_in_scope(call)) {
+    for (const StoreConfig& store : group->stores) {
       const NodeRef node{.group = group->name, .store = store.name};
-      if (at != node.store && at != node.text()) return;
+      if (at != node.store && at != node.text()) continue;
       matches.push_back(store.node.empty() ? std::nullopt : std::optional(node));
-    };
-    consider(group->primary);
-    std::ranges::for_each(group->targets, consider);
-    std::ranges::for_each(group->replicas, consider);
+    }
   }
   if (matches.size() == 1) return matches.front();
   if (matches.empty())
@@ -160,16 +157,14 @@ Result<ForwardedRequest> parse_forwarded(std::string_view text) {
 }
 
 std::string own_store(Service& service, const std::string& group) {
-  const ReplicationConfig& config = *service.groups().all().at(group).config;
-  const auto is_local = [](const auto& store) { return store.node.empty(); };
-  if (!config.replicas.empty()) return std::ranges::find_if(config.replicas, is_local)->name;
-  if (is_local(config.primary)) return config.primary.name;
-  return std::ranges::find_if(config.targets, is_local)->name;
+  const GroupConfig& config = *service.groups().all().at(group).config;
+  const auto is_local = [](const StoreConfig& store) { return store.node.empty(); };
+  return std::ranges::find_if(config.stores, is_local)->name;
 }
 
 std::vector<NodeRef> other_nodes(const Call& call) {
   std::vector<NodeRef> nodes;
-  for (const ReplicationConfig* const group : groups_in_scope(call)) {
+  for (const GroupConfig* const group : groups_in_scope(call)) {
     std::set<std::string> urls;
     for (const StoreConfig& store : group->remote_stores()) {
       if (urls.insert(store.node).second) nodes.push_back({group->name, store.name});

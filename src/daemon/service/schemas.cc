@@ -79,7 +79,7 @@ std::vector<Schema> group_schemas() {
   return {
       {"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
       derive(shape_of_unopened("", std::nullopt)),
-      derive(shape_of(GroupStatus(), ReplicationConfig(), "", Json())
+      derive(shape_of(GroupStatus(), GroupConfig(), "", Json())
                  .with({{"shards", only_if(false, JsonValue(Json(), "[Shard]")),
                          "by index; only with shards or a region of several nodes"}})),
       {"Shard",

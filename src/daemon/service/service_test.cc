@@ -99,11 +99,10 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
 
 TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
   group = "health_check_interval = \"50ms\"\n";
-  targets = R"({ store = "b" })";
+  targets = R"({ store = "b", retry_delay = "10ms" })";
   write("b", "no directory");
   config::Config config = read_config().value();
-  config.groups.at(0).targets.at(0).retry_delay = std::chrono::milliseconds(10);
-  config.groups.at(0).targets.at(0).max_retry_delay = std::chrono::milliseconds(50);
+  config.groups.at(0).stores.at(1).max_retry_delay = std::chrono::milliseconds(50);
   ASSERT_TRUE(try_open(std::move(config)));
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
@@ -245,7 +244,7 @@ TEST_F(ServiceTest, a_readded_target_uses_its_configured_settings) {
   const Response added = ask("POST", kGroup + "/targets", R"({"store": "c", "priority": 7})");
   ASSERT_EQ(added.status, 201U) << added.body;
   const auto config = service_->groups().find("g").value()->config;
-  const ReplicaTarget& target = config->targets.back();
+  const StoreConfig& target = config->stores.back();
   EXPECT_EQ(target.name, "c");
   EXPECT_EQ(target.region, "far");
   EXPECT_EQ(target.workers, 3U);
@@ -321,14 +320,14 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   ASSERT_TRUE(settled());
   stores = {"a", "b", "d"};
-  targets = R"({ store = "b", priority = 3 }, { store = "d", workers = 3 })";
+  targets = R"({ store = "b", is_read_replica = true }, { store = "d", workers = 3 })";
   const Response got = ask("POST", "/api/v1/reload");
   EXPECT_EQ(got.json()["applied"],
             Json({"groups.g.targets.c.store", "groups.g.targets.d.store",
                   "groups.g.targets.d.workers", "stores.c.url", "stores.d.url"}))
       << got.body;
   ASSERT_EQ(got.json()["refused"].size(), 1U) << got.body;
-  EXPECT_EQ(got.json()["refused"][0]["key"], "groups.g.targets.b.priority");
+  EXPECT_EQ(got.json()["refused"][0]["key"], "groups.g.targets.b.is_read_replica");
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("d/k"), "1");
   const Json status = ask("GET", kGroup).json();

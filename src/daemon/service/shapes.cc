@@ -106,14 +106,14 @@ Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
                                  "time and result of the last comparison as text"}});
 }
 
-Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
+Shape shape_of(const GroupStatus& status, const GroupConfig& config,
                const std::string& last_scan_error, const Json& last_drill) {
   const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
   return shape_of(status).with(
       {{"targets", JsonValue::list_of(status.targets, with_summary)},
-       {"configured_primary", config.primary.name},
+       {"configured_primary", config.configured_primary},
        {"mode", config.mode, "the default for writes"},
        {"min_sync_replicas", config.min_sync_replicas, "targets that a semi_sync write needs"},
        {"may_degrade", config.on_insufficient_acks == OnInsufficientAcks::degrade,

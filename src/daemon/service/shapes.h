@@ -42,7 +42,7 @@ namespace godwit::daemon {
 /// Returns a target's JSON fields: those of the library, plus human-readable summaries.
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
 /// Returns the JSON fields of an open group. `last_drill` comes from `DrillRecord::last`.
-[[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
+[[nodiscard]] Shape shape_of(const GroupStatus& status, const GroupConfig& config,
                              const std::string& last_scan_error, const Json& last_drill);
 
 // These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.

@@ -37,7 +37,7 @@ struct ReplicaOptions {
   Duration probe_timeout = std::chrono::seconds(5);  ///< timeout of a store health check
   Detection detection = {};
   Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
-  std::optional<Duration> scrub_interval = {};  ///< see ReplicationConfig
+  std::optional<Duration> scrub_interval = {};  ///< see GroupSettings
   bool is_configured_primary = false;  ///< the configuration names this store as the primary
   bool is_shared = false;              ///< see GroupOptions
 

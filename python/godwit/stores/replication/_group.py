@@ -21,7 +21,7 @@ from ._monitor import Announcer, Handler
 from ._target import ReplicaState, ReplicaTarget
 
 if TYPE_CHECKING:
-    from ..._native import GroupSpec, PrimarySpec, TargetSpec
+    from ..._native import GroupSpec, StoreSpec
 
 CALL_SECONDS = 60.0  # default call timeout; must outlast a failover
 _SELDOM = 24 * 3600.0  # an interval so long that periodic health checks are effectively off
@@ -54,7 +54,7 @@ def open_group(
 
 def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
     spec: GroupSpec = {
-        "primary": {"name": "primary", "region": getattr(primary, "region", "") or "local"},
+        "primary": _primary_spec(primary),
         "targets": [target_spec(target) for target in config.targets],
         "mode": ReplicationMode(config.mode).value,
         "min_sync_replicas": config.min_sync_replicas,
@@ -69,7 +69,6 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
         "automatic_failover": config.enable_failover,
         "call_timeout": CALL_SECONDS,
     }
-    spec["primary"].update(spec_of(primary))
     if isinstance(config.merge, str):
         spec["merger"] = config.merge
     else:
@@ -77,10 +76,18 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
     return spec
 
 
-def target_spec(target: ReplicaTarget) -> TargetSpec:
+def _primary_spec(primary: Any) -> StoreSpec:
+    if isinstance(primary, ReplicaTarget):
+        return target_spec(primary)
+    spec: StoreSpec = {"name": "primary", "region": getattr(primary, "region", "") or "local"}
+    spec.update(spec_of(primary))
+    return spec
+
+
+def target_spec(target: ReplicaTarget) -> StoreSpec:
     if not isinstance(target, ReplicaTarget):
         raise InvalidArgumentError(f"config.targets contains {target!r}, which is not a ReplicaTarget")
-    spec: TargetSpec = {
+    spec: StoreSpec = {
         "name": target.name,
         "region": target.region or "local",
         "priority": target.priority,
@@ -88,6 +95,7 @@ def target_spec(target: ReplicaTarget) -> TargetSpec:
         "sync_timeout": target.sync_timeout_seconds,
         "max_retry_attempts": target.max_retry_attempts,
         "retry_delay": target.retry_delay_seconds,
+        "bandwidth": target.bandwidth,
     }
-    spec.update(spec_of(target.store))  # type: ignore[typeddict-item]
+    spec.update(spec_of(target.store))
     return spec

@@ -54,6 +54,9 @@ class SyncResult(TypedDict):
 class ReplicatedStore(Items[_native.ReplicatedStore]):
     """A primary that accepts writes and replicates them to the targets in `config`.
 
+    `primary` is a store, which gets the name "primary", or a ReplicaTarget, whose settings apply
+    while another store is the primary.
+
     The store opens on first use, or by `start`, `with` or `async with`. Pending replication is
     stored in `data_dir` and resumes at the next open. Only one process at a time can use a
     `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, derived from the
@@ -68,7 +71,8 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
     ) -> None:
-        self.primary = primary = settled(primary)
+        primary = settled(primary)
+        self.primary = primary.store if isinstance(primary, ReplicaTarget) else primary
         self.config = config = ReplicationConfig() if config is None else config
         if not isinstance(config, ReplicationConfig):
             raise InvalidArgumentError(
@@ -83,8 +87,9 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         super().__init__(partial(open_group, primary, config, name, place, handlers))
         self.metrics = ReplicationMetrics(self._keeper if config.enable_metrics else None)
         self.monitor = ReplicationMonitor(config, self._keeper, handlers)
-        for target in config.targets:
-            target.attach(self._keeper, config.max_replication_lag_ms)
+        for store in (primary, *config.targets):
+            if isinstance(store, ReplicaTarget):
+                store.attach(self._keeper, config.max_replication_lag_ms)
 
     async def save_async(self, item: Any, id: str = "") -> str:
         """Like `save`, without blocking the event loop."""
@@ -116,7 +121,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
     def remove_target(self, name: str) -> None:
         """Stops replicating to a target. The target keeps its data.
 
-        After a failover, the original primary is a target named "primary".
+        After a failover, the original primary is a target too, by default named "primary".
         """
         self._ask(lambda engine: engine.remove_target(name))
         left = [target for target in self.config.targets if target.name != name]

@@ -50,7 +50,8 @@ class ReplicaTarget:
 
     `store` is a result of `get_store`, a URL, a path, or any object with save, get, delete, exists
     and list_ids. In a failover, the eligible target with the lowest `priority` is preferred. Read
-    replicas are never promoted.
+    replicas are never promoted. `bandwidth` limits the bytes per second that are copied to the
+    target: "10MiB", "off", or a timetable in UTC such as "08:00,1MiB 19:00,off".
 
     While a ReplicatedStore with this target is open, the status fields come from the engine. A
     `health` or `state` assigned by the program is reported until the engine observes a change.
@@ -72,6 +73,8 @@ class ReplicaTarget:
         max_retry_attempts: int = 3,
         retry_delay_seconds: float = 1.0,
         health: ReplicaHealth = ReplicaHealth.UNKNOWN,
+        *,
+        bandwidth: str = "off",
     ) -> None:
         self.name = name
         self.store = settled(store)
@@ -81,6 +84,7 @@ class ReplicaTarget:
         self.sync_timeout_seconds = sync_timeout_seconds
         self.max_retry_attempts = max_retry_attempts
         self.retry_delay_seconds = retry_delay_seconds
+        self.bandwidth = bandwidth
         self._set: dict[str, Any] = {
             "health": health,
             "state": ReplicaState.ACTIVE,
