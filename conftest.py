@@ -10,6 +10,7 @@ from support import postgres
 from support.ceph import Ceph
 from support.daemon import Cli, Daemon, crash_report_in
 from support.etcd import Etcd, EtcdUnavailable
+from support.hooks import require_hook
 from support.minio import Minio
 from support.ports import release_ports
 from support.tools import find_tool
@@ -135,6 +136,16 @@ def tool():
             f"{name} is not installed: install micromamba, then run scripts/setup")
 
     return find
+
+
+@pytest.fixture
+def set_test_hook(build, monkeypatch):
+    """Sets a hook's variable for the daemons that start later. Fails in a build without hooks."""
+    def set_variable(variable, value):
+        require_hook(build / "godwit", variable)
+        monkeypatch.setenv(variable, value)
+
+    return set_variable
 
 
 @pytest.fixture

@@ -45,6 +45,7 @@ from s3_lab import Cpu, Signer, peak_memory, serving, share_of_busy_cores, table
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
 from support.daemon import GROUP, Daemon  # noqa: E402
 from support.gateway import KEY, KEY_SECTION, SECRET, client_of  # noqa: E402
+from support.hooks import require_hook  # noqa: E402
 from support.ports import release_ports, reserve_port  # noqa: E402
 from support.relay import Relay  # noqa: E402
 from support.wait import eventually  # noqa: E402
@@ -335,6 +336,7 @@ def deletion_rate(lab, name, prefix, count):
 
 
 def lifecycle(lab):
+    require_hook(lab.build / "godwit", "GODWIT_TEST_LIFECYCLE_DAY")
     count, node = lab.scaled(10_000), lab.start_single({"store": lab.start_store(CLOUD_MS)})
     node.s3.create_bucket(Bucket="plain")
     lab.fill(node.s3_port, paths_in("plain", count), size=16)

@@ -1,5 +1,6 @@
 # Options, compiler flags and dependencies that apply to every target.
 option(GODWIT_TESTS "Build the tests and the simulator, and define the benchmark targets" ON)
+option(GODWIT_TEST_HOOKS "With GODWIT_TESTS, obey the variables of src/world/test_hooks.cc" OFF)
 option(GODWIT_EXAMPLES "Build the example programs without the tests" OFF)
 option(GODWIT_PYTHON "Build the Python modules without the tests" OFF)
 option(GODWIT_FUZZ "Link the fuzz targets with libFuzzer" OFF)
@@ -22,14 +23,7 @@ add_compile_options(-Wno-missing-field-initializers)
 # std::stable_sort of libstdc++ 12 calls the deprecated std::get_temporary_buffer.
 add_compile_options(-Wno-deprecated-declarations)
 
-# Hardening, as in the OpenSSF Compiler Options Hardening Guide for C and C++.
-add_compile_options(-fstack-protector-strong)
-add_compile_definitions(_GLIBCXX_ASSERTIONS)
-add_link_options(LINKER:-z,relro LINKER:-z,now)
-# glibc can fortify only optimised code, and its checked functions would bypass the sanitizers.
-if((CMAKE_CXX_FLAGS MATCHES "-O[1-3s]" OR CMAKE_BUILD_TYPE MATCHES "Rel") AND NOT GODWIT_SANITIZE)
-  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-endif()
+include(GodwitHardening)
 
 if(GODWIT_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)

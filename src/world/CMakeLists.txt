@@ -1,6 +1,6 @@
 godwit_add_library(world
   SOURCES admission_queue.cc body.cc bulkhead.cc cancel.cc context.cc disk.cc failure_log.cc key_locks.cc
-          io_threads.cc rate_limit.cc signal.cc socket_watch.cc window.cc
+          io_threads.cc rate_limit.cc signal.cc socket_watch.cc test_hooks.cc window.cc
           real/anchor.cc real/blocking_pool.cc real/command.cc real/directory_watch.cc real/event_loop.cc
           real/no_links.cc real/real_disk.cc real/real_world.cc real/service_manager.cc
   DEPS base
@@ -10,3 +10,8 @@ godwit_add_library(world
 # Combined with signal.cc, clang-tidy reports that a destructor could throw when out of memory.
 set_source_files_properties(key_locks.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_source_files_properties(real/command.cc command_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# Only this file depends on the option, so that switching it recompiles nothing else.
+set_source_files_properties(test_hooks.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(GODWIT_TESTS AND GODWIT_TEST_HOOKS)
+  set_source_files_properties(test_hooks.cc PROPERTIES COMPILE_DEFINITIONS GODWIT_TEST_HOOKS)
+endif()

@@ -72,8 +72,8 @@ def test_a_backlog_is_shown_and_survives_a_crash_and_its_bucket(gateway, hook, m
     eventually(lambda: "deliver events" not in str(gateway.daemon.status()))
 
 
-def test_a_full_backlog_drops_events_and_blocks_no_write(gateway, hook, monkeypatch):
-    monkeypatch.setenv("GODWIT_TEST_MAX_EVENTS", "10")
+def test_a_full_backlog_drops_events_and_blocks_no_write(gateway, hook, set_test_hook):
+    set_test_hook("GODWIT_TEST_MAX_EVENTS", "10")
     hook.accepts = lambda record: False
     subscribe(gateway.start(extra=hook.section).s3, "bucket", rule())
     for size in range(1, 13):

@@ -15,8 +15,8 @@ K = {"Bucket": "bucket", "Key": "k"}
 
 
 @pytest.fixture(autouse=True)
-def short_day(monkeypatch):
-    monkeypatch.setenv("GODWIT_TEST_LIFECYCLE_DAY", "500ms")
+def short_day(set_test_hook):
+    set_test_hook("GODWIT_TEST_LIFECYCLE_DAY", "500ms")
 
 
 def tag_set(**tags):

@@ -119,7 +119,8 @@ def test_the_commands_for_the_source_work(build, run_in_sandbox):
     layers = f"lowerdir={ROOT},upperdir=$PWD/layers/source,workdir=$PWD/layers/source.work"
     run_in_sandbox("mkdir layers/source layers/source.work",
                    f"mount -t overlay overlay {ROOT} -o {layers}", f"cd {ROOT}",
-                   *INSTALL["From source"], "godwit --version")
+                   *INSTALL["From source"], "godwit --version",
+                   'test "$(grep -c GODWIT_TEST_ /usr/local/bin/godwit)" = 0')
 
 
 def test_the_commands_for_the_tarball_work(prefix, run_in_sandbox, tmp_path):

@@ -362,7 +362,7 @@ def build(names):
         with open(os.path.join(CLONE, file), "w", encoding="utf-8") as out:
             out.write(text)
     programs = {program for name in names for program in search_for(name)[1]}
-    run("cmake", "--preset", PRESET, "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
+    run("cmake", "--preset", PRESET, "-DGODWIT_TESTS=ON", "-DGODWIT_TEST_HOOKS=ON", stdout=subprocess.DEVNULL)
     run("cmake", "--build", f"build/{PRESET}", "--target", *sorted(programs), stdout=sys.stderr)
 
 

@@ -8,6 +8,7 @@
 #include "daemon/resources/groups.h"
 #include "daemon/resources/s3_endpoint.h"
 #include "world/disk.h"
+#include "world/test_hooks.h"
 
 namespace godwit::daemon {
 namespace {
@@ -16,8 +17,6 @@ constexpr Duration kNodeCheckInterval = std::chrono::seconds(2);
 constexpr Duration kCertificateCheckInterval = std::chrono::minutes(1);
 constexpr Duration kDiskCallTimeout = std::chrono::seconds(5);
 constexpr Bytes kMaxCertificateFileSize = 4 * kMiB;
-/// Keeps the tests independent of how full the machine's own disk is. Not a setting.
-constexpr const char* kTestAmpleSpaceVariable = "GODWIT_TEST_AMPLE_SPACE";
 
 /// A PEM file that the config names.
 struct CertificateFile {
@@ -80,7 +79,7 @@ std::vector<std::string> exchange_secret_ids(node::Session& session,
 }  // namespace
 
 asio::awaitable<void> NodeMonitor::run(Context context, S3Endpoint* s3) {
-  if (const std::optional<std::string> text = world_.environment(kTestAmpleSpaceVariable))
+  if (const std::optional<std::string> text = read_test_hook(world_, TestHook::ample_space))
     state_.ample_space = parse_bytes(*text).value_or(state_.ample_space);
   MonoTime certificates_due = world_.mono_now() + kCertificateCheckInterval;
   do {

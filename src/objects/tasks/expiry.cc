@@ -7,12 +7,11 @@
 
 #include "base/duration.h"
 #include "objects/tasks/lifecycle_pass.h"
+#include "world/test_hooks.h"
 
 namespace godwit::objects {
 namespace {
 
-/// Shortens the day of lifecycle rules. Only for tests, and therefore not a setting.
-constexpr const char* kTestDayVariable = "GODWIT_TEST_LIFECYCLE_DAY";
 constexpr int kPassesPerDay = 4;
 /// New rules start, and failed passes are repeated, within five minutes.
 constexpr int kRuleChecksPerDay = 24 * 12;
@@ -48,10 +47,10 @@ struct Expiry::Schedule {
 };
 
 void Expiry::start() {
-  if (const std::optional<std::string> text = world_.environment(kTestDayVariable)) {
+  if (const std::optional<std::string> text = read_test_hook(world_, TestHook::lifecycle_day)) {
     day_ = std::clamp(parse_duration(*text).value_or(day_), kMinRuleCheckInterval, kLifecycleDay);
     log_.write(LogLevel::warning, "lifecycle rules use a test day, and can delete objects early",
-               {{kTestDayVariable, format_duration(day_)}});
+               {{"day", format_duration(day_)}});
   }
   for (const auto& [name, group] : registry_.groups()) {
     tasks_.spawn(run_rules(name));

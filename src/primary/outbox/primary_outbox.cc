@@ -10,6 +10,7 @@
 #include "base/described.h"
 #include "base/integer.h"
 #include "base/text.h"
+#include "world/test_hooks.h"
 
 namespace godwit::primary {
 namespace {
@@ -21,8 +22,6 @@ constexpr Duration kMaxOutboxBackoff = std::chrono::seconds(8);
 constexpr Duration kDeliveryTimeout = std::chrono::seconds(30);
 constexpr std::size_t kKeysPerRound = 1024;
 constexpr int kNoticesPerTurn = 16;
-/// Lets a test fill the backlog. Not a setting.
-constexpr const char* kTestBacklogVariable = "GODWIT_TEST_MAX_EVENTS";
 
 /// Returns the prefix that a record's name shares with the other records of its key.
 std::string stem_of(const std::string& name) { return name.substr(0, name.rfind('-') + 1); }
@@ -49,7 +48,7 @@ std::string new_name(const std::set<std::string>& names, const std::string& pref
 
 PrimaryOutbox::PrimaryOutbox(const OutboxTable& records, Executor& executor)
     : records_(records), executor_(executor) {
-  if (const auto text = node_.world.environment(kTestBacklogVariable))
+  if (const auto text = read_test_hook(node_.world, TestHook::max_events))
     max_backlog_ = parse_integer<std::size_t>(*text).value_or(max_backlog_);
 }
 

@@ -12,6 +12,7 @@
 #include "sim/swarm/nemesis.h"
 #include "sim/swarm/subscriber.h"
 #include "sim/swarm/workload.h"
+#include "support/hooks.h"
 #include "support/store_calls.h"
 #include "support/vendor_store.h"
 
@@ -62,7 +63,8 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
     };
   }
   if (plan.has(Ingredient::lifecycle))
-    options.environment = {{"GODWIT_TEST_LIFECYCLE_DAY", format_duration(kShortDay)}};
+    options.environment = {
+        {test::require_hook(TestHook::lifecycle_day), format_duration(kShortDay)}};
   return options;
 }
 

@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "sim/region.h"
 #include "sim/swarm/judge.h"
+#include "support/hooks.h"
 
 namespace godwit::swarm {
 namespace {
@@ -25,7 +26,7 @@ Cluster::Options options_of(const Variant& variant, Story& story) {
   if (variant.degrades) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (variant.has_spare) options.spares = {"d"};
   if (!variant.lifecycle_day.empty())
-    options.environment = {{"GODWIT_TEST_LIFECYCLE_DAY", variant.lifecycle_day}};
+    options.environment = {{test::require_hook(TestHook::lifecycle_day), variant.lifecycle_day}};
   options.log = [&story](const std::string& node) -> LogSink& { return story.log_of(node); };
   options.s3 = {.new_buckets_in = Cluster::kGroup,
                 .keys_in = Cluster::kGroup,
