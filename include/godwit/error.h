@@ -27,6 +27,24 @@ enum class Code : std::uint8_t {
   internal,             ///< A bug in godwit. Please report it.
 };
 
+/// The specific cause of an error, for callers that need more than its Code. Later releases may add
+/// reasons. The names never change, because they appear in JSON and in messages between nodes.
+enum class Reason : std::uint8_t {
+  none,                 ///< The code says all that is known.
+  connection_refused,   ///< A server refused, reset or closed a connection of this process.
+  upstream_refused,     ///< Another godwit process responded, and reported `connection_refused`.
+  insufficient_acks,    ///< Too few stores have acknowledged the write.
+  key_rejected,         ///< A target rejects this one object. Overrides `insufficient_acks`.
+  no_such_version,      ///< The key has no retained version of that time or ID.
+  bucket_deleted,       ///< A client has deleted the bucket at godwit's S3 endpoint.
+  bucket_has_settings,  ///< The caller may delete only a bucket without settings.
+  no_such_bucket,       ///< The store's bucket or container does not exist.
+  access_denied,        ///< The store accepts the credentials, but forbids this request.
+  wrong_endpoint,       ///< Another region or endpoint serves the store's bucket.
+  checksum_required,    ///< The store requires a checksum with this request.
+  path_conflict,        ///< A file or a directory is in the way of the key's path.
+};
+
 /// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.
 enum class Retry : std::uint8_t {
   never,  ///< The call will fail again.
@@ -46,10 +64,13 @@ struct Where {
   std::string store;  ///< the store's printable URL, without secrets
   std::string operation;
   std::string key;
+
+  bool operator==(const Where&) const = default;
 };
 
 /// An error: its code, message and location, whether a retry can help, whether the operation took
-/// effect, and a suggested remedy.
+/// effect, and a suggested remedy. The message and the hint are for people, and can change in any
+/// release. Programs decide by `code()` and `reason()`.
 ///
 /// An Error is two machine words. The details are on the heap, so that a `Result` stays small.
 /// Thread safety: concurrent const access is safe.
@@ -63,20 +84,31 @@ class Error {
   ~Error();
 
   [[nodiscard]] Code code() const { return code_; }
+  [[nodiscard]] Reason reason() const { return reason_; }
   /// Returns the retry class. The default is `later` for throttled, unavailable and timed_out.
   [[nodiscard]] Retry retry() const { return retry_; }
   [[nodiscard]] Outcome outcome() const { return outcome_; }
   [[nodiscard]] const std::string& message() const;
   [[nodiscard]] const Where& where() const;
   [[nodiscard]] const std::string& hint() const;  ///< suggested remedy; may be empty
+  /// Returns the S3 error code, such as "SlowDown", or PostgreSQL's SQLSTATE. May be empty.
+  [[nodiscard]] const std::string& service_code() const;
+  /// Returns the setting, such as "nodes.listen", or the name of the store that an error in a
+  /// configuration concerns. May be empty.
+  [[nodiscard]] const std::string& setting() const;
   /// Returns the minimum retry delay that the service requested (`Retry-After`), if any.
   [[nodiscard]] std::optional<std::chrono::milliseconds> retry_after() const;
 
   // Builders. Each returns *this, so that calls can be chained.
+  Error&& with(Reason reason) &&;
   Error&& with(Retry retry) &&;
   Error&& with(Outcome outcome) &&;
   Error&& with_hint(std::string hint) &&;
   Error&& with_retry_after(std::chrono::milliseconds pause) &&;
+  Error&& with_service_code(std::string code) &&;
+  Error&& with_setting(std::string setting) &&;
+  /// Copies the reason and the service code of `cause`, which this error reports in other terms.
+  Error&& caused_by(const Error& cause) &&;
   /// Fills in the fields of `where()` that are still empty, so the innermost location wins.
   Error&& at(Where where) &&;
   /// Prepends "`context`: " to the message.
@@ -85,16 +117,21 @@ class Error {
   /// Formats the error as one line: "STORE: OPERATION KEY: message (hint)".
   [[nodiscard]] std::string to_string() const;
 
+  /// Compares all properties, for example to report a repeated error only once.
+  [[nodiscard]] bool operator==(const Error& other) const;
+
  private:
   struct Detail;
   std::unique_ptr<Detail> detail_;
   Code code_;
+  Reason reason_ = Reason::none;
   Retry retry_;
   Outcome outcome_ = Outcome::not_applied;
 };
 
 /// Returns the name used in logs, `--json` and docs, such as "not_found".
 [[nodiscard]] std::string_view to_string(Code code);
+[[nodiscard]] std::string_view to_string(Reason reason);
 [[nodiscard]] std::string_view to_string(Outcome outcome);
 
 /// A value or an error.

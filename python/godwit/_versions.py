@@ -94,7 +94,9 @@ def _error_of(failed: dict[str, GodwitError], total: int) -> GodwitError:
     if total == 1:
         return first
     text = f"{len(failed)} of {total} keys were not restored; the first is '{key}': {first}"
-    return errors.make(first.code, text, first.hint, first.retry, first.outcome)
+    return errors.make(
+        first.code, text, first.hint, first.retry, first.outcome, first.reason, first.service_code
+    )
 
 
 def _version_of(version: _native.ObjectVersion) -> ObjectVersion:

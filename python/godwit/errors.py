@@ -16,9 +16,14 @@ class GodwitError(Exception):
     `code` classifies the error, for example "unavailable". `hint` suggests a remedy. `retry` is
     True if the same call may succeed later. `outcome` reports whether a failed write took effect:
     "not_applied", "applied" or "unknown".
+
+    `reason` names the specific cause, for example "insufficient_acks", or is "none". `service_code`
+    is the S3 error code or the SQLSTATE, if any. Decide by these attributes, never by the text.
     """
 
     code: str = "internal"
+    reason: str = "none"
+    service_code: str = ""
     hint: str = ""
     retry: bool = False
     outcome: str = "not_applied"
@@ -86,8 +91,11 @@ _KINDS: dict[str, type[GodwitError]] = {
 }
 
 
-def make(code: str, text: str, hint: str, retry: bool, outcome: str) -> GodwitError:
+def make(
+    code: str, text: str, hint: str, retry: bool, outcome: str, reason: str, service_code: str
+) -> GodwitError:
     """Builds the exception for an error from the C++ engine. `text` already includes the hint."""
     error = _KINDS.get(code, GodwitError)(text)
     error.code, error.hint, error.retry, error.outcome = code, hint, retry, outcome
+    error.reason, error.service_code = reason, service_code
     return error

@@ -8,7 +8,8 @@ namespace godwit::python {
 py::object exception_of(const Error& error) {
   const py::object make = py::module_::import("godwit.errors").attr("make");
   return make(std::string(to_string(error.code())), error.to_string(), error.hint(),
-              error.retry() == Retry::later, std::string(to_string(error.outcome())));
+              error.retry() == Retry::later, std::string(to_string(error.outcome())),
+              std::string(to_string(error.reason())), error.service_code());
 }
 
 void raise(const Error& error) {

@@ -116,8 +116,9 @@ def test_restore_usage_errors_suggest_a_fix(open_store, directory, store):
         store.restore("k", at="2h")
     with pytest.raises(InvalidArgumentError, match="version"):
         store.restore("k")
-    with pytest.raises(NotFoundError):
+    with pytest.raises(NotFoundError) as missing:
         store.restore("k", at=timedelta(hours=1))
+    assert missing.value.reason == "no_such_version"
     assert store.versions("none") == []
     with pytest.raises(InvalidArgumentError, match=r"timedelta\(days=30\)"):
         open_store(keep_versions="30d")

@@ -35,6 +35,17 @@ TEST(Error, innermost_location_wins) {
   EXPECT_EQ(error.where().region, "r");
 }
 
+TEST(Error, reason_survives_copying_and_rewrapping) {
+  const Error cause =
+      Error(Code::not_found, "gone").with(Reason::no_such_bucket).with_service_code("NoSuchBucket");
+  EXPECT_EQ(Error(cause), cause);
+  EXPECT_NE(Error(cause).with(Reason::none), cause);
+  const Error outer = Error(Code::unavailable, "no witness").caused_by(cause).with_context("renew");
+  EXPECT_EQ(outer.code(), Code::unavailable);
+  EXPECT_EQ(outer.reason(), Reason::no_such_bucket);
+  EXPECT_EQ(outer.service_code(), "NoSuchBucket");
+}
+
 TEST(Error, only_transient_codes_are_retryable) {
   EXPECT_EQ(Error(Code::throttled, "").retry(), Retry::later);
   EXPECT_EQ(Error(Code::unavailable, "").retry(), Retry::later);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/enum_names.h"
+#include "base/reason.h"
 
 namespace godwit {
 namespace {
@@ -30,6 +31,10 @@ struct Error::Detail {
   std::string hint;
   Where where;
   std::optional<std::chrono::milliseconds> retry_after;
+  std::string service_code;
+  std::string setting;
+
+  bool operator==(const Detail&) const = default;
 };
 
 Error::Error(Code code, std::string message)
@@ -40,6 +45,7 @@ Error::Error(Code code, std::string message)
 Error::Error(const Error& other)
     : detail_(std::make_unique<Detail>(*other.detail_)),
       code_(other.code_),
+      reason_(other.reason_),
       retry_(other.retry_),
       outcome_(other.outcome_) {}
 
@@ -55,7 +61,14 @@ Error::~Error() = default;
 const std::string& Error::message() const { return detail_->message; }
 const Where& Error::where() const { return detail_->where; }
 const std::string& Error::hint() const { return detail_->hint; }
+const std::string& Error::service_code() const { return detail_->service_code; }
+const std::string& Error::setting() const { return detail_->setting; }
 std::optional<std::chrono::milliseconds> Error::retry_after() const { return detail_->retry_after; }
+
+Error&& Error::with(Reason reason) && {
+  reason_ = reason;
+  return std::move(*this);
+}
 
 Error&& Error::with(Retry retry) && {
   retry_ = retry;
@@ -75,6 +88,20 @@ Error&& Error::with_hint(std::string hint) && {
 Error&& Error::with_retry_after(std::chrono::milliseconds pause) && {
   detail_->retry_after = pause;
   return std::move(*this);
+}
+
+Error&& Error::with_service_code(std::string code) && {
+  detail_->service_code = std::move(code);
+  return std::move(*this);
+}
+
+Error&& Error::with_setting(std::string setting) && {
+  detail_->setting = std::move(setting);
+  return std::move(*this);
+}
+
+Error&& Error::caused_by(const Error& cause) && {
+  return std::move(*this).with(cause.reason()).with_service_code(cause.service_code());
 }
 
 Error&& Error::at(Where where) && {
@@ -103,11 +130,17 @@ std::string Error::to_string() const {
   return line;
 }
 
+bool Error::operator==(const Error& other) const {
+  return code_ == other.code_ && reason_ == other.reason_ && retry_ == other.retry_ &&
+         outcome_ == other.outcome_ && *detail_ == *other.detail_;
+}
+
 BOOST_DESCRIBE_ENUM(Code, invalid_argument, not_found, precondition_failed, permission_denied,
                     throttled, unavailable, timed_out, cancelled, corrupted, no_space, unsupported,
                     limit_exceeded, internal)
 
 std::string_view to_string(Code code) { return enum_name(code); }
+std::string_view to_string(Reason reason) { return enum_name(reason); }
 
 std::string_view to_string(Outcome outcome) {
   switch (outcome) {

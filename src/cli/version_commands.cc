@@ -136,7 +136,7 @@ Task<int> run_restore(Session& session, const VersionArguments& a) {
   RestoreCounts counts{.dry_run = call.body.value("dry_run", true)};
   const Result<void> ended = co_await restore_all(session, client, call, counts);
   const bool has_steps = counts.restored + counts.removed + counts.failed > 0;
-  if (!ended && a.key.ends_with('/') && ended.error().to_string().contains(named.key)) {
+  if (!ended && a.key.ends_with('/') && ended.error().reason() == Reason::no_such_version) {
     co_return fail(Error(ended.error()).with_hint("use --prefix to restore a folder"));
   }
   if (!ended && !has_steps) co_return std::unexpected(ended.error());

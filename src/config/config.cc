@@ -329,7 +329,9 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   }
   if (!draft.event_webhook.empty()) {
     const auto url = http::parse_url(draft.event_webhook);
-    if (!url) return error_at_key(table, Error(url.error()).with_context("event_webhook"));
+    if (!url)
+      return error_at_key(
+          table, Error(url.error()).with_context("event_webhook").with_setting("event_webhook"));
     config_.event_webhooks[name] = std::move(draft.event_webhook);
   }
   config_.detect[name] = std::move(draft.detect);
@@ -341,13 +343,16 @@ Result<void> Reader::read_layout(GroupDraft& draft) {
   Layout& layout = config_.layout;
   GroupConfig& group = draft.config;
   if (draft.shards < 1 || draft.shards > Shard::kMaxCount)
-    return fail(Code::invalid_argument, "'shards' must be from 1 to 64");
+    return fail(
+        Error(Code::invalid_argument, "'shards' must be from 1 to 64").with_setting("shards"));
   layout.shards = std::max(layout.shards, draft.shards);
   if (layout.is_plain()) return {};
   if (!config_.groups.empty() || group.topology != Topology::primary_replica) {
-    return unsuitable(
-        "shards and regions of several nodes need a config with one group, which has a primary",
-        "run other groups in a daemon of their own");
+    return fail(Error(Code::invalid_argument,
+                      "shards and regions of several nodes need a config with one group, which "
+                      "has a primary")
+                    .with_setting("shards")
+                    .with_hint("run other groups in a daemon of their own"));
   }
   for (const auto& [name, spec] : draft.detect.places) {
     if (shared_stores_.contains(name)) layout.region = config_.regions.at(name);

@@ -284,7 +284,7 @@ class GatewayClient final : public Client {
       if (current_ == index) current_ = (index + 1) % endpoints_.size();
     }
     if (error->code() != Code::timed_out) co_return fail(*std::move(error));
-    co_return fail(Error(Code::unavailable, error->message()).at(error->where()));
+    co_return fail(Error(Code::unavailable, error->message()).caused_by(*error).at(error->where()));
   }
 
   /// Sends a request, logging in if necessary. The response body may still be streaming.

@@ -232,7 +232,8 @@ class Witness final : public Coordinator {
       if (written) co_return written;
       Error error = std::move(written).error();
       // The bucket is missing. To the callers, not_found would mean that the lease has ended.
-      if (error.code() == Code::not_found) error = Error(Code::unavailable, error.to_string());
+      if (error.code() == Code::not_found)
+        error = Error(Code::unavailable, error.to_string()).caused_by(error);
       if (is_repeated) co_return fail(std::move(error).with(Outcome::unknown));
       if (error.code() != Code::unavailable || error.outcome() != Outcome::unknown) {
         co_return fail(std::move(error));

@@ -104,7 +104,8 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const objects::Group& 
     co_return refuse(kRequestTimeout, error.message());
   const bool is_consumed = exchange.has_responded() || raw.bytes_read() > body->begun.size();
   if (is_consumed || error.outcome() != Outcome::not_applied)
-    co_return fail(Error(Code::unavailable, error.message()).with(error.outcome()));
+    co_return fail(
+        Error(Code::unavailable, error.message()).caused_by(error).with(error.outcome()));
   call.payload.unread(std::move(body->begun));
   co_return error;
 }

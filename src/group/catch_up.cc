@@ -229,7 +229,8 @@ Task<Fetched> CatchUp::ensure_key(const Context& context, const std::string& key
     failure =
         Error(Code::unavailable,
               fmt::format("'{}' is in initial sync and cannot read '{}' from '{}': {}",
-                          member_.name(), key, source->peer().name(), copied.error().message()));
+                          member_.name(), key, source->peer().name(), copied.error().message()))
+            .caused_by(copied.error());
   }
   if (!failure || (sources.is_one_enough && confirmations > 0)) co_return Fetched::nothing;
   co_return fail(std::move(*failure).with(Retry::later).with(Outcome::not_applied));

@@ -480,8 +480,9 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEn
   --urgent_calls_;
   if (!was_replaced(applied)) co_return applied;
   // Return unavailable, because a client would take not_found to mean that no object exists.
-  co_return fail(Code::unavailable,
-                 "the object was replaced while it was copied: " + applied.error().to_string());
+  co_return fail(Error(Code::unavailable, "the object was replaced while it was copied: " +
+                                              applied.error().to_string())
+                     .caused_by(applied.error()));
 }
 
 Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& offer,

@@ -20,18 +20,29 @@ void HealthTracker::record(const Result<void>& result) {
     ++successes_;
     if (before != Health::unhealthy || successes_ >= kSuccessesUntilHealthy) {
       health_ = Health::healthy;
-      last_error_.clear();
+      requests_ = {};
     }
   } else {
     successes_ = 0;
     ++failures_;
-    last_error_ = result.error().to_string();
+    requests_ = result;
     if (failures_ >= kFailuresUntilUnhealthy || before == Health::unknown) {
       health_ = Health::unhealthy;
     } else if (before != Health::unhealthy) {
       health_ = Health::degraded;
     }
   }
+}
+
+Result<void> HealthTracker::check() const {
+  const Result<void>& worst = requests_ ? last_write_ : requests_;
+  if (worst) return {};
+  return fail(Error(Code::unavailable, worst.error().to_string()).caused_by(worst.error()));
+}
+
+std::string HealthTracker::last_error() const {
+  const Result<void> checked = check();
+  return checked ? "" : checked.error().message();
 }
 
 }  // namespace godwit::group

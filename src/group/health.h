@@ -17,22 +17,20 @@ class HealthTracker {
   void record(const Result<void>& result);
   /// Records whether the store accepts writes. After an error, the store is unhealthy until a write
   /// succeeds, whatever the results of other requests.
-  void record_write(const Result<void>& result) {
-    write_error_ = result ? "" : result.error().to_string();
-  }
-  [[nodiscard]] bool fails_writes() const { return !write_error_.empty(); }
+  void record_write(const Result<void>& result) { last_write_ = result; }
+  [[nodiscard]] bool fails_writes() const { return !last_write_; }
   [[nodiscard]] Health health() const { return fails_writes() ? Health::unhealthy : health_; }
-  /// Returns why the store is not healthy, or an empty string.
-  [[nodiscard]] const std::string& last_error() const {
-    return fails_writes() && last_error_.empty() ? write_error_ : last_error_;
-  }
+  /// Returns why the store is not healthy, as an error with the code unavailable.
+  [[nodiscard]] Result<void> check() const;
+  /// Returns the message of `check`, or an empty string.
+  [[nodiscard]] std::string last_error() const;
 
  private:
   Health health_ = Health::unknown;
   std::uint32_t failures_ = 0;   ///< consecutive failed requests
   std::uint32_t successes_ = 0;  ///< consecutive successful requests
-  std::string last_error_;
-  std::string write_error_;
+  Result<void> requests_;        ///< the last failure, until the store is healthy again
+  Result<void> last_write_;
 };
 
 }  // namespace godwit::group

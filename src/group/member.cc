@@ -23,8 +23,7 @@ Result<void> check_accepts_copies(const Member& target) {
         Error(Code::precondition_failed, name + " is paused").with_hint("resume the target first"));
   }
   if (target.health.health() != Health::unhealthy) return {};
-  return fail(Code::unavailable,
-              fmt::format("{} is unreachable: {}", name, target.health.last_error()));
+  return fail(target.health.check().error().with_context(name + " is unreachable"));
 }
 
 }  // namespace godwit::group

@@ -124,9 +124,10 @@ asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks
       acks->acknowledged_.push_back(request.store);
       break;
     }
-    if (replica::reports_rejected_key(sent.error().message()))
-      acks->rejecting_.push_back(request.store);
-    acks->last_error_ = fmt::format("{}: {}", request.store, sent.error().to_string());
+    if (sent.error().reason() == Reason::key_rejected) acks->rejecting_.push_back(request.store);
+    acks->last_error_ = Error(Code::unavailable, sent.error().to_string())
+                            .with_context(request.store)
+                            .caused_by(sent.error());
   }
   --acks->in_flight_;
   if (acks->has_quorum() || acks->in_flight_ == 0) acks->finished_.notify_all();
@@ -191,7 +192,8 @@ Task<NewestVersion> find_newest(const Context& context, const QuorumRead& read) 
     std::string message =
         fmt::format("no quorum: {} of {} stores responded", tally.votes(), quorum);
     if (tally.error) message += ": " + tally.error->to_string();
-    co_return fail(Error(Code::unavailable, std::move(message)).with(Retry::later));
+    const Reason reason = tally.error ? tally.error->reason() : Reason::none;
+    co_return fail(Error(Code::unavailable, std::move(message)).with(reason).with(Retry::later));
   }
   std::ranges::sort(tally.replies, {}, &Reply::rank);
   Record all;

@@ -48,8 +48,8 @@ class AckCollector {
   [[nodiscard]] const std::vector<std::string>& acknowledged() const { return acknowledged_; }
   /// Returns the names of the stores that work, but have rejected this object.
   [[nodiscard]] const std::vector<std::string>& rejecting() const { return rejecting_; }
-  /// Returns the error of the last failed request, or an empty string.
-  [[nodiscard]] const std::string& last_error() const { return last_error_; }
+  /// Returns the error of the last failed request, as unavailable with the name of its store.
+  [[nodiscard]] const std::optional<Error>& last_error() const { return last_error_; }
 
  private:
   [[nodiscard]] static asio::awaitable<void> send_next(std::shared_ptr<AckCollector> acks,
@@ -70,7 +70,7 @@ class AckCollector {
   std::size_t in_flight_ = 0;      ///< requests in flight
   std::vector<std::string> acknowledged_;
   std::vector<std::string> rejecting_;
-  std::string last_error_;
+  std::optional<Error> last_error_;
   ConditionVariable finished_;  ///< notified when `wait` may return
 };
 

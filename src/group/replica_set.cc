@@ -392,8 +392,10 @@ Result<void> ReplicaSet::check_membership() const {
     if (!reason || is_duplicate) reason = Error(*refusal).with_context(remote->name());
   }
   if (2 * rejections < size() || !reason) return {};
-  return fail(
-      Error(Code::unavailable, reason->message()).with(Retry::never).with_hint(reason->hint()));
+  return fail(Error(Code::unavailable, reason->message())
+                  .caused_by(*reason)
+                  .with(Retry::never)
+                  .with_hint(reason->hint()));
 }
 
 }  // namespace godwit::group

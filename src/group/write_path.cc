@@ -149,8 +149,7 @@ Task<Receipt> WritePath::resend(const Context& context, const Member& primary, s
   GODWIT_CO_TRY(const Acks acks, co_await collect(context, primary, key, std::nullopt, current));
   if (acks.has_quorum()) co_return Receipt();
   GODWIT_CO_CHECK(acks.waited);
-  co_return fail(Code::unavailable,
-                 acks.last_error.empty() ? "too few targets are available" : acks.last_error);
+  co_return fail(acks.failure());
 }
 
 Task<void> WritePath::send_parts(const Context& context, const Member& primary,
@@ -169,7 +168,7 @@ Task<void> WritePath::send_parts(const Context& context, const Member& primary,
       if (!exists || entry.position <= after) continue;
       GODWIT_CO_TRY(const Acks acks, co_await ask(context, primary, row.key, only, current));
       GODWIT_CO_CHECK(acks.waited);
-      if (!acks.has_quorum()) co_return fail(Code::unavailable, acks.last_error);
+      if (!acks.has_quorum()) co_return fail(acks.failure());
     }
     last = rows.back().key;
   }
@@ -269,13 +268,15 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
   if (acks.has_quorum()) co_return receipt;
   // Groups with a primary always report timed_out, whether a target failed or was too slow.
   const Code failure_code = replicas_.roles().has_primary ? Code::timed_out : Code::unavailable;
-  if (!acks.last_error.empty()) message += "; " + acks.last_error;
+  if (acks.last_error) message += "; " + acks.last_error->message();
+  const bool is_rejected = acks.failure().reason() == Reason::key_rejected;
   const char* const hint =
       replica::may_be_lost(write, writer.replica->status().lost)
           ? "the store that accepted the write may have lost it: write the object again"
           : "the write is kept and will be replicated when the other stores are reachable";
   co_return fail(Error(acks.waited ? failure_code : acks.waited.error().code(),
                        "insufficient_acks: " + message)
+                     .with(is_rejected ? Reason::key_rejected : Reason::insufficient_acks)
                      .with(Retry::never)
                      .with(Outcome::applied)
                      .with_hint(hint));
@@ -321,8 +322,11 @@ Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& w
     }
     if (may_degrade || !failed.empty()) {
       const Result<void> dropped = co_await keeper->drop(context, failed);
-      if (!dropped)
-        acks.last_error = "cannot record the target as behind: " + dropped.error().message();
+      if (!dropped) {
+        acks.last_error = Error(Code::unavailable, dropped.error().message())
+                              .with_context("cannot record the target as behind")
+                              .caused_by(dropped.error());
+      }
     }
     const bool is_deposed = writer.name() != replicas_.roles().primary;
     if (is_deposed || voters_for(writer, mode) == acks.voters) co_return acks;

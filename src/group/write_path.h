@@ -59,11 +59,15 @@ class WritePath {
     Voters voters = {};
     std::vector<std::string> stores = {};     ///< that have acknowledged the write
     std::vector<std::string> rejecting = {};  ///< see AckCollector::rejecting
-    std::string last_error = {};
+    std::optional<Error> last_error = {};
     Result<void> waited = {};   ///< an error if the wait was cancelled or has timed out
     bool has_degraded = false;  ///< the write has given up on targets
 
     [[nodiscard]] bool has_quorum() const { return stores.size() >= voters.needed; }
+    /// Returns why there is no quorum.
+    [[nodiscard]] Error failure() const {
+      return last_error.value_or(Error(Code::unavailable, "too few targets are available"));
+    }
   };
 
   [[nodiscard]] Task<Receipt> execute(const Context& context, const std::vector<Member*>& order,

@@ -7,6 +7,7 @@
 
 #include "base/checksum.h"
 #include "base/packing.h"
+#include "base/reason.h"
 #include "world/signal.h"
 
 namespace godwit::http {
@@ -134,6 +135,8 @@ std::string encode_error(const Error& error) {
   packer.add(std::string_view(error.message()));
   packer.add(std::string_view(error.hint()));
   packer.add(std::uint64_t{error.retry() == Retry::later});
+  packer.add(to_string(error.reason()));
+  packer.add(std::string_view(error.service_code()));
   return packer.take();
 }
 
@@ -143,10 +146,16 @@ Error decode_error(std::string_view text) {
   std::string message = packed.text();
   std::string hint = packed.text();
   const Retry retry = packed.number() != 0 ? Retry::later : Retry::never;
+  const Reason reason = received_reason(packed.text());
+  std::string service_code = packed.text();
   if (packed.is_broken()) return {Code::corrupted, "a node sent a malformed response"};
   // A newer release may have more codes.
   const auto known = static_cast<Code>(std::min(code, static_cast<std::uint64_t>(Code::internal)));
-  return Error(known, std::move(message)).with(retry).with_hint(std::move(hint));
+  return Error(known, std::move(message))
+      .with(reason)
+      .with(retry)
+      .with_hint(std::move(hint))
+      .with_service_code(std::move(service_code));
 }
 
 bool matches_token(std::string_view presented, std::string_view tokens) {

@@ -85,8 +85,9 @@ class RpcClient {
   const Lane lane_;
 };
 
-/// Serializes an error's code, message, hint and retry class.
+/// Serializes an error's code, message, hint, retry class, reason and service code.
 [[nodiscard]] std::string encode_error(const Error& error);
+/// Reverses `encode_error`, and converts the reason with `received_reason`.
 [[nodiscard]] Error decode_error(std::string_view text);
 
 /// Accepts a request that has one of `tokens` as its bearer token, or any if `tokens` is empty.

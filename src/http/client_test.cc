@@ -162,6 +162,7 @@ TEST_F(ClientTest, refused_connections_name_the_server_and_took_no_effect) {
   send(request);
   EXPECT_EQ(results[0].error().code(), Code::unavailable);
   EXPECT_EQ(results[0].error().outcome(), Outcome::not_applied);
+  EXPECT_EQ(results[0].error().reason(), Reason::connection_refused);
   EXPECT_NE(results[0].error().to_string().find("127.0.0.1:1"), std::string::npos);
 }
 

@@ -61,8 +61,8 @@ Error Lease::explain(std::string_view doing, const error_code& error) const {
   if (connection_->aborted) {
     return Error(connection_->aborted->code(), where + connection_->aborted->message());
   }
+  if (is_rejected_connection(error)) return connection_refused(where + error.message());
   Error failure(Code::unavailable, where + error.message());
-  if (is_rejected_connection(error)) return std::move(failure).with_hint(kConnectionRefused);
   if (is_tls_error(error)) {
     return std::move(failure)
         .with(Retry::never)

@@ -57,12 +57,9 @@ Task<std::size_t> read_more(const Context& context, Lease& lease) {
 }
 
 std::unexpected<Error> closed_early(const Lease& lease) {
-  return fail(
-      Error(Code::unavailable,
-            fmt::format(
-                "read from {}: the server closed the connection in the middle of the response",
-                lease->endpoint.to_string()))
-          .with_hint(kConnectionRefused));
+  return fail(connection_refused(
+      fmt::format("read from {}: the server closed the connection in the middle of the response",
+                  lease->endpoint.to_string())));
 }
 
 Task<ResponseHead> ClientExchange::run() {

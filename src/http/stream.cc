@@ -160,9 +160,8 @@ class ClientTlsStream final : public SecureStream {
               .with(Retry::never)
               .with_hint(hint_for(verified)));
     }
+    if (is_rejected_connection(error)) co_return fail(connection_refused(who + error.message()));
     Error failure(Code::unavailable, who + error.message());
-    if (is_rejected_connection(error))
-      co_return fail(std::move(failure).with_hint(kConnectionRefused));
     if (!is_tls_error(error)) co_return fail(std::move(failure));
     co_return fail(std::move(failure)
                        .with(Retry::never)

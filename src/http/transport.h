@@ -110,9 +110,12 @@ struct Response {
   std::unique_ptr<Body> body;  ///< never null; empty for HEAD, 204, 304
 };
 
-/// The hint for a connection that the server has refused, reset or closed early.
-inline constexpr const char* kConnectionRefused =
-    "is the server up, and the endpoint's port right?";
+/// Returns the error for a connection that the server has refused, reset or closed early.
+[[nodiscard]] inline Error connection_refused(std::string message) {
+  return Error(Code::unavailable, std::move(message))
+      .with(Reason::connection_refused)
+      .with_hint("is the server up, and the endpoint's port right?");
+}
 
 /// Sends an HTTP request and returns the response while its body is still streaming. Every status
 /// code counts as success; the caller interprets the status.

@@ -12,6 +12,7 @@ namespace godwit {
 namespace {
 
 using node::invalid_config;
+using node::invalid_value;
 
 bool has_target_settings(const StoreConfig& store) {
   const auto settings_of = [](const StoreConfig& each) {
@@ -28,8 +29,8 @@ Result<GroupConfig> from_primary_and_targets(const ReplicationConfig& config) {
                           "set the `topology`, or name a `primary` and `targets`");
   }
   if (config.primary.is_read_replica) {
-    return invalid_config("primary.is_read_replica: a read replica cannot be the primary",
-                          "remove the setting");
+    return invalid_value("primary.is_read_replica", "a read replica cannot be the primary",
+                         "remove the setting");
   }
   StoreConfig primary = config.primary;
   if (primary.name.empty()) primary.name = "primary";
@@ -46,8 +47,9 @@ Result<GroupConfig> from_replicas(const ReplicationConfig& config) {
                           "list all stores in `replicas`");
   }
   if (std::ranges::any_of(config.replicas, has_target_settings)) {
-    return invalid_config("replicas: the settings of a target apply only to a group with a primary",
-                          "keep the defaults of the settings from `priority` to `bandwidth`");
+    return invalid_value("replicas",
+                         "the settings of a target apply only to a group with a primary",
+                         "keep the defaults of the settings from `priority` to `bandwidth`");
   }
   return GroupConfig{config, config.replicas};
 }

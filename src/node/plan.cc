@@ -36,7 +36,7 @@ Result<std::string> absolute(const std::string& path) {
 /// `field` names the store in messages.
 Result<Member> make_member(const std::string& field, const StoreConfig& store) {
   if (store.store && !store.url.empty()) {
-    return fail(Code::invalid_argument, field + ": give a `url` or a `store`, not both");
+    return invalid_value(field, "give a `url` or a `store`, not both");
   }
   GODWIT_CHECK(in_field(field + ".catalog", check_catalog_url(store.catalog)));
   if (store.store) {
@@ -54,7 +54,7 @@ Result<void> check_mergers(const GroupConfig& config) {
   Mergers mergers;
   for (const auto& [name, merger] : config.mergers) {
     const auto added = mergers.add(name, merger);
-    if (!added) return invalid_config("mergers: " + added.error().message());
+    if (!added) return invalid_value("mergers", added.error().message());
   }
   if (config.conflict_resolution != ConflictPolicy::merge) return {};
   GODWIT_CHECK(in_field("merger", mergers.find(config.merger)));
@@ -63,29 +63,33 @@ Result<void> check_mergers(const GroupConfig& config) {
 
 Result<void> check_numbers(const GroupConfig& config) {
   constexpr Duration kNone{};
-  if (config.max_pending_calls == 0) return invalid_config("max_pending_calls must be at least 1");
-  if (config.call_timeout < kNone) return invalid_config("call_timeout is negative");
-  if (config.late_write_window < kNone) return invalid_config("late_write_window is negative");
-  if (config.max_clock_drift < kNone) return invalid_config("max_clock_drift is negative");
-  if (config.conflict_retention < kNone) return invalid_config("conflict_retention is negative");
-  if (config.keep_versions < kNone) return invalid_config("keep_versions is negative");
+  if (config.max_pending_calls == 0)
+    return invalid_setting("max_pending_calls", "must be at least 1");
+  if (config.call_timeout < kNone) return invalid_setting("call_timeout", "is negative");
+  if (config.late_write_window < kNone) return invalid_setting("late_write_window", "is negative");
+  if (config.max_clock_drift < kNone) return invalid_setting("max_clock_drift", "is negative");
+  if (config.conflict_retention < kNone)
+    return invalid_setting("conflict_retention", "is negative");
+  if (config.keep_versions < kNone) return invalid_setting("keep_versions", "is negative");
   if (config.scrub_interval.value_or(kNone) < kNone)
-    return invalid_config("scrub_interval is negative");
-  if (config.max_replication_lag < kNone) return invalid_config("max_replication_lag is negative");
+    return invalid_setting("scrub_interval", "is negative");
+  if (config.max_replication_lag < kNone)
+    return invalid_setting("max_replication_lag", "is negative");
   if (config.max_staleness != kNone && config.max_staleness < std::chrono::seconds(1))
-    return invalid_config("max_staleness must be at least 1s");
-  if (config.alerts.lag.value_or(kNone) < kNone) return invalid_config("alerts.lag is negative");
+    return invalid_setting("max_staleness", "must be at least 1s");
+  if (config.alerts.lag.value_or(kNone) < kNone)
+    return invalid_setting("alerts.lag", "is negative");
   if (config.health_check_interval <= kNone)
-    return invalid_config("health_check_interval must be > 0");
+    return invalid_setting("health_check_interval", "must be > 0");
   if (config.health_check_timeout <= kNone)
-    return invalid_config("health_check_timeout must be > 0");
+    return invalid_setting("health_check_timeout", "must be > 0");
   return {};
 }
 
 Result<void> check_quorum(const std::string& name, std::size_t quorum, std::size_t stores) {
   if (quorum <= stores) return {};
-  return invalid_config(fmt::format("{} is {}, but the group has {} stores", name, quorum, stores),
-                        "a majority of the stores is typical");
+  return invalid_setting(name, fmt::format("is {}, but the group has {} stores", quorum, stores),
+                         "a majority of the stores is typical");
 }
 
 /// Validates the quorums, which must overlap so that a read sees all earlier writes.
@@ -98,20 +102,21 @@ Result<void> check_quorums(const GroupConfig& config) {
                             "remove write_quorum and read_quorum");
     const bool is_enough = config.mode != Mode::semi_sync || config.min_sync_replicas < stores;
     if (is_enough && config.min_sync_replicas > 0) return {};
-    return invalid_config(fmt::format("min_sync_replicas is {}", config.min_sync_replicas),
-                          "the store that accepts the write is not counted");
+    return invalid_setting("min_sync_replicas", fmt::format("is {}", config.min_sync_replicas),
+                           "the store that accepts the write is not counted");
   }
   if (config.mode != Mode::async) {
-    return invalid_config("mode does not apply to a leaderless group",
-                          "set `write_quorum` instead");
+    return invalid_setting("mode", "does not apply to a leaderless group",
+                           "set `write_quorum` instead");
   }
   GODWIT_CHECK(check_quorum("write_quorum", config.write_quorum, stores));
   GODWIT_CHECK(check_quorum("read_quorum", config.read_quorum, stores));
   const Quorums quorums = quorums_of(config);
   if (quorums.write + quorums.read > stores || config.allow_weak_quorum) return {};
-  return invalid_config(
-      fmt::format("write_quorum {} and read_quorum {} of {} stores: a read may miss a write",
-                  quorums.write, quorums.read, stores),
+  return invalid_setting(
+      "write_quorum",
+      fmt::format("{} and read_quorum {} of {} stores: a read may miss a write", quorums.write,
+                  quorums.read, stores),
       "make their sum exceed the number of stores, or use multi_primary (in the library, you can "
       "also set allow_weak_quorum)");
 }
@@ -119,13 +124,13 @@ Result<void> check_quorums(const GroupConfig& config) {
 /// Validates the URL of the node that serves a remote store.
 Result<void> check_node_url(const std::string& name, const StoreConfig& store) {
   if (!store.url.empty() || store.store)
-    return invalid_config(name + ": give a `url` or a `node`", "not both");
+    return invalid_value(name, "give a `url` or a `node`", "not both");
   const std::string field = name + ".node";
   GODWIT_CHECK(in_field(field, http::parse_url(store.node)));
   if (store.node.find_first_of("?#") == std::string::npos) return {};
-  return invalid_config(
-      fmt::format("{}: '{}' may contain only an address and a path", field, store.node),
-      "such as https://nyc3.example.com:7071");
+  return invalid_value(field,
+                       fmt::format("'{}' may contain only an address and a path", store.node),
+                       "such as https://nyc3.example.com:7071");
 }
 
 /// Validates the settings for stores that other nodes serve.
@@ -134,86 +139,91 @@ Result<void> check_nodes(const GroupConfig& config) {
   const bool is_private =
       listen.starts_with("127.") || listen.starts_with("[::1]") || listen.starts_with("localhost:");
   if (!listen.empty() && !is_private && config.nodes.token.empty()) {
-    return invalid_config(
-        fmt::format("nodes.listen: anyone who can reach {} could read all objects", listen),
-        "set a token, the same on all nodes");
+    return invalid_value("nodes.listen",
+                         fmt::format("anyone who can reach {} could read all objects", listen),
+                         "set a token, the same on all nodes");
   }
   if (!config.nodes.client_ca_file.empty() && config.nodes.certificate_file.empty()) {
-    return invalid_config("nodes.client_ca_file requires a certificate", "set nodes_certificate");
+    return invalid_setting("nodes.client_ca_file", "requires a certificate",
+                           "set nodes_certificate");
   }
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool has_primary = config.topology == Topology::primary_replica;
   if (!config.etcd.endpoints.empty() && (remote.empty() || !has_primary)) {
-    return invalid_config("etcd applies only to a group with a primary and several nodes",
-                          "remove the setting");
+    return invalid_setting("etcd", "applies only to a group with a primary and several nodes",
+                           "remove the setting");
   }
   for (const std::string& endpoint : config.etcd.endpoints) {
     GODWIT_CHECK(in_field("etcd", http::parse_url(endpoint)));
   }
   for (const StoreConfig& store : remote) {
     if (has_primary && std::ranges::count(remote, store.node, &StoreConfig::node) > 1) {
-      return invalid_config("targets: two stores have the node " + store.node,
-                            "each store needs its own node");
+      return invalid_value("targets", "two stores have the node " + store.node,
+                           "each store needs its own node");
     }
     GODWIT_CHECK(check_node_url(field_of(config, store), store));
   }
   const std::size_t local = config.stores.size() - remote.size();
   if (!has_primary) {
     if (local > 0) return {};
-    return invalid_config("replicas: every store is served by another node",
-                          "give this node's store a `url`");
+    return invalid_value("replicas", "every store is served by another node",
+                         "give this node's store a `url`");
   }
   if (remote.empty()) {
     if (listen.empty()) return {};
-    return invalid_config("nodes.listen: no store of the group has a `node`",
-                          "set `node` on the remote stores, or remove nodes.listen");
+    return invalid_value("nodes.listen", "no store of the group has a `node`",
+                         "set `node` on the remote stores, or remove nodes.listen");
   }
   if (local != 1) {
-    return invalid_config(fmt::format("targets: this node serves {} stores", local),
-                          "in a group with a primary, each node serves one store");
+    return invalid_value("targets", fmt::format("this node serves {} stores", local),
+                         "in a group with a primary, each node serves one store");
   }
   if (!listen.empty()) return {};
-  return invalid_config("nodes.listen is missing: the other nodes must be able to reach this node",
-                        "such as 0.0.0.0:7071");
+  return invalid_setting("nodes.listen",
+                         "is missing: the other nodes must be able to reach this node",
+                         "such as 0.0.0.0:7071");
 }
 
 Result<void> check_without_primary(const GroupConfig& config) {
   if (config.stores.empty())
-    return invalid_config("replicas: the list is empty", "add at least one store");
+    return invalid_value("replicas", "the list is empty", "add at least one store");
   GODWIT_CHECK(check_quorums(config));
   GODWIT_CHECK(check_nodes(config));
   if (config.on_insufficient_acks != OnInsufficientAcks::fail) {
-    return invalid_config("on_insufficient_acks applies only to a group with a primary",
-                          "remove the setting");
+    return invalid_setting("on_insufficient_acks", "applies only to a group with a primary",
+                           "remove the setting");
   }
   const ReadPreference reads = config.read_preference;
   if (reads != ReadPreference::primary && reads != ReadPreference::nearest) {
-    return invalid_config(
-        "read_preference: a group without a primary always reads from the nearest store",
-        "remove the setting");
+    return invalid_value("read_preference",
+                         "a group without a primary always reads from the nearest store",
+                         "remove the setting");
   }
   if (config.conflict_resolution != ConflictPolicy::primary_wins) return check_mergers(config);
   return fail(
       Error(Code::unsupported, "conflict_resolution: 'primary_wins' needs a primary")
+          .with_setting("conflict_resolution")
           .with_hint("without a primary, use last_write_wins, first_write_wins, merge or manual"));
 }
 
 Result<void> check_workers_in(const std::string& field, std::size_t workers) {
   if (workers >= 1 && workers <= Window::kMaxSize) return {};
-  return invalid_config(fmt::format("{}.workers must be from 1 to {}", field, Window::kMaxSize));
+  return invalid_setting(field + ".workers", fmt::format("must be from 1 to {}", Window::kMaxSize));
 }
 
 /// Validates all settings of `store` except its location.
 Result<void> check_store_settings(const std::string& field, const StoreConfig& store) {
-  const auto bad = [&field](const std::string& what) { return invalid_config(field + "." + what); };
+  const auto bad = [&field](const char* key, const std::string& predicate) {
+    return invalid_setting(field + "." + key, predicate);
+  };
   GODWIT_CHECK(in_field(field + ".name", check_name("a store", store.name)));
   GODWIT_CHECK(in_field(field + ".region", check_region(store.region)));
-  if (store.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
-  if (store.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
-  if (store.retry_delay < Duration::zero()) return bad("retry_delay is negative");
+  if (store.sync_timeout <= Duration::zero()) return bad("sync_timeout", "must be > 0");
+  if (store.max_retry_attempts == 0) return bad("max_retry_attempts", "must be at least 1");
+  if (store.retry_delay < Duration::zero()) return bad("retry_delay", "is negative");
   if (store.retry_delay > store.max_retry_delay) {
-    return bad("retry_delay exceeds the maximum retry delay of " +
-               format_duration(store.max_retry_delay));
+    return bad("retry_delay",
+               "exceeds the maximum retry delay of " + format_duration(store.max_retry_delay));
   }
   GODWIT_CHECK(
       in_field(field + ".bandwidth", transfer::BandwidthTimetable::parse(store.bandwidth)));
@@ -226,7 +236,7 @@ Result<void> check_stores(const GroupConfig& config) {
     const std::string field = field_of(config, store);
     GODWIT_CHECK(check_store_settings(field, store));
     if (!names.insert(store.name).second)
-      return invalid_config(fmt::format("{}: the name '{}' is used twice", field, store.name));
+      return invalid_value(field, fmt::format("the name '{}' is used twice", store.name));
   }
   return {};
 }
@@ -238,20 +248,20 @@ Result<void> check_with_primary(const GroupConfig& config) {
   }
   const FailoverConfig& failover = config.failover;
   if (failover.check_interval <= Duration())
-    return invalid_config("failover.check_interval must be > 0");
+    return invalid_setting("failover.check_interval", "must be > 0");
   if (failover.check_timeout <= Duration())
-    return invalid_config("failover.check_timeout must be > 0");
+    return invalid_setting("failover.check_timeout", "must be > 0");
   if (failover.detection_window < failover.check_interval) {
-    return invalid_config("failover.detection_window is shorter than failover.check_interval");
+    return invalid_setting("failover.detection_window", "is shorter than failover.check_interval");
   }
   // One of the stores that are not read replicas is the primary.
   const auto voters = std::ranges::count(config.stores, false, &StoreConfig::is_read_replica) - 1;
   const std::size_t required = config.min_sync_replicas;
   if (config.mode == Mode::semi_sync && (required == 0 || std::cmp_greater(required, voters))) {
-    return invalid_config(
-        fmt::format("min_sync_replicas is {}, but {} targets can acknowledge (read "
-                    "replicas do not count)",
-                    required, voters));
+    return invalid_setting("min_sync_replicas",
+                           fmt::format("is {}, but {} targets can acknowledge (read "
+                                       "replicas do not count)",
+                                       required, voters));
   }
   GODWIT_CHECK(check_nodes(config));
   return check_mergers(config);
@@ -261,24 +271,25 @@ Result<void> check_with_primary(const GroupConfig& config) {
 Result<std::optional<Member>> witness_of(const GroupConfig& config) {
   if (config.coordinator.url.empty()) return std::nullopt;
   if (config.topology != Topology::primary_replica || config.remote_stores().empty()) {
-    return invalid_config("coordinator applies only to a group with a primary and several nodes",
-                          "remove the setting");
+    return invalid_setting("coordinator",
+                           "applies only to a group with a primary and several nodes",
+                           "remove the setting");
   }
   if (!config.etcd.endpoints.empty()) {
-    return invalid_config("coordinator: a group has a witness or etcd, not both", "remove one");
+    return invalid_value("coordinator", "a group has a witness or etcd, not both", "remove one");
   }
   GODWIT_TRY(StoreSpec spec, in_field("coordinator", parse_url(config.coordinator.url)));
   const bool is_folder = spec.prefix.empty() || spec.prefix.ends_with('/');
   if ((spec.scheme != "s3" && spec.scheme != "azure") || spec.name == "*" || !is_folder) {
-    return invalid_config("coordinator: a witness must be a bucket, or a folder in a bucket",
-                          "such as s3://BUCKET, s3://BUCKET/FOLDER/ or azure://CONTAINER");
+    return invalid_value("coordinator", "a witness must be a bucket, or a folder in a bucket",
+                         "such as s3://BUCKET, s3://BUCKET/FOLDER/ or azure://CONTAINER");
   }
   GODWIT_TRY(const auto coding, in_field("coordinator", coding::take_coding(spec)));
   if (coding || spec.options.contains("escape_keys") || spec.options.contains("conditional_put")) {
-    return invalid_config(
-        "coordinator: a witness takes no options for compression, encryption, escape_keys or "
-        "conditional_put",
-        "remove the option");
+    return invalid_value("coordinator",
+                         "a witness takes no options for compression, encryption, escape_keys or "
+                         "conditional_put",
+                         "remove the option");
   }
   if (spec.scheme == "s3") spec.options["conditional_put"] = "strict";
   spec.secrets = config.coordinator.secrets;
@@ -320,7 +331,7 @@ Result<Member> member_of(const StoreConfig& target) {
 Result<Plan> make_plan(const GroupConfig& config) {
   Plan plan;
   GODWIT_CHECK(in_field("name", check_name("a group", config.name)));
-  if (config.data_dir.empty()) return fail(Code::invalid_argument, "data_dir is empty");
+  if (config.data_dir.empty()) return invalid_setting("data_dir", "is empty");
   GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
   GODWIT_CHECK(check_numbers(config));
   GODWIT_TRY(plan.witness, witness_of(config));

@@ -33,11 +33,25 @@ struct Plan {
   return fail(Error(Code::invalid_argument, what).with_hint(hint));
 }
 
+/// Returns the error "`setting` `predicate`", as in "call_timeout is negative".
+[[nodiscard]] inline std::unexpected<Error> invalid_setting(const std::string& setting,
+                                                            const std::string& predicate,
+                                                            const std::string& hint = {}) {
+  return fail(invalid_config(setting + " " + predicate, hint).error().with_setting(setting));
+}
+
+/// Returns the error "`setting`: `problem`".
+[[nodiscard]] inline std::unexpected<Error> invalid_value(const std::string& setting,
+                                                          const std::string& problem,
+                                                          const std::string& hint = {}) {
+  return fail(invalid_config(problem, hint).error().with_context(setting).with_setting(setting));
+}
+
 /// Prefixes the error of `result`, if any, with the config field or the store that it concerns.
 template <class T>
 [[nodiscard]] Result<T> in_field(const std::string& field, Result<T> result) {
   if (result) return result;
-  return fail(std::move(result).error().with_context(field));
+  return fail(std::move(result).error().with_context(field).with_setting(field));
 }
 
 // These two functions validate a target of an open group. Errors: invalid_argument, naming the

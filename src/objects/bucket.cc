@@ -125,7 +125,8 @@ Task<Receipt> Bucket::apply(const Context& call, const std::string& key,
         key.substr(prefix.size()), origin ? *origin : EventOrigin());
   }
   Result<Receipt> written = co_await group->apply(call, key, std::move(operation), options);
-  if (!written && state && replica::is_bucket_gone(written.error())) state->is_outdated = true;
+  if (!written && state && written.error().reason() == Reason::bucket_deleted)
+    state->is_outdated = true;
   co_return written;
 }
 

@@ -48,7 +48,7 @@ Task<void> delete_target(Bucket place, const std::string& name, const std::strin
   place.incarnation = pointer.substr(pointer.rfind('/') + 1);
   const Context context = place.operation_context();
   const auto deleted = co_await place.apply(context, place.prefix, replica::DeleteBucket(), {});
-  if (!deleted && !replica::is_bucket_gone(deleted.error())) GODWIT_CO_CHECK(deleted);
+  if (!deleted && deleted.error().reason() != Reason::bucket_deleted) GODWIT_CO_CHECK(deleted);
   co_return Result<void>();
 }
 
@@ -67,7 +67,7 @@ S3Task<void> confirm_miss(Buckets& buckets, const Bucket& bucket, const std::str
   }
   const Result<void> confirmed = co_await bucket.check_incarnation();
   if (confirmed) co_return S3Result<void>();
-  if (!replica::is_bucket_gone(confirmed.error())) GODWIT_CO_CHECK(confirmed);
+  if (confirmed.error().reason() != Reason::bucket_deleted) GODWIT_CO_CHECK(confirmed);
   GODWIT_CO_CHECK(co_await buckets.find(bucket.name, request_id));
   co_return lost_race(bucket.name);
 }

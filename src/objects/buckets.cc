@@ -361,7 +361,8 @@ S3Task<void> Buckets::remove_from_group(const std::string& name, const std::stri
   RecordFolder& records = records_.at(group);
   if (bucket.has_primary) {
     auto deleted = co_await bucket.apply(context, bucket.prefix, request, {});
-    if (!deleted && replica::is_about_settings(deleted.error())) co_return needs_owner();
+    if (!deleted && deleted.error().reason() == Reason::bucket_has_settings)
+      co_return needs_owner();
     GODWIT_CO_CHECK(map_error(std::move(deleted), Code::precondition_failed, kBucketNotEmpty));
     records.set(name, std::nullopt);
   } else {
@@ -381,7 +382,8 @@ S3Task<void> Buckets::edit(const std::string& name, const std::string& request_i
   RecordFolder& records = records_.at(location_of(name).group);
   const WriteOptions options{.bucket = bucket.name, .incarnation = bucket.incarnation};
   const Result<void> edited = co_await records.update(name, field_edit(std::move(change)), options);
-  if (!edited && replica::is_bucket_gone(edited.error())) bucket.state->is_outdated = true;
+  if (!edited && edited.error().reason() == Reason::bucket_deleted)
+    bucket.state->is_outdated = true;
   GODWIT_CO_CHECK(edited);
   co_return S3Result<void>();
 }

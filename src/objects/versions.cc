@@ -295,7 +295,7 @@ S3Task<void> set_lock(const Object& object, replica::SetLock change) {
   const WriteOptions options;
   const Context context = object.bucket.operation_context();
   auto changed = co_await object.bucket.apply(context, object.key, change, options);
-  if (is_not_found(changed) && !replica::is_bucket_gone(changed.error())) {
+  if (is_not_found(changed) && changed.error().reason() != Reason::bucket_deleted) {
     co_return refuse(change.version.empty() ? kNoSuchKey : kNoSuchVersion,
                      "there is no such version");
   }

@@ -8,6 +8,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/reason.h"
 #include "peers/codec_enums.h"
 
 /// Copies the members of a struct to and from the fields of the same names in a generated message.
@@ -84,6 +85,8 @@ struct Writer {
     field.set_hint(error.hint());
     field.set_may_retry(error.retry() == Retry::later);
     field.set_outcome(to_scalar<wire::Outcome>(error.outcome()));
+    field.set_reason(std::string(to_string(error.reason())));
+    field.set_service_code(error.service_code());
   }
 };
 
@@ -117,6 +120,8 @@ struct Reader {
   }
   void read(const wire::Error& field, std::optional<Error>& error) {
     error = Error(enum_of<Code>(field.code()), field.message())
+                .with(received_reason(field.reason()))
+                .with_service_code(field.service_code())
                 .with_hint(field.hint())
                 .with(field.may_retry() ? Retry::later : Retry::never)
                 .with(enum_of<Outcome>(field.outcome()));

@@ -61,7 +61,7 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
   refuses_ = false;
   if (peer_.refusal()) co_return fail(Error(*peer_.refusal()));
   auto response = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", encode(own));
-  refuses_ = !response && response.error().hint() == http::kConnectionRefused;
+  refuses_ = !response && response.error().reason() == Reason::connection_refused;
   if (!response) peer_.record_refusal(response.error());
   co_return response;
 }

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "peers/remote_node.h"
 #include "support/run_task.h"
 #include "support/scripted_transport.h"
 #include "support/sim/sim_world.h"
@@ -25,6 +26,26 @@ TEST(RemotePeer, key_lookups_fail_fast_for_an_unresponsive_node) {
   const std::string key = "k";
   EXPECT_FALSE(test::run_task(world, peer.read_key(context, key)));
   EXPECT_TRUE(transport.asked.empty());
+}
+
+TEST(RemoteNode, refusal_of_the_nodes_store_is_not_the_nodes_refusal) {
+  SimWorld world(1);
+  const Error refused = http::connection_refused("refused");
+  Result<test::ScriptedResponse> response = std::unexpected(refused);
+  test::ScriptedTransport transport(world, [&response](const test::Asked&) { return response; });
+  const NodeInfo own{.store = "sgp1"};
+  const RemoteOptions options{.group = "g", .name = "nyc3"};
+  RemotePeer peer(world, transport, own, options);
+  RemoteNode node({transport, transport}, options, peer);
+  const Context context(world);
+  const primary::Heartbeat heartbeat{};
+
+  EXPECT_FALSE(test::run_task(world, node.exchange(context, heartbeat)));
+  EXPECT_TRUE(node.refuses_connections());
+
+  response = test::ScriptedResponse{.status = 500, .body = http::encode_error(refused)};
+  EXPECT_FALSE(test::run_task(world, node.exchange(context, heartbeat)));
+  EXPECT_FALSE(node.refuses_connections());
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/reason.h"
 #include "peers/wire.h"
 
 namespace godwit::peers {
@@ -64,6 +65,25 @@ TEST(Wire, transmits_errors) {
   EXPECT_EQ(received.code(), Code::timed_out);
   EXPECT_EQ(received.retry(), Retry::later);
   EXPECT_EQ(received.outcome(), Outcome::applied);
+}
+
+TEST(Wire, transmits_every_reason_in_messages_and_in_failed_calls) {
+  for_each_name<Reason>([](std::string_view name, Reason reason) {
+    const Error sent = Error(Code::unavailable, "text").with(reason).with_service_code("Code");
+    const Error expected =
+        Error(sent).with(reason == Reason::connection_refused ? Reason::upstream_refused : reason);
+    EXPECT_EQ(transmitted(WriteResult{.error = sent}).error.value(), expected) << name;
+    EXPECT_EQ(http::decode_error(http::encode_error(sent)), expected) << name;
+  });
+}
+
+TEST(Wire, unknown_reason_is_read_as_none) {
+  const Error expected(Code::internal, "text");
+  const std::string result = message(field(1, field(2, "text") + field(5, 1) + field(6, "next")));
+  EXPECT_EQ(decode<WriteResult>(result).value().error.value(), expected);
+  std::string failure = http::encode_error(expected);
+  failure.replace(failure.find("none"), 4, "next");
+  EXPECT_EQ(http::decode_error(failure), expected);
 }
 
 TEST(Wire, rejects_malformed_messages) {

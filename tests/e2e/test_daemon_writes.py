@@ -109,4 +109,5 @@ def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
     assert "undelivered writes remain" in daemon.log()
     response = json.loads(write.result()[1])
     assert response["error"]["outcome"] == "applied"
+    assert response["error"]["reason"] == "insufficient_acks"
     assert response["receipt"]["targets"][0]["ack"] == "pending"

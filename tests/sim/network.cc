@@ -211,7 +211,7 @@ Task<void> Network::travel(const Context& context, const std::string& from, cons
   const Duration jitter = round_trip_ == Duration::zero() ? kMaxLanLatency : round_trip_ / 10;
   GODWIT_CO_CHECK(co_await context.sleep(up_to(world_, jitter)));
   if (refusing_[to] && !is_cut(from)) {
-    co_return fail(Error(Code::unavailable, "refused").with_hint(http::kConnectionRefused));
+    co_return fail(http::connection_refused("refused"));
   }
   const bool is_lost = happens(world_, lost_);
   if (!is_lost && !is_cut(from) && !is_cut(to)) co_return Result<void>();

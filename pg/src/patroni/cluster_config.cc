@@ -26,7 +26,8 @@ std::vector<std::string> connection_strings(const ClusterConfig& config) {
 
 Result<std::vector<postgres::Address>> addresses_of(const ClusterConfig& config) {
   auto addresses = postgres::parse_servers(connection_strings(config));
-  if (!addresses) return fail(std::move(addresses).error().with_context("servers"));
+  if (!addresses)
+    return fail(std::move(addresses).error().with_context("servers").with_setting("servers"));
   return addresses;
 }
 
@@ -34,12 +35,13 @@ Result<void> check(const ClusterConfig& config) {
   GODWIT_CHECK(addresses_of(config));
   for (const std::string& endpoint : config.etcd.endpoints) {
     const auto url = http::parse_url(endpoint);
-    if (!url) return fail(Error(url.error()).with_context("etcd"));
+    if (!url) return fail(Error(url.error()).with_context("etcd").with_setting("etcd"));
   }
   const ProxyOptions& proxy = config.proxy;
   if (!proxy.read_write.empty() && proxy.read_write == proxy.read_only) {
     return fail(Error(Code::invalid_argument,
                       fmt::format("read_only: {} is already used by read_write", proxy.read_only))
+                    .with_setting("read_only")
                     .with_hint("use two different ports"));
   }
   return {};

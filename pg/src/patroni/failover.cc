@@ -193,12 +193,12 @@ asio::awaitable<void> Failover::check_permission(Context context, std::int64_t l
   const bool is_refused = !may_revoke && may_revoke.error().code() == Code::permission_denied;
   if (!may_revoke && !is_refused) co_return;
   next_check_ = world_.mono_now() + kBetweenChecks;
-  const std::string last_error =
-      is_refused ? "cannot revoke etcd leases, so a failover waits for lease expiry: " +
-                       may_revoke.error().to_string()
-                 : "";
-  if (std::exchange(counts_.last_error, last_error) == last_error || last_error.empty()) co_return;
-  emit_event(EventType::failover_failed, "", last_error);
+  const bool was_refused = !counts_.last_error.empty();
+  counts_.last_error = is_refused
+                           ? "cannot revoke etcd leases, so a failover waits for lease expiry: " +
+                                 may_revoke.error().to_string()
+                           : "";
+  if (is_refused && !was_refused) emit_event(EventType::failover_failed, "", counts_.last_error);
 }
 
 asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSource& silence) {

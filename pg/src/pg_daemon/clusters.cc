@@ -55,7 +55,7 @@ bool Clusters::try_open(const patroni::ClusterConfig& config, ServedCluster& ser
   daemon::GroupLog log(log_, config.name);
   if (!opened) {
     const std::string error = opened.error().to_string();
-    if (!served.failure || served.failure->to_string() != error) {
+    if (served.failure != opened.error()) {
       log.write(LogLevel::error, "PostgreSQL cluster is not served; retrying", {{"error", error}});
     }
     served.failure = std::move(opened).error();

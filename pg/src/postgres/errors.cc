@@ -62,11 +62,7 @@ Error error_of(const PGresult* result) {
   Error error(state.empty() ? Code::unavailable : code_of(state), std::move(text));
   // Serialization failures and deadlocks may succeed on retry.
   if (state.starts_with("40")) error = std::move(error).with(Retry::later);
-  return std::move(error).with_hint(field(result, PG_DIAG_MESSAGE_HINT));
-}
-
-bool has_sqlstate(const Error& error, std::string_view state) {
-  return error.message().ends_with(fmt::format("({})", state));
+  return std::move(error).with_service_code(state).with_hint(field(result, PG_DIAG_MESSAGE_HINT));
 }
 
 }  // namespace godwit::postgres

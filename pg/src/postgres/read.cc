@@ -27,7 +27,8 @@ bool is_server_specific(const Error& error) {
     case Code::throttled:
     case Code::corrupted: return true;
     default:
-      return has_sqlstate(error, "40001") || has_sqlstate(error, "40P01");  // recovery conflict
+      // A standby reports a conflict with recovery as a serialization failure or a deadlock.
+      return error.service_code() == "40001" || error.service_code() == "40P01";
   }
 }
 
@@ -117,7 +118,9 @@ class Cluster::Reading {
     const std::string problem =
         options_.token ? "no standby has this write yet" : "no standby can serve the read";
     if (primary) return fail(Code::unavailable, problem + ", and the primary is unavailable");
-    return fail(Code::unavailable, fmt::format("{}, and {}", problem, primary.error().message()));
+    return fail(
+        Error(Code::unavailable, fmt::format("{}, and {}", problem, primary.error().message()))
+            .caused_by(primary.error()));
   }
 
   /// Runs the read. Returns nullopt if the standby has not replayed the caller's last write yet.
@@ -174,7 +177,7 @@ Result<Rows> Cluster::read(std::string_view sql, const Values& parameters,
                            const ReadOptions& options) {
   const Statement statement{.sql = sql, .parameters = &parameters};
   Result<Rows> rows = Reading(*impl_, statement, options).run();
-  if (rows || !has_sqlstate(rows.error(), "25006")) return rows;
+  if (rows || rows.error().service_code() != "25006") return rows;
   return fail(std::move(rows).error().with_hint("use write() for statements that modify data"));
 }
 

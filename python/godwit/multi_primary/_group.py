@@ -188,6 +188,8 @@ class Group:
             first.hint,
             any(error.retry for error in failed.values()),
             "unknown" if is_unsure else "not_applied",
+            first.reason,
+            first.service_code,
         )
 
 

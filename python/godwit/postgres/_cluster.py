@@ -185,6 +185,7 @@ def _remember(token: str) -> None:
 def _lost(error: GodwitError) -> LostWriteError:
     lost = LostWriteError(*error.args)
     lost.code, lost.hint, lost.retry, lost.outcome = error.code, error.hint, error.retry, error.outcome
+    lost.reason, lost.service_code = error.reason, error.service_code
     return lost
 
 

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import re
 import sys
 from collections.abc import Container, Iterator
 from importlib import import_module
 from typing import Any
 
 from ..errors import GodwitError, InvalidArgumentError, combined
-
-_SQLSTATE = re.compile(r"\(([0-9A-Z]{5})\)")
 
 
 @contextlib.contextmanager
@@ -30,9 +27,7 @@ def as_psycopg2_errors(unchanged: Container[BaseException] = ()) -> Iterator[Non
 
 
 def _convert(psycopg2: Any, error: GodwitError) -> GodwitError:
-    # The SQLSTATE ends PostgreSQL's message, which can quote data. Only the hint follows.
-    message = str(error).rpartition(error.hint)[0] if error.hint else str(error)
-    state = (_SQLSTATE.findall(message) or [None])[-1]
+    state = error.service_code or None
     if state is None:
         is_mistake = isinstance(error, InvalidArgumentError)
         other = psycopg2.ProgrammingError if is_mistake else psycopg2.OperationalError

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "base/reason.h"
 #include "http/calls.h"
 #include "http/url.h"
 #include "world/disk.h"
@@ -37,6 +38,7 @@ Error error_of(const Program& program, unsigned status, const ApiClient::Json& r
   // Replace the API's hint about the Authorization header with one for CLI users.
   const bool no_token = status == 401;
   return std::move(error)
+      .with(received_reason(text("reason")))
       .with(reply.value("retry", false) ? Retry::later : Retry::never)
       .with(enum_from_name(text("outcome"), Outcome::unknown, Outcome::not_applied))
       .with_hint(no_token ? fmt::format("set {} or use --token-file", program.variable("TOKEN"))

@@ -46,7 +46,7 @@ std::string reload_view(const ServiceJson& report) {
   for (const ServiceJson& refusal : list_of(report, "refused")) {
     const std::string why = text_of(refusal, "why");
     add(needs_restart(refusal) ? "needs restart" : "failed",
-        text_of(refusal, "key") + (why == "requires a restart" ? "" : ": " + why));
+        text_of(refusal, "key") + (why.empty() ? "" : ": " + why));
   }
   for (const ServiceJson& note : list_of(report, "notes")) add("note", note.get<std::string>());
   if (text.empty()) text = "The config is unchanged.\n";

@@ -169,8 +169,7 @@ std::unexpected<Error> TableReader::error_at(const toml::node& node, std::string
 
 std::unexpected<Error> TableReader::error_at_key(const toml::table& table,
                                                  const Error& error) const {
-  std::string field = error.message().substr(0, error.message().find_first_of(" :."));
-  std::erase(field, '\'');
+  const std::string field = error.setting().substr(0, error.setting().find('.'));
   for (const auto& [key, node] : table) {
     const bool is_in_file = node.source().begin.line != 0;
     if (is_in_file && !field.empty() && key.str().starts_with(field)) return error_at(node, error);

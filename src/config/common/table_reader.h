@@ -72,7 +72,7 @@ class TableReader {
   [[nodiscard]] std::unexpected<Error> error_at(const toml::node& node, const Error& error) const {
     return error_at(node, error.message(), error.hint());
   }
-  /// Returns `error` with the file and line of the config key that starts its message, if any.
+  /// Returns `error` with the file and line of the config key for `error.setting()`, if any.
   [[nodiscard]] std::unexpected<Error> error_at_key(const toml::table& table,
                                                     const Error& error) const;
 

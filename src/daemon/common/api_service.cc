@@ -74,15 +74,15 @@ asio::awaitable<void> ApiService::access_log_loop(CancelToken drained) {
     flushing_since_ = world_.mono_now();
     const Result<void> flushed = co_await flush(access_log_);
     flushing_since_.reset();
-    const std::string error = flushed ? "" : flushed.error().to_string();
-    if (std::exchange(flush_error_, error) == error || flushed) continue;
-    log_.write(LogLevel::error, "cannot write the access log", {{"error", error}});
+    if (std::exchange(last_flush_, flushed) == flushed || flushed) continue;
+    log_.write(LogLevel::error, "cannot write the access log",
+               {{"error", flushed.error().to_string()}});
   }
 }
 
 std::string ApiService::access_log_error() const {
   const Duration waited = world_.mono_now() - flushing_since_.value_or(world_.mono_now());
-  if (waited < kMaxFlushTime) return flush_error_;
+  if (waited < kMaxFlushTime) return last_flush_ ? "" : last_flush_.error().to_string();
   return "log.access_file: the disk has not responded for " + format_duration(waited);
 }
 
@@ -99,7 +99,8 @@ void ApiService::finish_reload(const ReloadReport& report) {
     log_.write(LogLevel::info, "reloaded", {{"key", key}});
   }
   for (const ReloadReport::Refused& refused : report.refused) {
-    log_.write(LogLevel::warning, "not reloaded", {{"key", refused.key}, {"why", refused.why}});
+    const std::string why = refused.why.empty() ? "requires a restart" : refused.why;
+    log_.write(LogLevel::warning, "not reloaded", {{"key", refused.key}, {"why", why}});
   }
 }
 

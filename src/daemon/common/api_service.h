@@ -88,7 +88,7 @@ class ApiService {
 
   RateLimit rate_limit_;
   std::optional<MonoTime> flushing_since_;  ///< start of the access log's write in flight
-  std::string flush_error_;                 ///< of the access log's last write
+  Result<void> last_flush_;                 ///< of the access log
   MonoTime started_at_;
   std::optional<MonoTime> last_scrape_;
 };

@@ -15,7 +15,7 @@ namespace godwit::daemon {
 struct ReloadReport {
   struct Refused {
     std::string key;
-    std::string why;
+    std::string why;             ///< empty for a key whose changes always need a restart
     bool needs_restart = false;  ///< false if the change has failed
   };
   std::vector<std::string> applied;
@@ -52,7 +52,7 @@ class CommonReload {
   [[nodiscard]] bool was_configured(const std::string& prefix) const;
   void mark_applied(const std::string& prefix);
   void mark_refused(const std::string& prefix, const std::string& why);
-  void mark_for_restart(const std::string& prefix, const std::string& why = "requires a restart");
+  void mark_for_restart(const std::string& prefix, const std::string& why = "");
   void mark_result(const std::string& prefix, const Result<void>& result);
 
   const bool is_dry_run_;

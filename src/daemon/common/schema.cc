@@ -44,7 +44,7 @@ std::vector<Schema> process_schemas() {
             {"dry_run", "boolean"}}},
           {"NotReloaded",
            {{"key", "string"},
-            {"why", "string"},
+            {"why", "string", "empty for a key whose changes always need a restart"},
             {"needs_restart", "boolean", "false if the change has failed"}}}};
 }
 

@@ -21,6 +21,8 @@ Shape shape_of_unopened(const std::string& name, const std::optional<Error>& fai
 Shape shape_of_error(const Error& error) {
   return {"ErrorDetail",
           {{"code", std::string(to_string(error.code()))},
+           {"reason", std::string(to_string(error.reason())),
+            "the specific cause, such as insufficient_acks, or none"},
            {"message", error.message()},
            {"retry", error.retry() == Retry::later, "true if the same request may succeed later"},
            {"outcome",

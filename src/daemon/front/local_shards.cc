@@ -72,7 +72,7 @@ Task<void> LocalShards::run(std::uint32_t index, std::shared_ptr<Tenure> tenure,
   const Result<void> opened = co_await shard.service->open();
   const auto earlier = failures_.extract(index);
   if (!opened) failures_.emplace(index, opened.error());
-  if (!opened && (!earlier || earlier.mapped().message() != opened.error().message()))
+  if (!opened && (!earlier || earlier.mapped() != opened.error()))
     shard.service->log().write(LogLevel::error, "cannot open a shard",
                                {{"error", opened.error().to_string()}});
   shard.is_open = opened.has_value();

@@ -282,6 +282,7 @@ Result<ServedGroup*> Groups::find(const std::string& name) {
   if (failure) {
     return fail(Error(Code::unavailable,
                       fmt::format("group '{}' is not served: {}", name, failure->to_string()))
+                    .caused_by(*failure)
                     .with(Retry::never)
                     .with_hint("fix this error, then restart the daemon"));
   }

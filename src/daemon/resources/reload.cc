@@ -46,7 +46,7 @@ std::set<std::string> local_names(const GroupConfig& group) {
 /// Returns why the new `primary` setting of `wanted` needs a restart, or an empty string.
 std::string why_primary_needs_restart(const ServedGroup& group, const GroupConfig& wanted) {
   const GroupConfig& running = *group.config;
-  if (running.topology != wanted.topology) return "requires a restart";
+  if (running.topology != wanted.topology) return "requires a restart, as `topology` does";
   if (group.detect.any()) {
     return "requires a restart, because `detect_changes` watches the configured primary";
   }

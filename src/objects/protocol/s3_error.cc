@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include <cctype>
-#include "replica/format/bucket_record.h"
 
 namespace godwit::objects {
 namespace {
 
 S3Code s3_code_of(const Error& error) {
-  if (error.code() == Code::not_found && replica::is_bucket_gone(error)) return kNoSuchBucket;
+  if (error.code() == Code::not_found && error.reason() == Reason::bucket_deleted)
+    return kNoSuchBucket;
   switch (error.code()) {
     case Code::invalid_argument: return kInvalidRequest;
     case Code::limit_exceeded: return kEntityTooLarge;
@@ -29,12 +29,13 @@ S3Code s3_code_of(const Error& error) {
   std::unreachable();
 }
 
-/// Returns true if `text` contains a URL or an absolute path.
-bool names_location(std::string_view text) {
-  for (std::size_t at = text.find('/'); at != std::string_view::npos; at = text.find('/', at + 1)) {
-    if (at == 0 || std::isalnum(static_cast<unsigned char>(text[at - 1])) == 0) return true;
+/// Returns `text`, or a generic message if `text` would disclose a URL or an absolute path.
+std::string redacted(const std::string& text) {
+  for (std::size_t at = text.find('/'); at != std::string::npos; at = text.find('/', at + 1)) {
+    if (at == 0 || std::isalnum(static_cast<unsigned char>(text[at - 1])) == 0)
+      return "the store cannot accept this key or this request";
   }
-  return false;
+  return text;
 }
 
 /// Returns the text for the client. The messages of stores can name paths, hosts and buckets, so a
@@ -44,8 +45,7 @@ std::string client_message(S3Code code, const Error& error) {
   if (code == kNoSuchUpload) return "there is no such upload";
   if (code == kPreconditionFailed) return "a precondition failed";
   const bool is_about_request = code.status < 500 || code == kNotImplemented;
-  if (is_about_request && !names_location(error.message())) return error.message();
-  if (is_about_request) return "the store cannot accept this key or this request";
+  if (is_about_request) return redacted(error.message());
   const char* const effect =
       error.outcome() == Outcome::not_applied ? "had no effect" : "may have taken effect";
   return fmt::format("the request failed ({}) and {}: the server's log has the details",

@@ -203,6 +203,7 @@ class Restore {
     if (options_.at && options_.remove_newer) co_return co_await plan_unknown(key, entry);
     const std::string which = options_.at ? "of " + timestamp(*options_.at) : options_.version;
     co_return fail(Error(Code::not_found, fmt::format("'{}' has no version {}", key, which))
+                       .with(Reason::no_such_version)
                        .with_hint("`godwit ls --versions` lists the retained versions"));
   }
 

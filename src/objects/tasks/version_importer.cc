@@ -93,17 +93,17 @@ Task<std::set<std::string>> imported_ids(const Object& object, std::size_t expec
   }
 }
 
-/// Returns the S3 code of `error`, without the details that differ between requests.
-std::string s3_code_in(const Error& error) {
-  return error.message().substr(0, error.message().find_first_of(":['"));
+/// Returns the S3 code of `error`, or else godwit's code. Messages differ between requests.
+std::string code_name_of(const Error& error) {
+  return error.service_code().empty() ? std::string(to_string(error.code())) : error.service_code();
 }
 
 }  // namespace
 
 bool is_permanent_refusal(const Error& error) {
-  if (error.message().starts_with("PermanentRedirect")) return false;
+  if (error.reason() == Reason::wrong_endpoint) return false;
   // Wrong credentials are permission_denied too, but they say nothing about one setting.
-  return error.message().starts_with("AccessDenied") || error.code() == Code::invalid_argument ||
+  return error.reason() == Reason::access_denied || error.code() == Code::invalid_argument ||
          error.code() == Code::unsupported;
 }
 
@@ -154,7 +154,7 @@ Task<void> VersionImporter::walk(Visitor visit) {
   while (!is_done_) {
     auto page = co_await service_.list_versions(context_, name_, position_);
     if (!page && is_permanent_refusal(page.error())) {
-      losses_["they cannot be listed: " + s3_code_in(page.error())] = 0;
+      losses_["they cannot be listed: " + code_name_of(page.error())] = 0;
       break;
     }
     GODWIT_CO_CHECK(page);
@@ -236,7 +236,7 @@ Task<void> VersionImporter::copy_older(const Object& object, const s3::ListedVer
   if (replica::is_not_found(source)) co_return Result<void>();  // deleted since the listing
   if (!source) {
     if (!is_permanent_refusal(source.error())) co_return std::unexpected(source.error());
-    ++losses_["they cannot be read: " + s3_code_in(source.error())];
+    ++losses_["they cannot be read: " + code_name_of(source.error())];
     co_return Result<void>();
   }
   WriteOptions options{.metadata = std::move(source->info.metadata)};
@@ -247,7 +247,7 @@ Task<void> VersionImporter::copy_older(const Object& object, const s3::ListedVer
   const Result<Receipt> written = co_await bucket.put(context, older.key, body, options);
   if (written) co_return Result<void>();
   if (written.error().code() != Code::invalid_argument) co_return std::unexpected(written.error());
-  ++losses_["the primary rejects their copies: " + s3_code_in(written.error())];
+  ++losses_["the primary rejects their copies: " + code_name_of(written.error())];
   co_return Result<void>();
 }
 

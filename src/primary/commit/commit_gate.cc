@@ -175,7 +175,7 @@ Task<void> CommitGate::confirm_listing(const Context& context, const Member& pri
     if (!has_versions && refusal(primary)) break;
     Result<void> confirmed = co_await confirm_key(context, primary, key, end);
     if (!confirmed && (has_versions || !context.check())) co_return confirmed;
-    if (!confirmed && !replica::reports_rejected_key(confirmed.error().message())) break;
+    if (!confirmed && confirmed.error().reason() != Reason::key_rejected) break;
   }
   co_return Result<void>();
 }
@@ -186,16 +186,18 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
   World& world = node_.world;
   const MonoTime last_attempt = world.mono_now() + kTargetRecoveryTime;
   MonoTime next_attempt = world.mono_now();
-  std::string cause = "the targets have not acknowledged it in time";
+  Error cause(Code::timed_out, "the targets have not acknowledged it in time");
   while (!commits_.is_committed(primary, key, position)) {
     const MonoTime now = world.mono_now();
     if (context.cancel().cancelled()) co_return context.check();
     const bool is_committing = commits_.is_committing(primary, key);
     if (!context.check() || (!is_committing && next_attempt > last_attempt)) {
-      co_return fail(Error(Code::unavailable,
-                           fmt::format("the latest write of '{}' is not committed: {}", key, cause))
-                         .with(Retry::later)
-                         .with_hint("restore the targets, or pause them"));
+      co_return fail(
+          Error(Code::unavailable,
+                fmt::format("the latest write of '{}' is not committed: {}", key, cause.message()))
+              .caused_by(cause)
+              .with(Retry::later)
+              .with_hint("restore the targets, or pause them"));
     }
     if (is_committing || now < next_attempt) {
       // The next iteration reports the end of `context`.
@@ -204,9 +206,9 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
     }
     world.mark("a read commits the write that it saw");
     const auto committed = co_await committer_.commit(context, primary, key);
-    if (!committed) cause = committed.error().message();
+    if (!committed) cause = committed.error();
     // A store that has rejected the object would only download it again.
-    const bool is_rejected = replica::reports_rejected_key(cause);
+    const bool is_rejected = cause.reason() == Reason::key_rejected;
     next_attempt = is_rejected ? MonoTime::max() : world.mono_now() + kCommitRetryDelay;
   }
   co_return Result<void>();

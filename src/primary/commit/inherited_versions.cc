@@ -30,8 +30,9 @@ Task<void> InheritedVersions::secure(const Context& context, Member& primary,
   const auto rewritten = co_await rewrite(context, primary, key);
   if (rewritten) co_return Result<void>();
   if (context.cancel().cancelled()) co_return context.check();
-  co_return fail(Code::unavailable,
-                 "cannot commit a version from an earlier epoch: " + rewritten.error().message());
+  co_return fail(Error(Code::unavailable, "cannot commit a version from an earlier epoch: " +
+                                              rewritten.error().message())
+                     .caused_by(rewritten.error()));
 }
 
 /// Returns true if a store that the primary does not query may hold a write of `key` that has a

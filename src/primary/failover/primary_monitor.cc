@@ -243,10 +243,11 @@ asio::awaitable<void> PrimaryMonitor::fail_over(const Context& context, PrimaryM
     allowed = std::unexpected(error);
   }
   const Error& obstacle = allowed.error();
-  if (!hold_ || hold_->why != obstacle.message()) {
+  const auto earlier = std::exchange(hold_, hold_for(obstacle, node_.world.wall_now()));
+  // Each change of the status has one event.
+  if (!earlier || earlier->why != hold_->why) {
     emit(EventType::failover_failed, role_.primary(), obstacle.to_string());
   }
-  hold_ = hold_for(obstacle, node_.world.wall_now());
   role_.availability().notify_all();
 }
 

@@ -140,7 +140,8 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
   }
   if (options.dry_run) co_return co_await move_locally(context, options);
   if (const auto error = lease_.coordinator_error()) {
-    co_return fail(Code::unavailable, "the coordinator is unreachable: " + error->to_string());
+    co_return fail(Error(Code::unavailable, "the coordinator is unreachable: " + error->to_string())
+                       .caused_by(*error));
   }
   if (!options.automatic) GODWIT_CO_CHECK(co_await await_automatic_move(context));
   if (role_.is_reconfiguring()) {

@@ -92,7 +92,7 @@ Task<PrimaryOutbox::Added> PrimaryOutbox::add_records(const Context& context, Me
     co_return fail(Code::invalid_argument, "the write's subscriptions are malformed");
   Result<OutboxRecord> record = co_await prepare(context, primary, write);
   // A version that a store has rejected never commits, and must remain replaceable.
-  if (!record && !replica::reports_rejected_key(record.error().message())) {
+  if (!record && record.error().reason() != Reason::key_rejected) {
     if (co_await primary.replica->applier().rejected().check_known(write.key))
       GODWIT_CO_CHECK(record);
   }
@@ -231,9 +231,11 @@ void PrimaryOutbox::report(const Queue& queue, Result<void> result) const {
   if (result && queue.names.size() >= max_backlog_ / 10)
     result = fail(Code::throttled, "the destination is too slow");
   if (!result) {
-    result = fail(result.error().code(), fmt::format("{} (waiting: {} of at most {}; dropped: {})",
-                                                     result.error().message(), queue.names.size(),
-                                                     max_backlog_, queue.dropped));
+    result =
+        fail(Error(result.error().code(), fmt::format("{} (waiting: {} of at most {}; dropped: {})",
+                                                      result.error().message(), queue.names.size(),
+                                                      max_backlog_, queue.dropped))
+                 .caused_by(result.error()));
   }
   node_.group.replicas().failures().record(
       {fmt::format("deliver events to '{}'", queue.destination), ""}, result);

@@ -201,9 +201,10 @@ class MultiNodeLease final : public PrimaryLease {
     }
     // Leave the waiters to the next heartbeat or renewal, which paces their retries.
     co_return fail(
-        Code::unavailable,
-        fmt::format("the primary {} reaches too few nodes and cannot confirm its lease: {}",
-                    own_.name(), held.error().message()));
+        Error(Code::unavailable,
+              fmt::format("the primary {} reaches too few nodes and cannot confirm its lease: {}",
+                          own_.name(), held.error().message()))
+            .caused_by(held.error()));
   }
 
   bool is_own(const ClockReading& reading) const override { return reading.process == process_; }

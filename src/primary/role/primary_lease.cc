@@ -28,7 +28,7 @@ std::optional<Result<void>> LocalNode::assess(const Member& primary) const {
   std::optional<Result<void>> checked = detector.last_result();
   if (!checked || !*checked || primary.health.health() != Health::unhealthy) return checked;
   // The store responds but is unhealthy: its disk may have been replaced, or may reject writes.
-  return Result<void>(fail(Code::unavailable, primary.health.last_error()));
+  return primary.health.check();
 }
 
 catalog::VersionVector begun_writes(const Member& store) {

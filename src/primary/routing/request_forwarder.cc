@@ -77,8 +77,9 @@ Task<void> RequestForwarder::forward_write(const Context& context, Sent& sent,
   const Context until_expiry = context.with_deadline(sent.granted.deadline);
   const auto is_revoked = [&] { return sent.granted.epoch != role_.epoch(); };
   std::ignore = co_await role_.availability().wait_until(until_expiry, is_revoked);
-  const std::string& cause = (response ? received.error() : response.error()).message();
-  co_return fail(Error(Code::unavailable, "no response from the primary's node: " + cause)
+  const Error& cause = response ? received.error() : response.error();
+  co_return fail(Error(Code::unavailable, "no response from the primary's node: " + cause.message())
+                     .caused_by(cause)
                      .with(Outcome::unknown));
 }
 

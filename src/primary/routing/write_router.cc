@@ -119,7 +119,7 @@ asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Membe
   }
   const Error& error = attempt.result.error();
 
-  if (replica::is_bucket_gone(error)) co_return attempt;
+  if (error.reason() == Reason::bucket_deleted) co_return attempt;
   bool is_harmless = error.outcome() == Outcome::not_applied;
   if (error.outcome() == Outcome::unknown) is_harmless = co_await is_idempotent(primary, write);
 

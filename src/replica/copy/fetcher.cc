@@ -25,7 +25,8 @@ bool can_check(const Store& store, Condition condition) {
 /// Converts a peer's error to unavailable, so that callers do not assume a missing object.
 Error unreachable_error(const Peer& peer, const Error& error) {
   return Error(Code::unavailable, fmt::format("{} may hold the object but is unreachable: {}",
-                                              peer.name(), error.message()));
+                                              peer.name(), error.message()))
+      .caused_by(error);
 }
 
 /// Returns true if a copy may have failed because its source was replaced or deleted.
@@ -220,7 +221,8 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     auto stored = co_await put_pushed(context, core_.store, request, record);
     if (!is_not_found(stored)) co_return stored;
     // The object to be replaced is gone. Callers would take not_found for the loss of the version.
-    co_return fail(Code::precondition_failed, stored.error().message());
+    co_return fail(
+        Error(Code::precondition_failed, stored.error().message()).caused_by(stored.error()));
   }
   GetResult kept = kept_.take(request.key, request.version.dot);
   const auto pushed = core_.pushes.object_of(request.key, request.version.dot);

@@ -12,14 +12,6 @@
 #include "catalog/key_kind.h"
 
 namespace godwit::replica {
-namespace {
-
-constexpr const char* kBucketIsGone = "the bucket has been deleted";
-constexpr const char* kBucketHasSettings =
-    "deleting a bucket with versioning, a policy or another setting needs the rights read, write, "
-    "delete and list";
-
-}  // namespace
 
 std::string bucket_key(std::string_view name) {
   return fmt::format("{}{}/{}", catalog::kSystemKeys, kBucketFolder, name);
@@ -56,14 +48,15 @@ std::uint32_t epoch_of_incarnation(std::string_view incarnation) {
   return parse_integer<std::uint32_t>(take_until(incarnation, '-')).value_or(0);
 }
 
-std::unexpected<Error> bucket_is_gone(Code code) { return fail(code, kBucketIsGone); }
-
-bool is_bucket_gone(const Error& error) { return error.message().ends_with(kBucketIsGone); }
-
-std::unexpected<Error> bucket_has_settings() {
-  return fail(Code::precondition_failed, kBucketHasSettings);
+std::unexpected<Error> bucket_is_gone(Code code) {
+  return fail(Error(code, "the bucket has been deleted").with(Reason::bucket_deleted));
 }
 
-bool is_about_settings(const Error& error) { return error.message().ends_with(kBucketHasSettings); }
+std::unexpected<Error> bucket_has_settings() {
+  return fail(Error(Code::precondition_failed,
+                    "deleting a bucket with versioning, a policy or another setting needs the "
+                    "rights read, write, delete and list")
+                  .with(Reason::bucket_has_settings));
+}
 
 }  // namespace godwit::replica

@@ -34,16 +34,10 @@ inline constexpr const char* kPointerField = "points_to";
 [[nodiscard]] std::uint32_t epoch_of_incarnation(std::string_view incarnation);
 
 /// Returns the error for a write whose bucket has been deleted: not_found, or unavailable if the
-/// name belongs to a new bucket.
+/// name belongs to a new bucket. The reason is bucket_deleted.
 [[nodiscard]] std::unexpected<Error> bucket_is_gone(Code code);
-
-/// Returns true if `error` comes from `bucket_is_gone`, even at another node.
-[[nodiscard]] bool is_bucket_gone(const Error& error);
 
 /// Returns the error, precondition_failed, for DeleteBucket::must_lack_settings.
 [[nodiscard]] std::unexpected<Error> bucket_has_settings();
-
-/// Returns true if `error` comes from `bucket_has_settings`, even at another node.
-[[nodiscard]] bool is_about_settings(const Error& error);
 
 }  // namespace godwit::replica

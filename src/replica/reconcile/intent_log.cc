@@ -198,6 +198,7 @@ Task<StoredObject> IntentLog::end(const Context& context, const Held& held,
     mark_in_doubt(held.key(), Duration::zero());  // the store has responded, so nothing is late
     // Hide not_found and precondition_failed, which mean that a late write replaced the object.
     co_return fail(Error(Code::unavailable, committed.error().message())
+                       .caused_by(committed.error())
                        .with_context("safety copy")
                        .at(location_of(core_.store, "put", held.key()))
                        .with(Outcome::unknown));

@@ -11,7 +11,6 @@ namespace {
 
 /// The key of the catalog's row; see catalog/rows.h.
 const std::string kRejectedRow = "x";
-const std::string kRejectsObject = "the store rejects this one object: ";
 
 }  // namespace
 
@@ -107,9 +106,9 @@ bool RejectedKeys::take_attempt(const catalog::FeedEntry& offer) {
 }
 
 Error key_is_rejected(const Error& cause) {
-  return Error(Code::unavailable, kRejectsObject + cause.message()).with(Retry::never);
+  return Error(Code::unavailable, "the store rejects this one object: " + cause.message())
+      .with(Reason::key_rejected)
+      .with(Retry::never);
 }
-
-bool reports_rejected_key(std::string_view message) { return message.contains(kRejectsObject); }
 
 }  // namespace godwit::replica

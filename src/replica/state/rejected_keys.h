@@ -55,7 +55,5 @@ class RejectedKeys {
 
 /// Returns the response to a push whose key the store has rejected with `cause`, and has recorded.
 [[nodiscard]] Error key_is_rejected(const Error& cause);
-/// Returns true if `message` quotes an error from `key_is_rejected`, even from another node.
-[[nodiscard]] bool reports_rejected_key(std::string_view message);
 
 }  // namespace godwit::replica

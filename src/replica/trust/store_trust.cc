@@ -252,7 +252,9 @@ Task<void> StoreTrust::until(const Context& context, Knowledge wanted) {
       Error error(Code::unavailable,
                   "the store has not responded yet, or is being compared with its catalog");
       if (marker_error_) {
-        error = Error(Code::unavailable, marker_error_->message()).with_hint(marker_error_->hint());
+        error = Error(Code::unavailable, marker_error_->message())
+                    .caused_by(*marker_error_)
+                    .with_hint(marker_error_->hint());
       }
       co_return fail(std::move(error).at(location_of(core_.store, "open", "")));
     }

@@ -68,7 +68,8 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
   if (retained) co_return retained;
   Error error = std::move(retained).error().with_context("keep_versions");
   // Saving the old version failed. Hide not_found, which a client would attribute to its own key.
-  if (error.code() == Code::not_found) error = Error(Code::unavailable, error.message());
+  if (error.code() == Code::not_found)
+    error = Error(Code::unavailable, error.message()).caused_by(error);
   co_return fail(std::move(error).with(Outcome::not_applied));
 }
 

@@ -186,7 +186,8 @@ Task<Label> VersionedWrite::begin_version(HybridTime time) {
   }
   if (saved) co_return next;
   // Hide not_found, which a client would attribute to its own key.
-  if (is_not_found(saved)) saved = fail(Code::unavailable, saved.error().message());
+  if (is_not_found(saved))
+    saved = fail(Error(Code::unavailable, saved.error().message()).caused_by(saved.error()));
   co_return fail(std::move(saved).error().with(Outcome::not_applied));
 }
 

@@ -79,7 +79,7 @@ class AzureStore final : public Store {
       Result<void> removed =
           co_await located(delete_blob(context, key, options), location_of(*this, "remove", key));
       if (!removed && removed.error().code() == Code::not_found &&
-          !s3::is_missing_bucket(removed.error())) {
+          removed.error().reason() != Reason::no_such_bucket) {
         removed = {};
       }
       results.push_back(std::move(removed));

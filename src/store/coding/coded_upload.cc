@@ -107,6 +107,7 @@ Task<PutResult> CodedUpload::complete(const Context& context, const PutOptions& 
   was_refused_ = true;
   co_return fail(
       Error(Code::unavailable, "the store refused unequal parts: " + stored.error().message())
+          .caused_by(stored.error())
           .with(Retry::later)
           .with_hint("repeat the write, which will use equal parts")
           .at(stored.error().where()));

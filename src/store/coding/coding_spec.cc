@@ -10,9 +10,14 @@ namespace {
 constexpr int kHighestZstd = 19;
 constexpr int kHighestGzip = 9;
 
+std::unexpected<Error> in_option(const std::string& name, Error error) {
+  return fail(std::move(error).with_context(fmt::format("'{}'", name)).with_setting(name));
+}
+
 Result<int> parse_level(const std::string& text, Compression compression) {
   if (compression == Compression::none) {
     return fail(Error(Code::invalid_argument, "'compression_level' requires 'compression'")
+                    .with_setting("compression_level")
                     .with_hint("compression=zstd"));
   }
   const int highest = compression == Compression::gzip ? kHighestGzip : kHighestZstd;
@@ -21,6 +26,7 @@ Result<int> parse_level(const std::string& text, Compression compression) {
   return fail(
       Error(Code::invalid_argument, fmt::format("'compression_level': '{}' is not a level of {}",
                                                 text, to_string(compression)))
+          .with_setting("compression_level")
           .with_hint(fmt::format("1 to {}", highest)));
 }
 
@@ -64,7 +70,7 @@ Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec) {
   const OptionReader reader(own, coding_options());
   CodingSpec coding;
   auto chosen = reader.choice("compression");
-  if (!chosen) return fail(std::move(chosen).error().with_context("'compression'"));
+  if (!chosen) return in_option("compression", std::move(chosen).error());
   const std::string& compression = *chosen;
   if (compression == "zstd") coding.compression = Compression::zstd;
   if (compression == "gzip") coding.compression = Compression::gzip;
@@ -73,12 +79,12 @@ Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec) {
   }
   if (const auto size = reader.text("compression_min_size")) {
     auto min_size = parse_bytes(*size);
-    if (!min_size) return fail(std::move(min_size).error().with_context("'compression_min_size'"));
+    if (!min_size) return in_option("compression_min_size", std::move(min_size).error());
     coding.min_size = *min_size;
   }
   coding.key_file = reader.text("encryption_key_file").value_or("");
   auto plain = reader.choice("plain_objects");
-  if (!plain) return fail(std::move(plain).error().with_context("'plain_objects'"));
+  if (!plain) return in_option("plain_objects", std::move(plain).error());
   coding.accepts_plain = *plain == "accept";
   return coding;
 }

@@ -46,8 +46,6 @@ bool may_fold(std::string_view a, std::string_view b) {
 constexpr const char* kPathConflictHint =
     "remove the conflicting path; sync --delete does so if the path is not in the source";
 
-bool is_collision(const Error& error) { return error.hint() == kPathConflictHint; }
-
 template <class T>
 bool is_missing(const Result<T>& result) {
   return !result && result.error().code() == Code::not_found;
@@ -90,6 +88,7 @@ Result<void> check_free(const Tree& tree, const std::string& key) {
         Error(
             Code::invalid_argument,
             fmt::format("a directory has this name: '{}' cannot be both a file and a prefix", key))
+            .with(Reason::path_conflict)
             .with_hint(kPathConflictHint));
   }
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
@@ -99,6 +98,7 @@ Result<void> check_free(const Tree& tree, const std::string& key) {
     if (found->type == FileType::directory) continue;
     return fail(Error(Code::invalid_argument,
                       fmt::format("'{}' is not a directory and cannot contain objects", above))
+                    .with(Reason::path_conflict)
                     .with_hint(kPathConflictHint));
   }
   return {};
@@ -498,6 +498,7 @@ Result<void> Tree::claim_path(StagingFile& staged, const std::string& key,
         Error(
             Code::invalid_argument,
             fmt::format("the file system is case-insensitive: '{}' collides with another key", key))
+            .with(Reason::path_conflict)
             .with_hint(kPathConflictHint));
   }
   for (int attempt = 0; attempt < kMaxPublishAttempts; ++attempt) {
@@ -551,14 +552,14 @@ Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
   GODWIT_TRY(const bool is_escaped, has_file(*this, name));
   if (!is_escaped) {
     Result<PutResult> stored = commit_path(staged, key, options);
-    if (stored || !is_collision(stored.error())) return stored;
+    if (stored || stored.error().reason() != Reason::path_conflict) return stored;
   }
   const OwnNames::Lock lock = own_names_.lock();
   GODWIT_TRY(const bool is_superseded, has_file(*this, key));
   if (is_superseded) {
     GODWIT_CHECK(remove_path(name));
     Result<PutResult> stored = commit_path(staged, key, options);
-    if (stored || !is_collision(stored.error())) return stored;
+    if (stored || stored.error().reason() != Reason::path_conflict) return stored;
   }
   PutOptions escaped = options;
   escaping::add_tail(key, escaped.metadata);

@@ -104,7 +104,8 @@ class AdaptedCall {
       used.is_probed = dialect_.is_probed;
       if (used == dialect_ || tries == kMaxAdaptations) co_return response;
       if (!buffered_ && !body_.rewind()) {
-        co_return not_sent(Error(Code::unavailable, response.error().message()));
+        co_return not_sent(
+            Error(Code::unavailable, response.error().message()).caused_by(response.error()));
       }
     }
   }
@@ -208,7 +209,7 @@ class AdaptedCall {
   /// Updates the dialect after the service has refused `call`.
   asio::awaitable<void> learn(const Call& call, const Error& error) {
     const bool is_unsupported = error.code() == Code::unsupported;
-    if (!call.headers.find("content-md5") && lower(error.message()).contains("content-md5")) {
+    if (!call.headers.find("content-md5") && error.reason() == Reason::checksum_required) {
       dialect_.needs_checksums = true;
     } else if (is_conditional_write()) {
       // Another header may be the cause. If the probe fails too, the caller gets `error`.

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/integer.h"
+#include "base/text.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -81,6 +82,17 @@ Code code_of_status(unsigned status) {
   }
 }
 
+Reason reason_of(const ErrorResponse& failure) {
+  if (failure.code == "NoSuchBucket") return Reason::no_such_bucket;
+  if (failure.code == "AccessDenied") return Reason::access_denied;
+  if (failure.code == "PermanentRedirect") return Reason::wrong_endpoint;
+  // Services share no code for a missing checksum, but their messages name the header.
+  const bool is_wrong_checksum = failure.code == "BadDigest" || failure.code == "InvalidDigest";
+  if (!is_wrong_checksum && lower(failure.message).contains("content-md5"))
+    return Reason::checksum_required;
+  return Reason::none;
+}
+
 /// Parses Retry-After, given in seconds or as a date on the server's clock. Caps the delay, so that
 /// a misbehaving service cannot stall a run for hours.
 std::optional<std::chrono::milliseconds> retry_after(const http::Headers& headers) {
@@ -113,8 +125,6 @@ Error etag_mismatch(const std::string& sent, const std::string& stored) {
       .with_hint("if the service's ETags are not MD5s, set etag=opaque in the URL");
 }
 
-bool is_missing_bucket(const Error& error) { return error.message().starts_with("NoSuchBucket"); }
-
 Error to_error(const ErrorResponse& failure, const http::Headers& headers) {
   const auto row = std::ranges::find(kCodes, failure.code, &ErrorMapping::code);
   const Code code = row != kCodes.end() ? row->error_code : code_of_status(failure.status);
@@ -124,7 +134,8 @@ Error to_error(const ErrorResponse& failure, const http::Headers& headers) {
   if (!failure.message.empty()) message += ": " + failure.message;
   // The request ID lets the provider find the request in its logs.
   if (const auto id = headers.find("x-amz-request-id")) message += fmt::format(" [{}]", *id);
-  Error error(code, std::move(message));
+  Error error =
+      Error(code, std::move(message)).with(reason_of(failure)).with_service_code(failure.code);
   if (row != kCodes.end() && !row->hint.empty()) {
     error = std::move(error).with_hint(std::string(row->hint));
   }

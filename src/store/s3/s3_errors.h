@@ -23,7 +23,4 @@ struct ErrorResponse {
 /// Returns the error for a put whose response ETag differs from the MD5 of the data sent.
 [[nodiscard]] Error etag_mismatch(const std::string& sent, const std::string& stored);
 
-/// Returns true if `to_error` made `error` from a NoSuchBucket response.
-[[nodiscard]] bool is_missing_bucket(const Error& error);
-
 }  // namespace godwit::s3

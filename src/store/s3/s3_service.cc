@@ -203,7 +203,7 @@ class ServiceStore final : public Driver, public Multipart {
   /// Makes a write to a bucket that has been deleted retryable. The retry creates the bucket.
   template <class T>
   Result<T> check_bucket_exists(Result<T> written, const ObjectAddress& at) {
-    if (written || !is_missing_bucket(written.error())) return written;
+    if (written || written.error().reason() != Reason::no_such_bucket) return written;
     buckets_->invalidate(at.bucket);
     return fail(Error(Code::unavailable, "the bucket was deleted concurrently")
                     .at(written.error().where()));

@@ -17,10 +17,10 @@ Task<std::string> get_text(const Context& context, Client& client, Call& call) {
 }
 
 bool means_no_setting(const Error& error) {
-  if (is_missing_bucket(error)) return error.message().starts_with("NoSuchBucketPolicy");
+  if (error.reason() == Reason::no_such_bucket) return false;
   // MinIO reports an object without a lock with the status 400.
   return error.code() == Code::not_found || error.code() == Code::unsupported ||
-         error.message().starts_with("NoSuchObjectLockConfiguration");
+         error.service_code() == "NoSuchObjectLockConfiguration";
 }
 
 }  // namespace

@@ -390,10 +390,10 @@ Task<bool> has_object_lock(Client* client, const Context& context) {
   const Result<std::string> xml = co_await client->send_for_text(context, call);
   if (xml) co_return find_text(*xml, "ObjectLockEnabled") == "Enabled";
   const Error& error = xml.error();
-  const bool is_absent = (error.code() == Code::not_found && !is_missing_bucket(error)) ||
-                         error.message().starts_with("AccessDenied") ||
-                         error.code() == Code::unsupported ||
-                         error.code() == Code::invalid_argument;
+  const bool is_absent =
+      (error.code() == Code::not_found && error.reason() != Reason::no_such_bucket) ||
+      error.reason() == Reason::access_denied || error.code() == Code::unsupported ||
+      error.code() == Code::invalid_argument;
   if (is_absent) co_return false;
   co_return std::unexpected(error);
 }

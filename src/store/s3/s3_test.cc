@@ -111,6 +111,18 @@ TEST(Errors, are_classified_by_the_required_reaction) {
   EXPECT_EQ(to_error({403, "AccessDenied", "no"}, named).message(), "AccessDenied: no [tx01]");
 }
 
+TEST(Errors, have_typed_reasons) {
+  const auto reason = [](const ErrorResponse& failure) { return to_error(failure, {}).reason(); };
+  EXPECT_EQ(reason({404, "NoSuchBucket", ""}), Reason::no_such_bucket);
+  EXPECT_EQ(reason({404, "NoSuchBucketPolicy", ""}), Reason::none);
+  EXPECT_EQ(reason({403, "AccessDenied", ""}), Reason::access_denied);
+  EXPECT_EQ(reason({403, "InvalidAccessKeyId", ""}), Reason::none);
+  EXPECT_EQ(reason({301, "PermanentRedirect", ""}), Reason::wrong_endpoint);
+  EXPECT_EQ(reason({400, "InvalidRequest", "Missing Content-MD5"}), Reason::checksum_required);
+  EXPECT_EQ(reason({400, "BadDigest", "The Content-MD5 did not match"}), Reason::none);
+  EXPECT_EQ(to_error({503, "SlowDown", "wait"}, {}).service_code(), "SlowDown");
+}
+
 TEST(Errors, keep_the_requested_retry_delay) {
   http::Headers headers;
   headers.add("Retry-After", "3");

@@ -297,7 +297,7 @@ TEST_P(StaleSettings, the_primary_refuses_to_delete_a_bucket_with_settings_for_a
     must(setting);
     const Result<Receipt> deleted = apply_at("b", setting.bucket + "/", as_writer);
     ASSERT_FALSE(deleted) << setting.bucket;
-    EXPECT_TRUE(replica::is_about_settings(deleted.error())) << deleted.error().to_string();
+    EXPECT_EQ(deleted.error().reason(), Reason::bucket_has_settings) << deleted.error().to_string();
   }
   must({Verb::set_policy, "hidden"});
   EXPECT_TRUE(apply_at("b", "hidden/", as_writer));
