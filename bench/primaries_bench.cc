@@ -217,7 +217,7 @@ class GroupPuts final : public Work {
   asio::awaitable<void> write(std::string key) override {
     ViewBody body(as_bytes(bytes_));
     const transfer::Incoming incoming{.body = &body, .size = bytes_.size()};
-    const WriteOptions options;
+    const WriteParams options;
     const std::string whole = prefix_ + key;
     (void)must(co_await group_.put(context_, whole, incoming, options));
   }

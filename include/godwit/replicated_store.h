@@ -15,7 +15,6 @@
 #include "godwit/error.h"
 #include "godwit/events.h"
 #include "godwit/object.h"
-#include "godwit/object_lock.h"
 #include "godwit/review.h"
 #include "godwit/status.h"
 #include "godwit/types.h"
@@ -49,17 +48,6 @@ struct WriteOptions {
   Receipt* receipt = nullptr;
   /// A caller-chosen ID that appears in the log lines of slow store calls.
   std::string request_id = {};
-  /// The lock of the version that a put creates. The default retention is that of the bucket.
-  /// Errors: invalid_argument if a lock is given, and the bucket has no object lock.
-  ObjectLock lock = {};
-  /// Becomes ObjectInfo::attributes. Leave empty, or copy from an object with the same data.
-  std::string attributes = {};
-  /// Set by the S3 layer: the bucket that the client addresses, and the bucket's incarnation. The
-  /// primary rejects the write if that bucket has been deleted.
-  std::string bucket = {};
-  std::string incarnation = {};
-  /// Set by the S3 layer: who must be notified if the write commits. Opaque.
-  std::string subscriptions = {};
 };
 
 struct ReadOptions {

@@ -39,7 +39,7 @@ TEST_F(GatewayMultipartTest, a_listing_of_uploads_reads_no_record_of_another_buc
     const std::string key = replica::upload_record_key(upload.substr(upload.find('=') + 1));
     ViewBody damaged(as_bytes("x"));
     const transfer::Incoming body{.body = &damaged, .size = 1, .s3_etag = true};
-    const WriteOptions options;
+    const WriteParams options;
     ASSERT_TRUE(run(groups_["main"]->put(context_, key, body, options)));
   }
   EXPECT_NE(status({"GET", "/other?uploads"}), "200");

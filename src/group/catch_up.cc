@@ -249,7 +249,7 @@ Task<void> CatchUp::ensure_range(const Context& context) {
 
 Task<void> CatchUp::ensure_write(const Context& context, const replica::ClientWrite& write) {
   const bool has_primary = replicas_.roles().has_primary;
-  const WriteOptions& options = write.options;
+  const WriteParams& options = write.options;
   if (member_.lacks_keys) {
     GODWIT_CO_TRY(const bool is_versioned, co_await member_.replica->is_versioned(write.key));
     if (is_versioned) GODWIT_CO_CHECK(co_await ensure_key(context, write.key));

@@ -57,7 +57,7 @@ class Conditions : public GroupFixture, public testing::WithParamInterface<Topol
       const int seen_resets = std::stoi(seen->first);
       const int resets = resets_;
       const std::string more = std::to_string(std::stoi(seen->first.substr(colon + 1)) + 1);
-      const WriteOptions options{.expected = Expected{seen->second}, .region = region};
+      const WriteParams options{.expected = Expected{seen->second}, .region = region};
       const auto written = co_await write("k", seen->first.substr(0, colon + 1) + more, options);
       if (!written) continue;
       ++added_;
@@ -67,13 +67,13 @@ class Conditions : public GroupFixture, public testing::WithParamInterface<Topol
   asio::awaitable<void> reset(std::string region) {
     for (int i = 1; i <= kTimes; ++i) {
       (void)co_await context_.sleep(Duration(world_.random() % 20'000'000));
-      const WriteOptions options{.region = region};
+      const WriteParams options{.region = region};
       const auto written = co_await write("k", std::to_string(i) + ":0", options);
       if (written) resets_ = i;
     }
   }
   asio::awaitable<void> remove(std::string region, Version expected) {
-    const WriteOptions options{.expected = Expected{expected}, .region = region};
+    const WriteParams options{.expected = Expected{expected}, .region = region};
     const auto removed = co_await group_->remove(context_, "k", options);
     if (removed) ++added_;
   }

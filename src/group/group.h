@@ -19,7 +19,7 @@ class Group final : public GroupInterface {
 
   [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
                                     replica::Operation operation,
-                                    const WriteOptions& options) override {
+                                    const WriteParams& options) override {
     return writes_.apply(context, key, std::move(operation), options);
   }
   [[nodiscard]] Task<Receipt> write_at(const Context& context, const std::string& store,

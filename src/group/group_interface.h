@@ -30,8 +30,7 @@ using replica::ClientWrite;
 
 /// The operations that clients perform on a group, whatever its topology.
 ///
-/// `WriteOptions` and `ReadOptions` are as for ReplicatedStore, except that timeouts come from the
-/// context.
+/// The options are as for ReplicatedStore, except that timeouts come from the context.
 /// The calls also accept the keys of system records (replica/format/system_record.h).
 /// Errors of all calls: as for ReplicatedStore; unsupported for options of other topologies.
 /// Thread safety: engine executor only; calls may run concurrently.
@@ -42,16 +41,16 @@ class GroupInterface {
   /// Executes `operation` on `key`, and waits for the acknowledgements that the mode requires.
   [[nodiscard]] virtual Task<Receipt> apply(const Context& context, const std::string& key,
                                             replica::Operation operation,
-                                            const WriteOptions& options) = 0;
+                                            const WriteParams& options) = 0;
   /// Buffers the beginning of `body`, and applies a replica::Put.
   [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
-                                  const transfer::Incoming& body, const WriteOptions& options) {
+                                  const transfer::Incoming& body, const WriteParams& options) {
     GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
     co_return co_await apply(context, key, replica::Put{&begun}, options);
   }
   /// Applies a replica::Delete.
   [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
-                                     const WriteOptions& options) {
+                                     const WriteParams& options) {
     return apply(context, key, replica::Delete(), options);
   }
   /// Executes `write` at the primary, on any node. Without a primary, uses the local `store`.

@@ -48,13 +48,13 @@ class GroupTest : public GroupFixture {
   Task<ScanReport> scan() { co_return co_await group_->scan(context_); }
   asio::awaitable<void> write_soon(std::string key) {
     (void)co_await context_.sleep(10ms);
-    const WriteOptions at_fra1{.region = "fra1"};
+    const WriteParams at_fra1{.region = "fra1"};
     (void)co_await write(key, "concurrent", at_fra1);
   }
   Task<Receipt> put_if_absent_while_others_write(std::string key) {
     TaskGroup others(world_.executor());
     others.spawn(write_soon(key));
-    const WriteOptions if_absent{.expected = Expected{}, .region = "sgp1"};
+    const WriteParams if_absent{.expected = Expected{}, .region = "sgp1"};
     auto written = co_await write(key, "2", if_absent);
     co_await others.join();
     co_return written;

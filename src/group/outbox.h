@@ -10,7 +10,7 @@
 namespace godwit::group {
 
 /// The destinations that want to learn of a write, each with bytes that its Notice repeats. A name
-/// has no '/'. WriteOptions::subscriptions holds the packed form (base/described.h).
+/// has no '/'. WriteParams::subscriptions holds the packed form (base/described.h).
 using Subscriptions = std::map<std::string, std::string>;
 
 /// A committed change of a key.

@@ -47,7 +47,7 @@ class PushTest : public GroupFixture {
 TEST_F(PushTest, a_small_write_reaches_all_stores_without_a_download) {
   open();
   wait(3s);
-  WriteOptions options;
+  WriteParams options;
   options.metadata.content_type = "text/plain";
   ASSERT_TRUE(run(write("k", "1", options)));
   wait(3s);
@@ -128,7 +128,7 @@ TEST_F(PushTest, a_store_that_rejects_the_key_does_not_acknowledge) {
   ASSERT_TRUE(receipt);
   EXPECT_EQ(std::ranges::find(receipt->targets, "files", &TargetAck::target)->ack, Ack::pending);
   const std::string key = "logs//today";
-  const WriteOptions defaults;
+  const WriteParams defaults;
   EXPECT_TRUE(run(group_->remove(context_, key, defaults))) << "every store can hold a delete";
 }
 

@@ -67,7 +67,7 @@ class QuorumTest : public GroupFixture {
     return std::make_unique<FailingStore>(GroupFixture::store_of(region), outages_[region]);
   }
 
-  Result<Receipt> put(const std::string& body, const WriteOptions& options = {}) {
+  Result<Receipt> put(const std::string& body, const WriteParams& options = {}) {
     return run(write("k", body, options));
   }
 

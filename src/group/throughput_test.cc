@@ -92,7 +92,7 @@ TEST_F(ThroughputTest, tombstones_are_dropped_in_small_batches) {
   wait(1s);
   catalog::Catalog& catalog = member("sgp1").replica->catalog();
   constexpr std::size_t kBatch = catalog::CatalogTables::kMaxCollected;
-  const WriteOptions options;
+  const WriteParams options;
   for (std::size_t i = 0; i < 2 * kBatch + 1; ++i)
     ASSERT_TRUE(run(group_->remove(context_, fmt::format("k{}", i), options)));
   const auto tombstones = [&] { return run(catalog.rows("k", ""))->size(); };

@@ -11,7 +11,7 @@ namespace godwit::group {
 namespace {
 
 /// Returns true if the write may be retried at another store. A conditional one must not run twice.
-bool may_retry_elsewhere(const Context& context, const Error& error, const WriteOptions& options) {
+bool may_retry_elsewhere(const Context& context, const Error& error, const WriteParams& options) {
   const bool may_repeat = error.outcome() == Outcome::not_applied ||
                           (error.outcome() == Outcome::unknown && !options.expected);
   return may_repeat && may_succeed_elsewhere(error) && context.check().has_value();
@@ -50,7 +50,7 @@ Task<Bytes> copied_bytes(const Member& member) { co_return member.replica->statu
 }  // namespace
 
 Task<Receipt> WritePath::apply(const Context& context, const std::string& key,
-                               replica::Operation operation, const WriteOptions& options) {
+                               replica::Operation operation, const WriteParams& options) {
   ClientWrite write{.key = key, .operation = std::move(operation), .options = options};
   if (options.time && write.body() == nullptr) {
     co_return fail(Error(Code::unsupported, "a delete cannot have an explicit time")
@@ -68,7 +68,7 @@ Task<Receipt> WritePath::apply(const Context& context, const std::string& key,
 
 /// Returns the stores to try for a write, starting with the store in the write's region (default:
 /// this node's). A multi_primary write that names a region has no fallback stores.
-Result<std::vector<Member*>> WritePath::candidates(const WriteOptions& options) const {
+Result<std::vector<Member*>> WritePath::candidates(const WriteParams& options) const {
   GODWIT_CHECK(replicas_.check_membership());
   std::vector<Member*> order = replicas_.nearest(options.region);
   if (options.region.empty()) return order;
@@ -94,7 +94,7 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
                                  ClientWrite& write) {
   const MonoTime begun = world_.mono_now();
   const std::string& key = write.key;
-  const WriteOptions& options = write.options;
+  const WriteParams& options = write.options;
   const bool is_put = write.body() != nullptr;
   if (write.upload() != nullptr) {
     auto fetched = co_await order.front()->catch_up->ensure_upload(context, *write.upload());
@@ -243,7 +243,7 @@ Task<replica::Written> WritePath::attempt(const Context& context, const Member& 
 /// Waits until as many stores as the mode requires hold the write that `writer` accepted.
 Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer,
                                     const std::string& key, replica::Written written,
-                                    const WriteOptions& options) {
+                                    const WriteParams& options) {
   const Mode mode = options.mode.value_or(options_.mode);
   GODWIT_CO_TRY(const Acks acks, co_await collect(context, writer, key, mode, written));
   if (acks.voters.needed == 0 && options.priority == Priority::urgent && !writer.is_paused()) {

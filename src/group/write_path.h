@@ -31,7 +31,7 @@ class WritePath {
 
   /// See GroupInterface::apply.
   [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
-                                    replica::Operation operation, const WriteOptions& options);
+                                    replica::Operation operation, const WriteParams& options);
 
   /// Writes to the first store in `order` that accepts the write. After a failure,
   /// `write.replaced` includes any version that this call may have stored, so a retry replaces it.
@@ -73,7 +73,7 @@ class WritePath {
   [[nodiscard]] Task<Receipt> execute(const Context& context, const std::vector<Member*>& order,
                                       ClientWrite& write);
 
-  [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteOptions& options) const;
+  [[nodiscard]] Result<std::vector<Member*>> candidates(const WriteParams& options) const;
   [[nodiscard]] Task<KeyRwLocks::Held> lock_key(const Context& context, const ClientWrite& write);
   [[nodiscard]] Task<catalog::VersionVector> versions_to_replace(const Context& context,
                                                                  const std::string& key) const;
@@ -86,7 +86,7 @@ class WritePath {
                                                const ClientWrite& write);
   [[nodiscard]] Task<Receipt> await_acks(const Context& context, const Member& writer,
                                          const std::string& key, replica::Written written,
-                                         const WriteOptions& options);
+                                         const WriteParams& options);
   [[nodiscard]] Task<Acks> collect(const Context& context, const Member& writer,
                                    const std::string& key, std::optional<Mode> mode,
                                    const replica::Written& written);

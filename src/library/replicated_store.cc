@@ -25,7 +25,8 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
   const std::unique_ptr<Body> body = pipe.body(context);
   const transfer::Incoming incoming{.body = body.get(), .size = size};
   GODWIT_CO_CHECK(check_user_key(key));
-  co_return co_await session.group().put(context, key, incoming, options);
+  const WriteParams params = write_params(options);
+  co_return co_await session.group().put(context, key, incoming, params);
 }
 
 /// Closes a session that already refuses calls, and logs the outstanding work.

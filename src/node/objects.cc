@@ -35,13 +35,15 @@ Task<Receipt> put_object(Session& session, const std::string& key, std::string_v
   const Context context = session.context(options.timeout, options.request_id);
   ViewBody bytes(as_bytes(body));
   const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
-  co_return co_await session.group().put(context, key, incoming, options);
+  const WriteParams params = write_params(options);
+  co_return co_await session.group().put(context, key, incoming, params);
 }
 
 Task<Receipt> remove_object(Session& session, const std::string& key, const WriteOptions& options) {
   GODWIT_CO_CHECK(check_user_key(key));
   const Context context = session.context(options.timeout, options.request_id);
-  co_return co_await session.group().remove(context, key, options);
+  const WriteParams params = write_params(options);
+  co_return co_await session.group().remove(context, key, params);
 }
 
 Task<Object> get_object(Session& session, const std::string& key, const ReadOptions& options) {

@@ -115,7 +115,7 @@ Context Bucket::operation_context(Bytes size) const {
 }
 
 Task<Receipt> Bucket::apply(const Context& call, const std::string& key,
-                            replica::Operation operation, WriteOptions options) const {
+                            replica::Operation operation, WriteParams options) const {
   options.bucket = name;
   options.incarnation = incarnation;
   const bool is_watched = state && state->settings && state->settings->notifications;
@@ -131,7 +131,7 @@ Task<Receipt> Bucket::apply(const Context& call, const std::string& key,
 }
 
 Task<Receipt> Bucket::put(const Context& call, const std::string& key,
-                          const transfer::Incoming& body, const WriteOptions& options) const {
+                          const transfer::Incoming& body, const WriteParams& options) const {
   GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(body));
   co_return co_await apply(call, key, replica::Put{&begun}, options);
 }

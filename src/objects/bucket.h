@@ -110,7 +110,7 @@ struct Bucket {
   bool has_primary = false;
   /// Null if this value stands for a whole group, as in the HTTP API, instead of an S3 bucket.
   std::shared_ptr<BucketState> state = {};
-  /// The name and the incarnation of a bucket that clients can delete; see WriteOptions.
+  /// The name and the incarnation of a bucket that clients can delete; see WriteParams.
   std::string name = {};
   std::string incarnation = {};
   DataKeys* data_keys = nullptr;  ///< null without a cluster secret
@@ -126,11 +126,10 @@ struct Bucket {
   /// Executes `operation` on `key`, which includes the prefix, if this bucket still exists.
   /// Errors: those of the group; those of replica::bucket_is_gone.
   [[nodiscard]] Task<Receipt> apply(const Context& call, const std::string& key,
-                                    replica::Operation operation, WriteOptions options) const;
+                                    replica::Operation operation, WriteParams options) const;
   /// Buffers the beginning of `body`, and applies a replica::Put.
   [[nodiscard]] Task<Receipt> put(const Context& call, const std::string& key,
-                                  const transfer::Incoming& body,
-                                  const WriteOptions& options) const;
+                                  const transfer::Incoming& body, const WriteParams& options) const;
 
   /// Prepends the bucket's prefix to an S3 key. Rejects invalid, reserved and overlong keys.
   [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;

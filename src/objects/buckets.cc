@@ -380,7 +380,7 @@ S3Task<void> Buckets::remove_from_group(const std::string& name, const std::stri
 S3Task<void> Buckets::edit(const std::string& name, const std::string& request_id, Edit change) {
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
   RecordFolder& records = records_.at(location_of(name).group);
-  const WriteOptions options{.bucket = bucket.name, .incarnation = bucket.incarnation};
+  const WriteParams options{.bucket = bucket.name, .incarnation = bucket.incarnation};
   const Result<void> edited = co_await records.update(name, field_edit(std::move(change)), options);
   if (!edited && edited.error().reason() == Reason::bucket_deleted)
     bucket.state->is_outdated = true;

@@ -122,7 +122,7 @@ std::string ObjectKey::etag_of(const std::string& md5, std::uint32_t part) const
   return to_hex(hmac_sha256(key.bytes, as_bytes(label))).substr(0, md5.size());
 }
 
-void set_envelope(WriteOptions& options, const transfer::Attributes& sealed) {
+void set_envelope(WriteParams& options, const transfer::Attributes& sealed) {
   options.metadata.user[kEnvelopeMetadata] = sealed.envelope;
   options.attributes = sealed.encode();
 }

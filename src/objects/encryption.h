@@ -51,7 +51,7 @@ struct ObjectKey {
 };
 
 /// Makes a write store `sealed`, a result of `ObjectKey::seal`.
-void set_envelope(WriteOptions& options, const transfer::Attributes& sealed);
+void set_envelope(WriteParams& options, const transfer::Attributes& sealed);
 
 /// Replaces the stored size, ETag and encoded attributes of an object or a part with those of its
 /// plaintext. Without the key, omits the checksums and the ETag of SSE-S3, so that the object can

@@ -178,7 +178,7 @@ TEST_F(BucketWithRules, a_pass_deletes_many_objects_per_round_trip) {
 
 TEST_F(BucketWithRules, expires_by_age_and_by_the_latest_tags) {
   set_rules(lifecycle_with(kExpireCurrent, kTagFilter));
-  const WriteOptions tagged{.metadata = {.tags = {{"t", "1"}}}};
+  const WriteParams tagged{.metadata = {.tags = {{"t", "1"}}}};
   for (const char* const key : {"b/a", "b/untagged", "c/a"}) {
     ASSERT_TRUE(run(write(key, "1", tagged)));
   }

@@ -34,7 +34,7 @@ struct Notifications {
   /// Errors: MalformedXML; InvalidArgument, also for an unsupported event.
   [[nodiscard]] static S3Result<Notifications> parse(std::string_view xml,
                                                      const std::string& bucket_name);
-  /// Returns WriteOptions::subscriptions for a write of the S3 key `key`.
+  /// Returns WriteParams::subscriptions for a write of the S3 key `key`.
   [[nodiscard]] std::string subscriptions(const std::string& key, const EventOrigin& origin) const;
 };
 

@@ -16,7 +16,7 @@ constexpr Bytes kMaxOffset = Bytes{1} << 62;
 /// Maximum number of attempts to open a range of an object whose size keeps changing.
 constexpr int kMaxOpenAttempts = 5;
 
-S3Result<Receipt> map_write_error(Result<Receipt> written, const WriteOptions& options) {
+S3Result<Receipt> map_write_error(Result<Receipt> written, const WriteParams& options) {
   return map_error(std::move(written), Code::precondition_failed,
                    options.expected ? kPreconditionFailed : kUnavailable);
 }
@@ -68,7 +68,7 @@ Task<group::ReadResult> open_after_head(const Context& context, const Object& ob
 /// Encrypts and writes an object. The envelope holds the MD5 and precedes the body, so a body that
 /// cannot be buffered is staged.
 S3Task<Receipt> put_encrypted(const Context& context, const Object& object,
-                              const transfer::Incoming& plain, WriteOptions options) {
+                              const transfer::Incoming& plain, WriteParams options) {
   if (options.merge) co_return refuse(kInvalidRequest, "an encrypted object cannot be merged");
   if (!plain.size) {
     co_return refuse(
@@ -151,14 +151,14 @@ Task<group::ReadResult> Object::open(const Context& context,
 }
 
 S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& body,
-                            const WriteOptions& options) const {
+                            const WriteParams& options) const {
   if (bucket.encrypts() && body.uploaded == nullptr)
     co_return co_await put_encrypted(context, *this, body, options);
   GODWIT_CO_TRY(const Reservation space, co_await bucket.reserve(key, body.size));
   co_return map_write_error(co_await bucket.put(context, key, body, options), options);
 }
 
-S3Task<Receipt> Object::remove(const Context& context, const WriteOptions& options) const {
+S3Task<Receipt> Object::remove(const Context& context, const WriteParams& options) const {
   // A bucket that exists only through its objects must outlive the last object.
   if (bucket.state && bucket.state->is_implicit) GODWIT_CO_CHECK(co_await bucket.put_marker());
   if (!version_id.empty()) co_return co_await remove_version(context, *this, options);

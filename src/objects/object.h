@@ -40,11 +40,11 @@ struct Object {
   /// Writes the object, encrypted if `bucket.encrypts()`. Fails with QuotaExceeded before reading a
   /// body that exceeds the quota.
   [[nodiscard]] S3Task<Receipt> put(const Context& context, const transfer::Incoming& body,
-                                    const WriteOptions& options) const;
+                                    const WriteParams& options) const;
   /// Deletes the object, which in a versioned bucket adds a delete marker. With a `version_id`,
   /// deletes that version or marker permanently, or fails with AccessDenied if it is locked.
   /// Succeeds if the object or the version does not exist.
-  [[nodiscard]] S3Task<Receipt> remove(const Context& context, const WriteOptions& options) const;
+  [[nodiscard]] S3Task<Receipt> remove(const Context& context, const WriteParams& options) const;
 };
 
 }  // namespace godwit::objects

@@ -135,7 +135,7 @@ Task<void> set_tags(const Object& object, const group::ReadResult& read, Tags ta
   ViewBody bytes(as_bytes(value));
   const transfer::Incoming body{.body = &bytes, .size = value.size(), .s3_etag = true};
   const Context context = object.bucket.operation_context();
-  const WriteOptions options;
+  const WriteParams options;
   GODWIT_CO_CHECK(co_await object.bucket.group->put(context, key, body, options));
   co_return Result<void>();
 }
@@ -163,7 +163,7 @@ Task<std::string> sweep_tags(const Bucket& whole_group, std::string after, WallT
   const std::unique_ptr<Listing> listing = whole_group.group->list(range, whole_group.reads);
   const Context list_context = whole_group.operation_context();
   GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(list_context));
-  const WriteOptions options{.mode = Mode::async};
+  const WriteParams options{.mode = Mode::async};
   for (const ListEntry& entry : page) {
     if (entry.modified > cutoff) continue;
     GODWIT_CO_TRY(const bool is_orphaned, co_await is_orphaned_tag_record(whole_group, entry.key));

@@ -68,7 +68,7 @@ Task<UploadedPart> write_part_data(const Bucket& bucket, const std::string& id,
   };
   const Context context = bucket.operation_context(part.size);
   const std::string key = replica::part_key(id, part);
-  const WriteOptions options;
+  const WriteParams options;
   const Result<Receipt> written = co_await bucket.group->put(context, key, body, options);
   if (is_stored) co_await overlapping.join();
   GODWIT_CO_CHECK(written);
@@ -209,7 +209,7 @@ S3Result<Attributes> combine_parts(const UploadRecord& record, std::span<const U
 /// Writes the part list for the targets, and then the object. The two commits overlap, because a
 /// target fetches a list that it lacks.
 S3Task<Receipt> write_uploaded(const Object& object, const transfer::Incoming& body,
-                               const WriteOptions& options) {
+                               const WriteParams& options) {
   const Uploaded& upload = *body.uploaded;
   const UploadTable table(object.bucket);
   std::optional<Context> context;
@@ -231,7 +231,7 @@ S3Task<Receipt> write_uploaded(const Object& object, const transfer::Incoming& b
 /// Writes the object, and then marks the upload as completed.
 /// A store assembles only open uploads, so no other completion takes effect once this call returns.
 S3Task<Receipt> commit_upload(const Bucket& bucket, const std::string& key, Uploaded upload,
-                              const WriteOptions& options, const OnStored& on_stored) {
+                              const WriteParams& options, const OnStored& on_stored) {
   const UploadTable table(bucket);
   World& world = bucket.context.world();
   upload.token = world.random();
@@ -293,7 +293,7 @@ S3Task<CompletedUpload> reveal_completed(const Bucket& bucket, Receipt receipt,
 S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& id,
                                       const UploadRecord& record, const Completion& request) {
   GODWIT_CO_TRY(SelectedParts upload, co_await select_parts(bucket, id, request));
-  WriteOptions options{.metadata = record.metadata, .lock = record.lock};
+  WriteParams options{.metadata = record.metadata, .lock = record.lock};
   GODWIT_CO_TRY(const auto attributes, co_await seal_upload(bucket, record, upload.plain, request));
   options.attributes = attributes.encode();
   if (!attributes.envelope.empty()) set_envelope(options, attributes);
@@ -316,7 +316,7 @@ S3Task<CompletedUpload> complete_open(const Bucket& bucket, const std::string& i
 }  // namespace
 
 S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key,
-                                    const WriteOptions& options) {
+                                    const WriteParams& options) {
   const UploadTable table(bucket);
   std::string id = table.new_id();
   UploadRecord record{.key = key,
@@ -366,7 +366,7 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
     if (on_stored && (!*earlier || is_repeated)) on_stored(encoder.plain);
     // Only committed data may replace a part, because a failover could otherwise lose both.
     if (*earlier) co_return;
-    const WriteOptions if_absent{.expected = Expected()};
+    const WriteParams if_absent{.expected = Expected()};
     recorded = co_await table.write(key, replica::encode_part(*described), if_absent);
     if (!*recorded && recorded->error().code() == Code::precondition_failed) recorded.reset();
   };
@@ -452,14 +452,14 @@ S3Task<std::vector<UploadId>> Uploads::list(const Bucket& bucket, std::string pr
 }
 
 S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& body,
-                             const WriteOptions& options) {
+                             const WriteParams& options) {
   const Bucket& bucket = object.bucket;
   const std::string& key = object.key;
   const bool is_streamed = !bucket.encrypts() && body.size && body.interrupt &&
                            (*body.size >= transfer::kMaxBufferedBody || !body.may_buffer);
   if (is_streamed && interrupted_.contains(key, world_.mono_now())) {
     const FinalOptions with_checksum = [&] {
-      WriteOptions finished = options;
+      WriteParams finished = options;
       finished.attributes = transfer::with_digest(options.attributes, body);
       return finished;
     };
@@ -494,7 +494,7 @@ S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
   S3Result<Receipt> receipt;
   if (part) {
     Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};
-    const WriteOptions finished = options();
+    const WriteParams finished = options();
     // Ciphertext needs no plain MD5, and a multipart ETag lets an S3 store copy it server-side.
     if (bucket.encrypts()) upload.etag = compose_etag(std::span(&part->etag, 1)).value_or("");
     receipt =

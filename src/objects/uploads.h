@@ -46,7 +46,7 @@ struct UploadParts {
 };
 
 /// Returns the options of a write, once its body has been read.
-using FinalOptions = std::function<WriteOptions()>;
+using FinalOptions = std::function<WriteParams()>;
 /// Writes `body` unchanged as the only part of an upload, and completes the upload. The key is thus
 /// locked, and the options are needed, only after the last byte. REQUIRES: `body.size` is set.
 [[nodiscard]] S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
@@ -67,7 +67,7 @@ class Uploads {
 
   /// Starts an upload, and returns its ID. Uses the metadata, lock and attributes in `options`.
   [[nodiscard]] S3Task<std::string> create(const Bucket& bucket, const std::string& key,
-                                           const WriteOptions& options);
+                                           const WriteParams& options);
   /// Stores or replaces a part. `verified` is the kind of `body.digest`. If the upload has another
   /// kind of checksum, computes that checksum instead. REQUIRES: `body.size` is set, and
   /// `body.etag` is empty or an MD5 that the body verifies at its end. Calls `on_stored`, if set,
@@ -91,7 +91,7 @@ class Uploads {
   /// Writes an object like Object::put. A streamed put is interrupted if its client delays
   /// other writes of the key (group/streamed_puts.h). The client's retry is therefore staged.
   [[nodiscard]] S3Task<Receipt> put(const Object& object, const transfer::Incoming& body,
-                                    const WriteOptions& options);
+                                    const WriteParams& options);
 
   /// Stops the background deletes, and leaves the rest to UploadTable::sweep.
   [[nodiscard]] asio::awaitable<void> stop();

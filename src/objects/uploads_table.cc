@@ -111,7 +111,7 @@ Task<void> UploadTable::create(const std::string& id, const replica::UploadRecor
   co_return Result<void>();
 }
 
-Task<void> UploadTable::write(std::string key, std::string value, WriteOptions options,
+Task<void> UploadTable::write(std::string key, std::string value, WriteParams options,
                               std::function<void(const std::string&)> on_stored) const {
   const Context context = bucket_.operation_context(value.size());
   ViewBody bytes(as_bytes(value));
@@ -121,7 +121,7 @@ Task<void> UploadTable::write(std::string key, std::string value, WriteOptions o
   co_return Result<void>();
 }
 
-Task<void> UploadTable::remove(std::string key, WriteOptions options) const {
+Task<void> UploadTable::remove(std::string key, WriteParams options) const {
   const Context context = bucket_.operation_context();
   GODWIT_CO_CHECK(co_await bucket_.group->remove(context, key, options));
   co_return Result<void>();

@@ -35,11 +35,11 @@ class UploadTable {
   /// Writes the record of a new upload. Errors: also those of Bucket::apply.
   [[nodiscard]] Task<void> create(const std::string& id, const replica::UploadRecord& record) const;
   /// See transfer::Incoming for `on_stored`.
-  [[nodiscard]] Task<void> write(std::string key, std::string value, WriteOptions options = {},
+  [[nodiscard]] Task<void> write(std::string key, std::string value, WriteParams options = {},
                                  std::function<void(const std::string&)> on_stored = {}) const;
   /// Returns the keys below `prefix`.
   [[nodiscard]] Task<std::set<std::string>> keys_below(std::string prefix) const;
-  [[nodiscard]] Task<void> remove(std::string key, WriteOptions options = {}) const;
+  [[nodiscard]] Task<void> remove(std::string key, WriteParams options = {}) const;
 
   /// Returns true if the parts of an upload that was completed at `time` can be deleted: no working
   /// target has yet to assemble the object, or the targets have had an hour to do so.

@@ -94,7 +94,7 @@ S3Task<void> edit_versioning(const Bucket& bucket,
     // Write an unchanged value too, to replace any failed change that a former primary holds.
     ViewBody body(as_bytes(value));
     const transfer::Incoming record{.body = &body, .size = value.size()};
-    const WriteOptions options{.expected = stored.version};
+    const WriteParams options{.expected = stored.version};
     const auto written = co_await bucket.put(context, key, record, options);
     if (written) co_return S3Result<void>();
     const bool has_raced = written.error().code() == Code::precondition_failed;
@@ -216,7 +216,7 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
 }
 
 S3Task<Receipt> remove_version(const Context& context, const Object& object,
-                               const WriteOptions& options) {
+                               const WriteParams& options) {
   GODWIT_CO_CHECK(check_version_id(object.version_id));
   replica::Operation operation =
       replica::DeleteVersion{object.version_id, object.bypasses_governance};
@@ -292,7 +292,7 @@ S3Task<void> set_lock(const Object& object, replica::SetLock change) {
   if (!object.version_id.empty()) GODWIT_CO_CHECK(check_version_id(object.version_id));
 
   change.version = object.version_id;
-  const WriteOptions options;
+  const WriteParams options;
   const Context context = object.bucket.operation_context();
   auto changed = co_await object.bucket.apply(context, object.key, change, options);
   if (is_not_found(changed) && changed.error().reason() != Reason::bucket_deleted) {

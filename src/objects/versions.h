@@ -65,7 +65,7 @@ using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
                                                    ReadBody open);
 /// Implements `Object::remove` for an object with a version ID.
 [[nodiscard]] S3Task<Receipt> remove_version(const Context& context, const Object& object,
-                                             const WriteOptions& options);
+                                             const WriteParams& options);
 /// Validates a version ID from a client. Errors: InvalidArgument.
 [[nodiscard]] S3Result<void> check_version_id(std::string_view id);
 

@@ -105,7 +105,7 @@ TEST_F(VersionedBucket, an_imported_version_keeps_its_service_id_through_a_failo
   const std::string id = "3fa9c1d2-0b7e-4c55-9e01-7a6b5c4d3e2f";
   const replica::Label label{.id = "0000000100000000-000000000001", .service_id = id};
   const std::string older = replica::version_key(key_, label.id);
-  WriteOptions options;
+  WriteParams options;
   options.metadata.user[kVersionMetadata] = Version{.time = {2}, .region = {}}.to_text();
   EXPECT_FALSE(run(write(older, "1", options)));  // only an import may write to the history
   options.metadata.user[replica::kLabelMetadata] = label.to_text();
@@ -318,7 +318,7 @@ TEST_F(VersionedBucket, does_not_reuse_an_id_after_a_version_from_a_fast_clock) 
   start();
   transfer::PrefetchedBody body;
   body.is_whole = true;
-  const WriteOptions ahead{.time = world_.wall_now() + 24h};
+  const WriteParams ahead{.time = world_.wall_now() + 24h};
   ASSERT_TRUE(run(first_store().apply(context_, {key_, replica::Put{&body}, ahead}, {})));
   const std::string deleted = add("1");
   ASSERT_EQ(destroy(deleted), "ok");

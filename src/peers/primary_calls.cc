@@ -35,7 +35,7 @@ struct ForwardedBody final : Body {
 };
 
 /// Returns the kind of checksum that the sender could not know yet, which this node must compute.
-transfer::ChecksumKind awaited_checksum(const WriteOptions& options) {
+transfer::ChecksumKind awaited_checksum(const WriteParams& options) {
   const auto attributes = transfer::Attributes::decode(options.attributes);
   return attributes.awaits_digest() ? attributes.kind : transfer::ChecksumKind::none;
 }

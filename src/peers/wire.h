@@ -91,7 +91,7 @@ struct Forwarded {
   GroupState state;
   Duration timeout{};  ///< 0: unlimited
   std::string key = {};
-  WriteOptions write = {};
+  WriteParams write = {};
   catalog::VersionVector replaced = {};
   ReadOptions read = {};
   ListOptions list = {};

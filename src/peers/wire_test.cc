@@ -50,7 +50,7 @@ TEST(Wire, distinguishes_absent_values_from_empty_values) {
   EXPECT_FALSE(transmitted(call).write.expected);
   EXPECT_FALSE(transmitted(call).write.mode);
   call.write = {.metadata = {.user = {{"a", ""}}}, .expected = Expected(), .mode = Mode::sync};
-  const WriteOptions received = transmitted(call).write;
+  const WriteParams received = transmitted(call).write;
   EXPECT_FALSE(received.expected.value().version);
   EXPECT_EQ(received.mode, Mode::sync);
   EXPECT_EQ(received.metadata, call.write.metadata);

@@ -85,7 +85,7 @@ class CostTest : public PrimaryReplicaTest {
     MemoryBody body(text);
     const transfer::Incoming incoming{
         .body = &body, .size = text.size(), .s3_etag = true, .may_buffer = false};
-    const WriteOptions defaults;
+    const WriteParams defaults;
     return run(group_->put(context_, key, incoming, defaults));
   }
   /// Writes the state of an upload of "k" with eight parts, as the S3 endpoint does.
@@ -108,7 +108,7 @@ class CostTest : public PrimaryReplicaTest {
   Result<Receipt> complete(const transfer::Uploaded& upload) {
     EXPECT_TRUE(put(replica::part_list_key(upload), replica::encode_part_list(upload)));
     const transfer::Incoming body{.size = upload.size(), .etag = upload.etag, .uploaded = &upload};
-    const WriteOptions defaults;
+    const WriteParams defaults;
     Result<Receipt> receipt = run(group_->put(context_, "k", body, defaults));
     wait(1s);
     return receipt;
@@ -386,7 +386,7 @@ TEST_F(CostTest, a_rejected_object_is_readable_once_the_new_primary_accepts_it) 
 TEST_F(CostTest, a_rejected_object_keeps_its_bucket_its_versions_and_its_locks_unchanged) {
   ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary("b/k"));
   const auto error_of = [this](const std::string& key, replica::Operation operation) {
-    const WriteOptions defaults;
+    const WriteParams defaults;
     const Result<Receipt> result =
         run(group_->apply(context_, key, std::move(operation), defaults));
     return result ? "" : result.error().message();

@@ -138,7 +138,7 @@ TEST_F(InitialSyncTest, an_incomplete_primary_never_takes_an_unknown_key_for_an_
   open_over_existing_objects();
   force_failover();
   let_targets_copy();
-  const WriteOptions create{.expected = Expected{}};
+  const WriteParams create{.expected = Expected{}};
   EXPECT_TRUE(group_->status().primary_sync);
   EXPECT_EQ(get("a"), "old");
   EXPECT_EQ(get("bad1"), "unavailable");

@@ -140,7 +140,7 @@ Task<void> PrimaryReplica::close() {
 }
 
 Task<Receipt> PrimaryReplica::apply(const Context& context, const std::string& key,
-                                    replica::Operation operation, const WriteOptions& options) {
+                                    replica::Operation operation, const WriteParams& options) {
   group::ClientWrite write{.key = key, .operation = std::move(operation), .options = options};
   co_return co_await writes_.write(context, write);
 }

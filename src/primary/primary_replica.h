@@ -49,7 +49,7 @@ class PrimaryReplica final : public group::GroupInterface {
 
   [[nodiscard]] Task<Receipt> apply(const Context& context, const std::string& key,
                                     replica::Operation operation,
-                                    const WriteOptions& options) override;
+                                    const WriteParams& options) override;
   [[nodiscard]] Task<Receipt> write_at(const Context& context, const std::string& /*store*/,
                                        group::ClientWrite& write) override {
     return writes_.write(context, write);

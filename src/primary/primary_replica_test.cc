@@ -105,7 +105,7 @@ TEST_F(PrimaryReplicaTest, a_target_receives_writes_during_the_scan_of_its_exist
   outages_["nyc3"] = Outage::stalls_slow;
   open();
   const std::string bucket = "docs/";
-  const WriteOptions options;
+  const WriteParams options;
   ASSERT_TRUE(run(group_->apply(context_, bucket, replica::CreateBucket(), options)));
   ASSERT_TRUE(put("new", "1"));
   ASSERT_TRUE(put("old1", "2"));

@@ -189,7 +189,7 @@ TEST_F(StrugglingTarget, a_full_target_keeps_its_copy_of_a_committed_s3_version)
   ASSERT_TRUE(put("k", body));
   limits_.max_size = kKiB;
   const std::string key = "k";
-  const WriteOptions without_commit{.mode = Mode::async};
+  const WriteParams without_commit{.mode = Mode::async};
   ASSERT_TRUE(run(group_->remove(context_, key, without_commit)));
   wait(1min);
   EXPECT_TRUE(held("nyc3", "k") == body);

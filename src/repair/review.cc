@@ -180,7 +180,7 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
   };
   const std::string key(catalog::client_key_of(entry.info.key));
   const replica::VersionAttributes attributes{read, key, archived.version.time};
-  WriteOptions options;
+  WriteParams options;
   GODWIT_CO_TRY(options.metadata, co_await attributes.for_copy(entry.info.metadata));
   options.attributes = transfer::with_envelope({}, options.metadata);
   group::ClientWrite write{

@@ -253,7 +253,7 @@ class FailoverRun {
   Task<void> write_to_group(Node& node, const std::string& key, const std::string& body,
                             const std::optional<Object>& seen) {
     const Context context = call_context(node);
-    WriteOptions options;
+    WriteParams options;
     if (seen) options.expected = seen->body.empty() ? Expected{} : Expected{seen->head.version};
     ViewBody bytes(as_bytes(body));
     const transfer::Incoming incoming{.body = &bytes, .size = body.size()};

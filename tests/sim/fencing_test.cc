@@ -97,7 +97,7 @@ class FencingTest : public testing::Test {
   Cluster cluster_;
   TaskGroup background_{world_.executor()};
   const std::string key_ = "k";
-  const WriteOptions options_{};
+  const WriteParams options_{};
 };
 
 TEST_F(FencingTest, a_write_that_arrives_after_its_deadline_is_rejected) {

@@ -480,7 +480,7 @@ class PrimariesRun {
     const std::string body = is_removal ? "" : key + "-" + std::to_string(++last_);
     const std::size_t write = calls.begin(body, world_.mono_now());
     const Context patient = context_.with_timeout(kTimeout);
-    const WriteOptions options{.region = region.name};
+    const WriteParams options{.region = region.name};
     MemoryBody bytes(body);
     const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
     Result<Receipt> written;
@@ -499,7 +499,7 @@ class PrimariesRun {
     const ReadOptions reading{.region = region.name};
     auto seen = co_await region.node->group->get(patient, key, reading);
     if (!seen && seen.error().code() != Code::not_found) co_return;
-    WriteOptions options{.expected = Expected{}, .region = region.name};
+    WriteParams options{.expected = Expected{}, .region = region.name};
     std::string old;
     if (seen) {
       options.expected->version = seen->version;
@@ -593,7 +593,7 @@ class PrimariesRun {
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     auto begun = co_await transfer::prefetch_body(incoming);
-    const WriteOptions options;
+    const WriteParams options;
     const replica::ClientWrite request{key, replica::Put{&*begun}, options};
     const replica::Replication alone;
     const Context patient = context_.with_timeout(kTimeout);
@@ -605,7 +605,7 @@ class PrimariesRun {
 
   asio::awaitable<void> remove(const Region& region, const std::string& key) {
     const Context patient = context_.with_timeout(kTimeout);
-    const WriteOptions options;
+    const WriteParams options;
     const replica::ClientWrite request{key, replica::Delete(), options};
     const replica::Replication alone;
     auto written = co_await region.replica().apply(patient, request, alone);

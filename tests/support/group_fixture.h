@@ -39,7 +39,7 @@ class GroupFixture : public testing::Test {
     return test::run_task(world_, std::move(task));
   }
   void wait(Duration duration) { (void)run(context_.sleep(duration)); }
-  Task<Receipt> write(std::string key, std::string body, WriteOptions options) {
+  Task<Receipt> write(std::string key, std::string body, WriteParams options) {
     MemoryBody bytes(body);
     const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
     co_return co_await group_->put(context_, key, incoming, options);

@@ -185,18 +185,18 @@ class PrimaryReplicaTest : public testing::Test {
     for (auto& [name, outage] : outages_) outage = name == store ? Outage::refuses : Outage::none;
   }
   void wait(Duration duration) { (void)run(context_.sleep(duration)); }
-  Task<Receipt> write(std::string key, std::string text, WriteOptions how) {
+  Task<Receipt> write(std::string key, std::string text, WriteParams how) {
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     const Context patient = context_.with_timeout(1min);
     co_return co_await group_->put(patient, key, incoming, how);
   }
   Result<Receipt> put(const std::string& key, const std::string& text,
-                      const WriteOptions& how = {}) {
+                      const WriteParams& how = {}) {
     return run(write(key, text, how));
   }
   Result<Receipt> remove(const std::string& key) {
-    const WriteOptions as_usual;
+    const WriteParams as_usual;
     return run(group_->remove(context_, key, as_usual));
   }
   Task<std::string> read(std::string key, ReadOptions options) {

@@ -334,7 +334,8 @@ Task<Receipt> put_at(node::Session& session, const WriteAddress& address,
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
   CancelRegistration on_cancel;
   if (body.interrupt) on_cancel = context.cancel().on_cancel(body.interrupt);
-  co_return objects::to_result(co_await object.put(context, body, options));
+  const WriteParams params = write_params(options);
+  co_return objects::to_result(co_await object.put(context, body, params));
 }
 
 /// Writes the request's body to the group. Buffers a small body, and streams a large one.
@@ -392,7 +393,8 @@ Task<Receipt> remove_at(node::Session& session, const WriteAddress& address,
                         const WriteOptions& options) {
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
   const Context context = session.context(options.timeout, options.request_id);
-  co_return objects::to_result(co_await object.remove(context, options));
+  const WriteParams params = write_params(options);
+  co_return objects::to_result(co_await object.remove(context, params));
 }
 
 Task<Reply> remove_object(Call& call) {

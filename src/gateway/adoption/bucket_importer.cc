@@ -45,7 +45,7 @@ Task<void> import_versioning(const Bucket& bucket, const VersioningPolicy& wante
 /// Changes a lock, unless the version is gone or has a stronger lock already.
 Task<void> strengthen_lock(const Bucket& bucket, std::string key, replica::SetLock change) {
   const Context context = bucket.operation_context();
-  const WriteOptions options;
+  const WriteParams options;
   const Result<Receipt> set = co_await bucket.apply(context, key, std::move(change), options);
   if (set || set.error().code() == Code::precondition_failed ||
       set.error().code() == Code::not_found) {

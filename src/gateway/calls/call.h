@@ -145,7 +145,7 @@ struct Silence {
 [[nodiscard]] S3Task<Object> resolve_object(const Call& call);
 
 /// Returns the metadata, the ACL and the lock that a request gives to a new object.
-[[nodiscard]] S3Task<WriteOptions> new_object_options(const Call& call, const Object& object);
+[[nodiscard]] S3Task<WriteParams> new_object_options(const Call& call, const Object& object);
 /// The opened source object of a copy.
 struct OpenSource {
   GetResult object;

@@ -33,7 +33,7 @@ S3Result<void> check_deletion(const Deletion& deletion, const ObjectInfo& object
 /// Checks the conditions, and restricts the delete to the version that met them.
 /// Returns false if there is nothing to delete.
 S3Task<bool> apply_conditions(const Context& context, const Deletion& deletion, Object& object,
-                              WriteOptions& options) {
+                              WriteParams& options) {
   const auto read = co_await object.head(context);
   if (read) {
     GODWIT_CO_CHECK(check_deletion(deletion, read->object.info));
@@ -67,7 +67,7 @@ S3Task<VersionId> remove_object(const Call& call, const Bucket& bucket, const De
   GODWIT_CO_TRY(std::string key, bucket.key_of(deletion.key));
   Object object{bucket, std::move(key), deletion.version_id};
   const Context context = bucket.operation_context();
-  WriteOptions options;
+  WriteParams options;
   object.bypasses_governance = co_await bypasses_governance(call, deletion.key);
   if (deletion.etag || deletion.size || deletion.modified) {
     GODWIT_CO_TRY(const bool exists, co_await apply_conditions(context, deletion, object, options));

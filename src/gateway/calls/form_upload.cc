@@ -85,7 +85,7 @@ S3Task<Receipt> send_form_parts(const Call& call, const Bucket& bucket, const Up
 /// the file has at least `known` bytes. The file therefore becomes a multipart upload.
 Reply post_large_file(const Call& call, FormUpload& upload, Bytes known, SizeRange allowed) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  GODWIT_CO_TRY(const WriteOptions options, co_await new_object_options(call, object));
+  GODWIT_CO_TRY(const WriteParams options, co_await new_object_options(call, object));
   GODWIT_CO_TRY(const AdmissionControl::Share stream,
                 co_await call.admission.for_upload(call.holder()));
   call.payload.read_from(upload, std::nullopt);

@@ -71,7 +71,7 @@ S3Result<Attributes> attributes_of_copy(const Call& call, const ObjectInfo& sour
 
 /// Writes the object of a CopyObject. The data streams through this node, because the source and
 /// the destination may be in different replication groups.
-S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOptions& options) {
+S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteParams& options) {
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
@@ -117,7 +117,7 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WriteOp
 }
 
 /// Writes the object of a PutObject.
-S3Task<WrittenObject> write_payload(const Call& call, const Object& object, WriteOptions& options) {
+S3Task<WrittenObject> write_payload(const Call& call, const Object& object, WriteParams& options) {
   GODWIT_CO_TRY(options.expected, co_await write_precondition(call, object));
   GODWIT_CO_TRY(transfer::Incoming body, call.payload.incoming());
   Attributes attributes = call.payload.checksum();
@@ -132,7 +132,7 @@ S3Task<WrittenObject> write_payload(const Call& call, const Object& object, Writ
 /// Runs `write`, recognises a retry, and adds the headers that describe the new version.
 S3Task<WrittenObject> write_object(const Call& call, const Object& object,
                                    decltype(write_copy)* write) {
-  GODWIT_CO_TRY(WriteOptions options, co_await new_object_options(call, object));
+  GODWIT_CO_TRY(WriteParams options, co_await new_object_options(call, object));
   S3Result<WrittenObject> written = co_await write(call, object, options);
   if (!written) written = co_await find_earlier_attempt(call, object, written.error());
   if (!written) co_return written;
@@ -229,8 +229,8 @@ Reply get_object(const Call& call) {
   co_return sent;
 }
 
-S3Task<WriteOptions> new_object_options(const Call& call, const Object& object) {
-  WriteOptions options;
+S3Task<WriteParams> new_object_options(const Call& call, const Object& object) {
+  WriteParams options;
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
   GODWIT_CO_CHECK(authorize_new_tags(call, options.metadata.tags));
   GODWIT_CO_TRY(options.lock, co_await requested_lock(call, object));

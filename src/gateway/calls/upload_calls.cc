@@ -164,7 +164,7 @@ void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
 
 Reply create_upload(const Call& call) {
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
-  GODWIT_CO_TRY(WriteOptions options, co_await new_object_options(call, object));
+  GODWIT_CO_TRY(WriteParams options, co_await new_object_options(call, object));
   GODWIT_CO_TRY(const Attributes checksum, upload_checksum(call.request));
   options.attributes = checksum.encode();
   GODWIT_CO_TRY(const std::string id,

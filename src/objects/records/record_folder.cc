@@ -156,7 +156,7 @@ Task<RecordFolder::Current> RecordFolder::read(const std::string& name) const {
 }
 
 Task<Receipt> RecordFolder::write(const std::string& name, const std::optional<std::string>& value,
-                                  const WriteOptions& options) const {
+                                  const WriteParams& options) const {
   const Context context = group_.operation_context();
   if (!value) co_return co_await group_.replicas->remove(context, prefix_ + name, options);
   ViewBody bytes(as_bytes(*value));
@@ -164,7 +164,7 @@ Task<Receipt> RecordFolder::write(const std::string& name, const std::optional<s
   co_return co_await group_.replicas->put(context, prefix_ + name, body, options);
 }
 
-Task<void> RecordFolder::update(std::string name, Edit edit, WriteOptions options) {
+Task<void> RecordFolder::update(std::string name, Edit edit, WriteParams options) {
   for (int attempt = 0; attempt < kMaxEditAttempts; ++attempt) {
     GODWIT_CO_TRY(Current current, co_await read(name));
     GODWIT_CO_CHECK(edit(current.value));

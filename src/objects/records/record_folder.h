@@ -48,7 +48,7 @@ class RecordFolder {
   /// Applies `edit` to the current value of a record by compare-and-swap. In a group that has no
   /// conditional writes, the last of several concurrent edits wins.
   /// Errors: those of `edit` and of the group's reads and writes.
-  [[nodiscard]] Task<void> update(std::string name, Edit edit, WriteOptions options = {});
+  [[nodiscard]] Task<void> update(std::string name, Edit edit, WriteParams options = {});
   /// Reads one record now. Errors: those of the group's reads.
   [[nodiscard]] Task<void> reload(std::string name);
 
@@ -74,7 +74,7 @@ class RecordFolder {
   [[nodiscard]] Task<Current> read(const std::string& name) const;
   [[nodiscard]] Task<Receipt> write(const std::string& name,
                                     const std::optional<std::string>& value,
-                                    const WriteOptions& options) const;
+                                    const WriteParams& options) const;
   [[nodiscard]] Task<void> load_local_copy();
   [[nodiscard]] Task<void> catch_up(Duration max_wait);
   [[nodiscard]] Task<bool> fetch_page(Duration max_wait);

@@ -156,7 +156,7 @@ Task<void> LifecyclePass::expire(Candidate& candidate) {
   Result<group::ReadResult> read = co_await object.head(context);
   if (!read && !replica::is_not_found(read)) co_return std::unexpected(read.error());
   if (read.has_value() != candidate.current.has_value()) co_return Result<void>();
-  const WriteOptions options{.expected = read ? Expected{read->version} : Expected()};
+  const WriteParams options{.expected = read ? Expected{read->version} : Expected()};
   if (is_current) {
     subject.since = read->object.info.modified;
     subject.size = read->object.info.size;

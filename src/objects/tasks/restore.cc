@@ -357,7 +357,7 @@ class Restore {
   }
 
   Task<void> write(const RestoreStep& step) {
-    WriteOptions write_options{.expected = precondition_};
+    WriteParams write_options{.expected = precondition_};
     Object object{whole_group_, step.key};
     if (find_) {
       GODWIT_CO_TRY(const std::optional<Bucket> bucket, co_await find_(step.key));

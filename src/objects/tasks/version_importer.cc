@@ -62,7 +62,7 @@ Task<void> put_label_record(const Object& object, HybridTime written, Label labe
   ViewBody bytes(as_bytes(value));
   const transfer::Incoming body{.body = &bytes, .size = value.size()};
   const Context context = object.bucket.operation_context();
-  const WriteOptions options;
+  const WriteParams options;
   GODWIT_CO_CHECK(co_await object.bucket.put(context, key, body, options));
   co_return Result<void>();
 }
@@ -239,7 +239,7 @@ Task<void> VersionImporter::copy_older(const Object& object, const s3::ListedVer
     ++losses_["they cannot be read: " + code_name_of(source.error())];
     co_return Result<void>();
   }
-  WriteOptions options{.metadata = std::move(source->info.metadata)};
+  WriteParams options{.metadata = std::move(source->info.metadata)};
   options.metadata.storage_class.clear();  // a copy gets the default class of its own store
   options.metadata.user[replica::kLabelMetadata] = label.to_text();
   options.metadata.user[kVersionMetadata] = Version{.time = replaced, .region = {}}.to_text();

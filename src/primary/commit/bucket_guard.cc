@@ -102,7 +102,7 @@ Task<void> BucketGuard::confirm(const Context& context, const Member& primary,
 }
 
 Task<void> BucketGuard::check(const Context& context, const Member& primary,
-                              const WriteOptions& options) {
+                              const WriteParams& options) {
   // A catalog that is still being built proves no absence.
   if (primary.lacks_keys || !primary.replica->readiness().is_scanned) co_return Result<void>();
   const std::string key = replica::bucket_key(options.bucket);
@@ -296,7 +296,7 @@ Task<void> BucketGuard::check_empty(const Context& context, const Member& primar
 Task<Receipt> BucketGuard::step(const Context& context, Member& primary,
                                 const group::ClientWrite& parent, std::string key,
                                 std::optional<std::string> value) {
-  const WriteOptions options;
+  const WriteParams options;
   group::ClientWrite write{.key = key,
                            .operation = replica::Delete(),
                            .options = options,

@@ -37,7 +37,7 @@ class BucketGuard {
   /// Checks that the bucket that `options` names still exists. REQUIRES: the bucket is locked.
   /// Errors: also those of replica::bucket_is_gone.
   [[nodiscard]] Task<void> check(const Context& context, const Member& primary,
-                                 const WriteOptions& options);
+                                 const WriteParams& options);
 
   /// Waits until the bucket's record and the versioning policies that `write` has obeyed are
   /// committed. A failover could otherwise keep the write, but undo its bucket or its versioning.

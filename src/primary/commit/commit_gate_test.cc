@@ -42,10 +42,10 @@ class CommittedReads : public PrimaryReplicaTest {
   }
   /// Overwrites the key "k" until `is_writing` becomes false.
   asio::awaitable<void> write_while(const bool& is_writing) {
-    const WriteOptions defaults;
+    const WriteParams defaults;
     while (is_writing) EXPECT_TRUE(co_await write("k", "hot", defaults));
   }
-  static WriteOptions expecting(std::optional<Version> version) {
+  static WriteParams expecting(std::optional<Version> version) {
     return {.expected = Expected{.version = std::move(version)}};
   }
 };
@@ -238,7 +238,7 @@ TEST_F(CommittedReads, a_returning_primary_does_not_replace_a_version_that_was_r
   open_in(Mode::semi_sync);
   const Version other = put("other", "1").value().version;
   reject_copies({"nyc3", "fra1"});
-  WriteOptions create = expecting(std::nullopt);
+  WriteParams create = expecting(std::nullopt);
   create.metadata.content_type = "text/x";
   ASSERT_EQ(put("bad", "x", create).error().outcome(), Outcome::applied);
   lose_second_primary(std::nullopt, "sgp1");

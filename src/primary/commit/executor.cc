@@ -65,7 +65,7 @@ Task<void> Executor::tidy(const Context& context, Member& primary, const group::
   const replica::Label label = replica::Label::parse(receipt.label);
   const bool has_deleted = replica::is_any<replica::DeleteVersion>(write.operation);
   if (label.id.empty() || !(has_deleted || label.is_null)) co_return Result<void>();
-  const WriteOptions options;
+  const WriteParams options;
   const group::ClientWrite deletes{.key = write.key,
                                    .operation = replica::Tidy{has_deleted ? label.id : ""},
                                    .options = options,

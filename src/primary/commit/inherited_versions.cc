@@ -74,7 +74,7 @@ Task<Receipt> InheritedVersions::rewrite(const Context& context, Member& primary
                                          const std::string& key) {
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, node_.group.options().mode));
   const auto older = replica::parse_version_key(key);
-  const WriteOptions options;
+  const WriteParams options;
   group::ClientWrite write{.key = older ? older->key : key,
                            .operation = replica::Rewrite{older ? older->id : ""},
                            .options = options};

@@ -406,7 +406,7 @@ Task<void> Rollback::undo(const Context& context, Member& primary, const catalog
 Task<void> Rollback::write(const Context& context, Member& primary, std::string key,
                            replica::Operation operation, catalog::Firmness firmness) {
   if (node_.role.blocks_writes() || primary.replica->is_target()) co_return fail(primary_changed());
-  const WriteOptions options;
+  const WriteParams options;
   group::ClientWrite request{.key = key, .operation = std::move(operation), .options = options};
   const WriteFence fence(node_, lease_, request, kNoDeadline);
   const PrimaryRole::WriteInFlight in_flight(node_.role, request);

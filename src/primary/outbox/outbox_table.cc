@@ -131,7 +131,7 @@ Task<std::optional<OutboxRecord>> OutboxTable::read(const Context& context, Memb
 
 Task<void> OutboxTable::write(const Context& context, Member& primary, const std::string& name,
                               const OutboxRecord* record, std::optional<Mode> mode) const {
-  const WriteOptions options{.mode = mode};
+  const WriteParams options{.mode = mode};
   group::ClientWrite change{.key = name, .operation = replica::Delete(), .options = options};
   const std::string value = record != nullptr ? pack(*record) : "";
   ViewBody bytes(as_bytes(value));

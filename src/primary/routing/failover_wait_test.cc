@@ -7,7 +7,7 @@ using namespace group;  // the fixture
 
 /// Puts `body` as a stream of `size` bytes, like a part of an upload.
 Task<Receipt> put_stream(const Context& context, PrimaryReplica& group, std::string key, Body& body,
-                         Bytes size, WriteOptions options = {},
+                         Bytes size, WriteParams options = {},
                          std::function<void()> interrupt = {}) {
   const transfer::Incoming incoming{.body = &body,
                                     .size = size,
@@ -132,7 +132,7 @@ class SlowUploadTest : public PrimaryReplicaTest, public testing::WithParamInter
   asio::awaitable<void> upload(std::string key, Duration delay) {
     DelayedByte body(context_, delay);
     const std::function<void()> interrupt = [&body] { body.interrupted.cancel(); };
-    const WriteOptions options;
+    const WriteParams options;
     const auto written = co_await put_stream(context_, *group_, key, body, 1, options, interrupt);
     ended_.push_back(key + (written ? "" : " failed"));
   }

@@ -19,7 +19,7 @@ asio::awaitable<bool> is_idempotent(const Member& primary, const group::ClientWr
   co_return is_versioned && !*is_versioned;
 }
 
-Result<void> check_options(const WriteOptions& options) {
+Result<void> check_options(const WriteParams& options) {
   if (!options.region.empty()) {
     return fail(
         Error(Code::unsupported, "the primary accepts all writes, so a write cannot name a region")

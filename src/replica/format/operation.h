@@ -5,7 +5,7 @@
 #include <string>
 #include <variant>
 
-#include "godwit/object_lock.h"
+#include "replica/format/object_lock.h"
 
 namespace godwit::transfer {
 struct PrefetchedBody;

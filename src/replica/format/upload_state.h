@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "godwit/object_lock.h"
+#include "replica/format/object_lock.h"
 #include "store/objects.h"
 #include "transfer/incoming.h"
 
@@ -29,7 +29,7 @@ struct UploadRecord {
   WallTime changed{};           ///< when the upload was created, or later completed
   std::string etag = {};        ///< the object's ETag, once the upload is complete
   std::string parts_etag = {};  ///< identifies the part list of the completion
-  ObjectLock lock = {};         ///< the WriteOptions::lock of the completion
+  ObjectLock lock = {};         ///< the WriteParams::lock of the completion
   std::string label = {};       ///< the Receipt::label of the completion
   std::string attributes = {};  ///< the kind of checksum, and after the completion its value
 

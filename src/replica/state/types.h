@@ -13,6 +13,7 @@
 #include "replica/format/stamp.h"
 #include "replica/state/external_changes.h"
 #include "replica/state/push.h"
+#include "replica/state/write_params.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
 #include "world/failure_log.h"
@@ -102,7 +103,7 @@ using WriteGuard = std::function<Result<void>(WriteStage)>;
 struct ClientWrite {
   const std::string& key;
   Operation operation;
-  const WriteOptions& options;
+  const WriteParams& options;
   /// Versions that this write supersedes besides the store's current ones, e.g. earlier attempts.
   catalog::VersionVector replaced = {};
   WriteGuard guard = {};

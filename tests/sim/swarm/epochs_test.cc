@@ -270,7 +270,7 @@ class StaleSettings : public ScriptedTest {
   }
   Result<Receipt> apply_at(const std::string& store, const std::string& key,
                            replica::Operation operation) {
-    const WriteOptions options;
+    const WriteParams options;
     return result_of(
         cluster_.node_of(store).group->apply(context_, key, std::move(operation), options));
   }
