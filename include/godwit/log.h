@@ -17,13 +17,24 @@ struct LogField {
   LogField(std::string_view called, std::integral auto number)
       : name(called), value(std::to_string(number)), is_number(true) {}
 
+  /// Returns a field that names the subject of a line, such as a store. Repeated lines are limited
+  /// for each subject separately, so that one subject cannot hide the lines of another.
+  [[nodiscard]] static LogField subject(std::string_view called, std::string text) {
+    LogField field(called, std::move(text));
+    field.is_subject = true;
+    return field;
+  }
+
   std::string_view name;
   std::string value;
   bool is_number = false;  ///< `value` is a formatted integer
+  bool is_subject = false;
 };
 
 /// The destination of log lines. The application implements this interface and chooses the format
-/// and the output.
+/// and the output. A store passes on at most ten similar warnings or errors a minute. It reports
+/// the number of the others before its next line after that minute, or when it is closed.
+///
 /// Thread safety: both methods are called concurrently from any thread and must not throw. A slow
 /// sink stalls the thread that runs replication.
 class LogSink {

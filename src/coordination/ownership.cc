@@ -94,9 +94,8 @@ asio::awaitable<void> Ownership::follow() {
     const Result<void> stepped = co_await step();
     if (stepped || stepped.error().code() == Code::precondition_failed) continue;  // a lost race
     if (!co_await context_.sleep(kLeaseRenewalInterval)) break;
-    if (!std::exchange(is_failing_, true))
-      log_.write(LogLevel::error, "cannot follow the owners in etcd",
-                 {{"error", stepped.error().to_string()}});
+    log_.write(LogLevel::error, "cannot follow the owners in etcd",
+               {{"error", stepped.error().to_string()}});
   }
 }
 
@@ -114,7 +113,6 @@ Task<void> Ownership::step() {
     if (const auto shard = balance(rows))
       co_return co_await claim(limited, *shard, rows[key_of("owners", *shard)].changed);
   }
-  is_failing_ = false;
   const Duration patience =
       free_since_.empty() && !has_surplus_ ? Duration(kLeasePeriod) : kFirstRefusal / 2;
   const Context waiting = context_.with_cancel(changed_.token()).with_timeout(patience);
@@ -214,12 +212,11 @@ asio::awaitable<void> Ownership::hold(std::uint32_t shard) {
 
 asio::awaitable<void> Ownership::probe_until_fit() {
   if (std::exchange(is_probing_, true)) co_return;
-  std::optional<Error> last;
   do {
     const Result<void> probed = co_await options_.probe();
     if (probed) break;
-    if (std::exchange(last, probed.error()) != probed.error())
-      log_.write(LogLevel::error, "this node cannot take shards", {{"error", last->to_string()}});
+    log_.write(LogLevel::error, "this node cannot take shards",
+               {{"error", probed.error().to_string()}});
   } while (co_await context_.sleep(kFirstRefusal / 2));
   is_probing_ = false;
   changed_.cancel();

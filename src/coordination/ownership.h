@@ -90,8 +90,7 @@ class Ownership {
   std::map<std::uint32_t, MonoTime> free_since_;
   bool has_surplus_ = false;
   bool is_leaving_ = false;
-  bool is_failing_ = false;  ///< the last step has failed
-  CancelSource changed_;     ///< ends the current wait of `step`
+  CancelSource changed_;  ///< ends the current wait of `step`
   CancelSource stopped_;
   const Context context_ = Context(world_).with_cancel(stopped_.token());
   TaskGroup shards_{world_.executor()};

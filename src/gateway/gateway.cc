@@ -420,18 +420,16 @@ void Gateway::log_request(const http::RequestHead& head, const AccessRecord& rec
                           const std::string& cause) {
   const bool is_server_fault =
       record.status >= 500 && !record.error.empty() && record.status != kNotImplemented.status;
-  // One client can cause any number of SlowDown responses, so log only some of them as warnings.
-  const bool is_flood =
-      record.error == kSlowDown.name && slow_down_lines_.take(record.key, world_.mono_now());
-  const LogLevel level = is_server_fault && !is_flood ? LogLevel::warning : LogLevel::debug;
+  const LogLevel level = is_server_fault ? LogLevel::warning : LogLevel::debug;
   if (!log_.wants(level)) return;
   log_.write(level, "s3 request",
              {{"method", head.method},
               {"path", head.target.substr(0, head.target.find('?'))},
               {"status", record.status},
               {"client", head.peer},
-              {"access_key", record.key},
+              LogField::subject("access_key", record.key),
               {"request_id", record.request_id},
+              LogField::subject("code", std::string(record.error)),
               {"error", cause}});
 }
 

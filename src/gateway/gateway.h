@@ -98,7 +98,6 @@ class Gateway {
   std::size_t forwarded_ = 0;  ///< requests of other nodes in progress
   ConditionVariable forwarded_ended_;
   CancelSource grace_ended_;
-  RateLimit slow_down_lines_{{.per_second = 1, .burst = 10}};
   RequestMetrics metrics_;
   Expiry expiry_{world_, registry_, uploads_, log_, metrics_.expired};
   Notifier notifier_{registry_};

@@ -19,7 +19,7 @@ struct Login {
   std::string reason = {};  ///< otherwise: the reason, for the log
 };
 
-/// Slows down the guessing of secrets, and logs failed logins at a limited rate.
+/// Slows down the guessing of secrets, and logs failed logins.
 ///
 /// An address may fail 100 times, and 10 times a second after that. Further failures are answered
 /// late. While an address has too many wrong secrets, its correct logins are answered late too,
@@ -37,15 +37,12 @@ class LoginThrottle {
  private:
   static constexpr Rate kFailures{.per_second = 10, .burst = 100};
 
-  void log_failure(const Login& login, const std::string& address, MonoTime now);
+  void log_failure(const Login& login, const std::string& address);
 
   LogSink& log_;
   std::string server_;
   RateLimit wrong_{kFailures};
   RateLimit invalid_{kFailures};
-  RateLimit lines_per_address_{{.per_second = 0.1, .burst = 10}};
-  RateLimit lines_{{.per_second = 10, .burst = 100}};
-  std::uint64_t unlogged_ = 0;  ///< failures since the last log line
 };
 
 }  // namespace godwit::http

@@ -15,13 +15,14 @@ class LoginThrottleTest : public testing::Test, private LogSink {
   }
 
   MonoTime now_{std::chrono::hours(1)};
-  int lines_ = 0;
+  std::string subjects_;  ///< of the last line
 
  private:
   [[nodiscard]] bool wants(LogLevel /*level*/) const override { return true; }
   void write(LogLevel /*level*/, std::string_view /*message*/,
-             std::initializer_list<LogField> /*fields*/) override {
-    ++lines_;
+             std::initializer_list<LogField> fields) override {
+    subjects_.clear();
+    for (const LogField& field : fields) subjects_ += field.is_subject ? field.value + " " : "";
   }
 
   LoginThrottle throttle_{*this, "test"};
@@ -40,11 +41,9 @@ TEST_F(LoginThrottleTest, anonymous_requests_delay_only_each_other) {
   EXPECT_EQ(delayed(1, Login::Result::accepted), 0);
 }
 
-TEST_F(LoginThrottleTest, a_flood_does_not_hide_the_failures_of_another_address) {
-  delayed(1000, Login::Result::invalid);
-  EXPECT_EQ(lines_, 10);
+TEST_F(LoginThrottleTest, the_log_can_limit_the_lines_of_each_address_separately) {
   delayed(1, Login::Result::wrong, "b");
-  EXPECT_EQ(lines_, 11);
+  EXPECT_EQ(subjects_, "test b ");
 }
 
 }  // namespace

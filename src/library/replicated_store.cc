@@ -29,18 +29,18 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
   co_return co_await session.group().put(context, key, incoming, params);
 }
 
-/// Closes a session that already refuses calls, and logs the outstanding work.
-Result<CloseReport> close_session(node::Engine& engine, node::Session& session,
-                                  std::optional<Duration> limit, const std::stop_token& stop) {
+}  // namespace
+
+Result<CloseReport> ReplicatedStore::Impl::close(std::optional<Duration> limit,
+                                                 const std::stop_token& stop) {
   auto left =
       library::run_unadmitted(engine, library::drain_and_close(engine, session, limit, stop));
+  if (log) log->summarize_all();
   if (left && !left->drained && session.log().wants(LogLevel::warning)) {
     session.log().write(LogLevel::warning, to_string(*left), {});
   }
   return left;
 }
-
-}  // namespace
 
 std::string to_string(const CloseReport& report) {
   if (report.drained) return "no copies are pending";
@@ -69,7 +69,7 @@ Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const Replication
 ReplicatedStore::~ReplicatedStore() {
   const auto thrown = node::thrown_by([this] {
     if (impl_->engine.is_current() || !impl_->engine.refuse_calls()) return;
-    const auto left = close_session(impl_->engine, impl_->session, std::nullopt, {});
+    const auto left = impl_->close(std::nullopt, {});
     if (left && left->drained) return;
     const std::string problem =
         left ? to_string(*left) : "cannot close the store: " + left.error().to_string();
@@ -86,7 +86,7 @@ Result<CloseReport> ReplicatedStore::close(std::optional<Duration> limit,
     return fail(Code::precondition_failed, "a store cannot be closed from its own engine thread");
   }
   GODWIT_CHECK(impl_->engine.refuse_calls());
-  return close_session(impl_->engine, impl_->session, limit, stop);
+  return impl_->close(limit, stop);
 }
 
 // Reads, writes and listings of objects.

@@ -6,12 +6,15 @@
 #include "library/runner.h"
 #include "node/session.h"
 #include "node/thrown_by.h"
+#include "world/log_limiter.h"
 
 namespace godwit {
 
 struct ReplicatedStore::Impl {
   explicit Impl(const GroupSettings& config)
-      : engine(config.max_pending_calls, config.event_loop), session(engine, config.log) {}
+      : engine(config.max_pending_calls, config.event_loop),
+        log(config.log ? std::make_shared<LimitedLog>(engine.world(), config.log) : nullptr),
+        session(engine, log) {}
 
   /// Runs `work(session, args...)` on the engine thread and blocks until it has ended.
   template <class Work, class... Args>
@@ -33,8 +36,13 @@ struct ReplicatedStore::Impl {
     return library::start<T>(engine, node::deferred(std::move(bound)), std::move(guarded));
   }
 
+  /// Closes the session, and logs the outstanding work. REQUIRES: `engine` refuses calls.
+  [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit,
+                                          const std::stop_token& stop);
+
   std::atomic<std::uint64_t> callback_errors = 0;
   node::Engine engine;
+  std::shared_ptr<LimitedLog> log;  ///< null if the application has no log
   node::Session session;
 };
 

@@ -113,13 +113,12 @@ Result<std::unique_ptr<PostgresDatabase>> open_remote(const CatalogHome& home,
   }
   GODWIT_TRY(auto file, write_receipt(home, {database->position(), options.url}));
   // The receipt is a lower bound, so it needs no fsync, and its failure does not fail the commit.
-  database->on_commit(
-      [file = std::move(file), &log, has_failed = false](const Position& now) mutable {
-        const Result<void> written = file->write_at(0, as_bytes(receipt_line(now)));
-        if (std::exchange(has_failed, !written) || written) return;
-        log.write(LogLevel::warning, "cannot update the receipt of a catalog",
-                  {{"error", written.error().to_string()}});
-      });
+  database->on_commit([file = std::move(file), &log](const Position& now) mutable {
+    const Result<void> written = file->write_at(0, as_bytes(receipt_line(now)));
+    if (written) return;
+    log.write(LogLevel::warning, "cannot update the receipt of a catalog",
+              {{"error", written.error().to_string()}});
+  });
   return database;
 }
 

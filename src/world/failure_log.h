@@ -13,11 +13,10 @@
 namespace godwit {
 
 /// Receives the results of background work, which has no caller to return an error to. Every
-/// failure is counted and logged, but each activity writes at most one warning per `kLogInterval`.
+/// failure is counted and logged, as is the recovery from a persistent failure.
 /// Cancellation is not a failure. Thread safety: engine executor only.
 class FailureLog {
  public:
-  static constexpr Duration kLogInterval = std::chrono::minutes(1);
   /// An activity that has failed twice, at least this far apart and without a success in between,
   /// is failing persistently.
   static constexpr Duration kPersistence = std::chrono::seconds(5);
@@ -60,11 +59,8 @@ class FailureLog {
     MonoTime first{};
     MonoTime last{};
     PersistentFailure failure;
-  };
-  struct LastWarning {
-    MonoTime at{};
-    std::uint64_t suppressed = 0;  ///< failures since then
-    bool is_resolved = false;      ///< a later line reported the recovery
+
+    [[nodiscard]] bool is_persistent() const { return last - first >= kPersistence; }
   };
 
   void record_success(const Activity& activity);
@@ -74,7 +70,6 @@ class FailureLog {
   World& world_;
   LogSink& log_;
   std::map<Activity, Series> series_;
-  std::map<Activity, LastWarning> warnings_;
   std::uint64_t count_ = 0;
 };
 

@@ -34,14 +34,14 @@ class FailureLogTest : public testing::Test, public LogSink {
   FailureLog log_{world_, *this};
 };
 
-TEST_F(FailureLogTest, counts_every_failure_but_logs_once_a_minute) {
-  for (int second = 0; second <= 60; ++second) {
+TEST_F(FailureLogTest, counts_and_logs_every_failure_and_logs_the_recovery) {
+  for (int round = 0; round < 2; ++round) {
     log_.record(scan_, failure_);
-    wait(1s);
+    wait(FailureLog::kPersistence);
   }
   log_.record(scan_, success_);
-  EXPECT_EQ(log_.count(), 61U);
-  EXPECT_THAT(lines_, ElementsAre("cannot scan the store nyc3 1", "cannot scan the store nyc3 60",
+  EXPECT_EQ(log_.count(), 2U);
+  EXPECT_THAT(lines_, ElementsAre("cannot scan the store nyc3", "cannot scan the store nyc3",
                                   "can scan the store again nyc3"));
 }
 
@@ -56,7 +56,7 @@ TEST_F(FailureLogTest, a_failure_is_persistent_from_its_repetition_until_a_succe
   EXPECT_TRUE(log_.persistent().empty());
 }
 
-TEST_F(FailureLogTest, intermittent_failures_neither_persist_nor_flood_the_log) {
+TEST_F(FailureLogTest, intermittent_failures_do_not_persist) {
   for (int round = 0; round < 5; ++round) {
     log_.record(scan_, failure_);
     log_.record(scan_, success_);
@@ -64,7 +64,7 @@ TEST_F(FailureLogTest, intermittent_failures_neither_persist_nor_flood_the_log) 
     wait(10s);
   }
   EXPECT_TRUE(log_.persistent().empty());
-  EXPECT_EQ(lines_.size(), 2U);
+  EXPECT_THAT(lines_, testing::Each("cannot scan the store nyc3"));
 }
 
 TEST_F(FailureLogTest, cancellation_is_not_a_failure) {

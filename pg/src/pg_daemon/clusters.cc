@@ -54,10 +54,8 @@ bool Clusters::try_open(const patroni::ClusterConfig& config, ServedCluster& ser
   auto opened = patroni::ManagedCluster::open(world_, *client_, config, on_event);
   daemon::GroupLog log(log_, config.name);
   if (!opened) {
-    const std::string error = opened.error().to_string();
-    if (served.failure != opened.error()) {
-      log.write(LogLevel::error, "PostgreSQL cluster is not served; retrying", {{"error", error}});
-    }
+    log.write(LogLevel::error, "PostgreSQL cluster is not served; retrying",
+              {{"error", opened.error().to_string()}});
     served.failure = std::move(opened).error();
     return false;
   }
@@ -79,8 +77,8 @@ void Clusters::publish_event(const std::string& name, ServedCluster& served, Eve
   }
   const bool is_recovery =
       event.type == EventType::primary_healthy || event.type == EventType::target_healthy;
-  log.write(is_recovery ? LogLevel::info : LogLevel::warning, to_string(event.type),
-            {{"server", event.target}, {"what", event.message}});
+  log_.record(is_recovery ? LogLevel::info : LogLevel::warning, to_string(event.type), name,
+              {{"server", event.target}, {"what", event.message}});
 }
 
 asio::awaitable<void> Clusters::close() {

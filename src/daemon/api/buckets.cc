@@ -44,11 +44,11 @@ Task<Reply> on_registry(Call& call) {
   if (head.method == "GET") co_return reply;
   Json state = reply.body;
   if (state.is_object()) state.erase("secret");
-  call.service.log().write(LogLevel::info, "an operator changed a bucket or an access key",
-                           {{"method", head.method},
-                            {"target", head.target},
-                            {"result", dump(state)},
-                            {"request_id", call.id}});
+  call.service.log().record(LogLevel::info, "an operator changed a bucket or an access key", {},
+                            {{"method", head.method},
+                             {"target", head.target},
+                             {"result", dump(state)},
+                             {"request_id", call.id}});
   co_return reply;
 }
 

@@ -142,8 +142,8 @@ Task<Reply> move_primary_to(Call& call, MoveKind kind, std::string to) {
   if (timeout) options.patience = *timeout;
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   if (!options.dry_run) {
-    call.service.log().line(LogLevel::warning, "primary change requested", group->config->name,
-                            {{"to", options.to}, {"request_id", call.id}});
+    call.service.log().record(LogLevel::warning, "primary change requested", group->config->name,
+                              {{"to", options.to}, {"request_id", call.id}});
   }
   GODWIT_CO_TRY(const MoveReport report, co_await group->host->call(node::move_primary, options));
   co_return Reply{.body = shape_of(report, options).json()};

@@ -30,7 +30,7 @@ Task<Reply> resolve_item(Call& call) {
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(field(call, "action")));
   const std::string id = field(call, "id");
   GODWIT_CO_CHECK(co_await call_group(call, node::resolve, id, action));
-  call.service.log().line(
+  call.service.log().record(
       LogLevel::info, "an operator resolved a review item", call.path["group"],
       {{"id", id}, {"action", std::string(to_string(action))}, {"request_id", call.id}});
   co_return Reply{.status = 204};

@@ -15,11 +15,11 @@ namespace godwit::daemon {
 namespace {
 
 void log_action(Call& call) {
-  call.service.log().line(LogLevel::info, "operator action", call.path["group"],
-                          {{"target", call.path["target"]},
-                           {"method", call.exchange.head().method},
-                           {"path", call.exchange.head().target},
-                           {"request_id", call.id}});
+  call.service.log().record(LogLevel::info, "operator action", call.path["group"],
+                            {{"target", call.path["target"]},
+                             {"method", call.exchange.head().method},
+                             {"path", call.exchange.head().target},
+                             {"request_id", call.id}});
 }
 
 /// Logs a successful operator action on a target and returns 204, or returns the action's error.

@@ -67,11 +67,11 @@ Task<Reply> restore_versions(Call& call) {
   GODWIT_CO_TRY(const RestoreReport report,
                 co_await call_group(call, run_restore<objects::restore>, call, options));
   if (!options.dry_run) {
-    call.service.log().line(LogLevel::info, "an operator restored older versions",
-                            call.path["group"],
-                            {{options.is_prefix ? "prefix" : "key", options.key},
-                             {"steps", report.steps.size()},
-                             {"request_id", call.id}});
+    call.service.log().record(LogLevel::info, "an operator restored older versions",
+                              call.path["group"],
+                              {{options.is_prefix ? "prefix" : "key", options.key},
+                               {"steps", report.steps.size()},
+                               {"request_id", call.id}});
   }
   co_return Reply{.body = shape_of(report, options).json()};
 }
@@ -108,7 +108,7 @@ Task<Reply> undelete_keys(Call& call) {
   GODWIT_CO_TRY(const RestoreReport report,
                 co_await call_group(call, run_restore<objects::undelete>, call, options));
   if (!options.dry_run) {
-    call.service.log().line(
+    call.service.log().record(
         LogLevel::info, "an operator restored deleted objects", call.path["group"],
         {{"prefix", options.key}, {"steps", report.steps.size()}, {"request_id", call.id}});
   }
@@ -123,7 +123,7 @@ Task<Reply> purge_versions(Call& call) {
                 parse_past_time(field(call, "before"), call.service.world().wall_now()));
   GODWIT_CO_TRY(const PurgeReport report, co_await call_group(call, node::purge, options));
   if (!options.dry_run && report.versions > 0) {
-    call.service.log().line(
+    call.service.log().record(
         LogLevel::warning, "an operator purged older versions", call.path["group"],
         {{"prefix", options.prefix}, {"versions", report.versions}, {"request_id", call.id}});
   }

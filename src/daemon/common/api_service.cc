@@ -71,12 +71,14 @@ asio::awaitable<void> ApiService::access_log_loop(CancelToken drained) {
   const Context context = Context(world_).with_cancel(std::move(drained));
   for (bool is_running = true; is_running;) {
     is_running = (co_await context.sleep(until_next(world_, kAccessLogInterval))).has_value();
+    log_.summarize_due();
     flushing_since_ = world_.mono_now();
     const Result<void> flushed = co_await flush(access_log_);
     flushing_since_.reset();
-    if (std::exchange(last_flush_, flushed) == flushed || flushed) continue;
-    log_.write(LogLevel::error, "cannot write the access log",
-               {{"error", flushed.error().to_string()}});
+    last_flush_ = flushed;
+    if (!flushed)
+      log_.write(LogLevel::error, "cannot write the access log",
+                 {{"error", flushed.error().to_string()}});
   }
 }
 
@@ -100,7 +102,7 @@ void ApiService::finish_reload(const ReloadReport& report) {
   }
   for (const ReloadReport::Refused& refused : report.refused) {
     const std::string why = refused.why.empty() ? "requires a restart" : refused.why;
-    log_.write(LogLevel::warning, "not reloaded", {{"key", refused.key}, {"why", why}});
+    log_.record(LogLevel::warning, "not reloaded", {}, {{"key", refused.key}, {"why", why}});
   }
 }
 

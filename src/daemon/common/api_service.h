@@ -67,7 +67,8 @@ class ApiService {
   [[nodiscard]] Task<void> open_access_log();
   /// Errors: port in use, or a public address without a token.
   [[nodiscard]] Result<void> listen(const http::ServerFactory& make_server = http::listen);
-  /// Writes the access log every second, and a last time when `drained` is cancelled.
+  /// Writes the access log and the log's summaries every second, and a last time when `drained` is
+  /// cancelled.
   [[nodiscard]] asio::awaitable<void> access_log_loop(CancelToken drained);
   /// Fails if `wanted` names a new access log that is not writable.
   [[nodiscard]] Task<void> try_access_log(const config::LogConfig& wanted);

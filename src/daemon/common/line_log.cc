@@ -26,6 +26,12 @@ void LineLog::configure(const config::LogConfig& config) {
 
 void LineLog::line(LogLevel level, std::string_view message, std::string_view group,
                    std::initializer_list<LogField> fields) {
+  if (wants(LogLevel::debug)) return record(level, message, group, fields);
+  if (wants(level)) limiter_.write(level, message, group, fields);
+}
+
+void LineLog::record(LogLevel level, std::string_view message, std::string_view group,
+                     std::initializer_list<LogField> fields) {
   if (!wants(level)) return;
   std::string text;
   const std::string at = timestamp(world_.wall_now());

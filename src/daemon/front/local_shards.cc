@@ -70,11 +70,12 @@ Task<void> LocalShards::run(std::uint32_t index, std::shared_ptr<Tenure> tenure,
       world, shard.wanted, [&shard] { return shard.wanted; }, log_,
       embedding_of(shard, index, tenure));
   const Result<void> opened = co_await shard.service->open();
-  const auto earlier = failures_.extract(index);
-  if (!opened) failures_.emplace(index, opened.error());
-  if (!opened && (!earlier || earlier.mapped() != opened.error()))
-    shard.service->log().write(LogLevel::error, "cannot open a shard",
-                               {{"error", opened.error().to_string()}});
+  failures_.erase(index);
+  if (!opened) {
+    failures_.emplace(index, opened.error());
+    front_.log().write(LogLevel::error, "cannot open a shard",
+                       {{"shard", index}, {"error", opened.error().to_string()}});
+  }
   shard.is_open = opened.has_value();
   changed_.notify_all();
   if (opened) std::ignore = co_await world.sleep_until(kNoDeadline, stop);

@@ -103,8 +103,7 @@ asio::awaitable<void> Router::serve_s3(http::Exchange& exchange) {
     if (!relayed && relayed.error().code() == Code::invalid_argument && !exchange.has_responded()) {
       std::ignore = co_await exchange.respond(
           gateway::refusal_response(front_.world(), 408, relayed.error().message()));
-    } else if (!relayed && !exchange.has_responded() && !exchange.abandoned().cancelled() &&
-               !failure_lines_.take("", front_.world().mono_now())) {
+    } else if (!relayed && !exchange.has_responded() && !exchange.abandoned().cancelled()) {
       front_.log().write(LogLevel::warning, "cannot pass an S3 request to its shard",
                          {{"client", request.head.peer}, {"error", relayed.error().to_string()}});
     }

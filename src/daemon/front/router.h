@@ -30,7 +30,6 @@ class Router {
   LocalShards& local_;
   TunnelClient& tunnels_;
   http::LoginThrottle logins_{front_.log(), "s3"};
-  RateLimit failure_lines_{{.per_second = 1, .burst = 10}};
 };
 
 }  // namespace godwit::daemon

@@ -65,6 +65,13 @@ void ServedGroup::forget_store(const std::string& store) {
   config = std::move(changed);
 }
 
+void log_event(LineLog& log, const std::string& group, const Event& event) {
+  const LogLevel level = level_of(event.type);
+  if (!log.wants(level)) return;
+  log.record(level, to_string(event.type), group,
+             {{"target", event.target}, {"key", event.key}, {"what", event.message}});
+}
+
 asio::awaitable<void> Groups::open_group(ServedGroup& group) {
   const std::shared_ptr<const GroupConfig> config = group.config;
   LogSink& log = *config->log;
@@ -97,14 +104,11 @@ asio::awaitable<void> Groups::open_group(ServedGroup& group) {
 /// Sends the group's events to the subscribers, the event file and the log. The handler has its
 /// own thread, so a slow disk or log delays no event loop.
 asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup& group) {
-  auto publish = [log = group.config->log, events = events_, name = group.config->name,
-                  record = group.record](const Event& event) {
+  auto publish = [&lines = log_, events = events_, name = group.config->name,
+                  log = group.config->log, record = group.record](const Event& event) {
     events->publish(name, event);
     warn_if_failed(*log, "cannot persist an event", record->append(event));
-    const LogLevel level = level_of(event.type);
-    if (!log->wants(level)) return;
-    log->write(level, to_string(event.type),
-               {{"target", event.target}, {"key", event.key}, {"what", event.message}});
+    log_event(lines, name, event);
   };
   (void)host.handlers().add(std::move(publish));  // fails only on a closed group
   // Record the events that occurred before the handler was registered.

@@ -43,6 +43,9 @@ struct GroupClosing {
   Result<CloseReport> report;
 };
 
+/// Writes an event of `group` to the log. Thread-safe.
+void log_event(LineLog& log, const std::string& group, const Event& event);
+
 /// Creates `node.data_dir`, or restricts it to its owner. `Groups::open` also does so.
 [[nodiscard]] asio::awaitable<void> make_data_dir_private(World& world,
                                                           const config::Config& config);

@@ -19,7 +19,7 @@ class SlowCallsStore final : public Around {
     slow_.log->write(LogLevel::warning, "slow store call",
                      {{"request_id", std::string(context.request_id())},
                       {"operation", std::string(to_string(call.operation))},
-                      {"store", identity().url},
+                      LogField::subject("store", identity().url),
                       {"key", std::string(call.key)},
                       {"ms", ms},
                       {"error", ended.error == nullptr ? std::string() : ended.error->message()}});
