@@ -30,7 +30,7 @@ export function headlineOf(group) {
   const takeover = move && `${group.primary} took over${down.includes(move.from) ? '' : ` from ${move.from}`} ` +
       `at ${clock(move.at).slice(0, -3)}.`;
   const title = [outage, takeover].filter(Boolean).join(' ');
-  const refusal = group.refusal?.why ?? group.attention.find(({kind}) => kind === 'no_quorum')?.message;
+  const refusal = group.refusal?.why ?? group.attention.find((problem) => problem.refuses_writes)?.message;
   if (refusal) return {tone: 'bad', title, text: `Writes are refused: ${refusal}.`};
   if (!title) return null;
   const hasOneCopy = group.copies_written === 1;

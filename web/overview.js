@@ -4,7 +4,7 @@ import {useEvents} from './activity.js';
 import {api, get} from './api.js';
 import {Banner, headlineOf} from './banner.js';
 import {Charts, useHistory} from './charts.js';
-import {bytes, count, duration, plural, sentence} from './format.js';
+import {bytes, capitalize, count, duration, plural, sentence} from './format.js';
 import {MoveButtons} from './moves.js';
 import {NodeCards} from './node.js';
 import {RegionMap} from './region_map.js';
@@ -13,10 +13,6 @@ import {Card, Facts, html, PageHeader} from './ui.js';
 
 const kUsageInterval = 5000;
 const kChartRange = 900_000;
-/** The page on which each kind of problem can be resolved. */
-const kRemedyPages = {
-  dead_letters: 'review', conflicts: 'review', removals_held: 'review', differs: 'jobs', extra: 'jobs',
-};
 
 export function Overview({group}) {
   const {canOperate} = useSession();
@@ -38,7 +34,7 @@ export function Overview({group}) {
 
 function useProblems() {
   return useSession().groups.flatMap(({name, attention}) => attention.map((problem) =>
-    ({...problem, name, link: href(kRemedyPages[problem.kind] ?? 'overview', {group: name})})));
+    ({...problem, name, link: href(problem.page ?? 'overview', {group: name})})));
 }
 
 /** Summarizes the problems, unless the banner of an outage is already shown. */
@@ -57,10 +53,10 @@ function Attention() {
   const problems = useProblems();
   return problems.length > 0 && html`
     <${Card} title="Needs attention" id="attention">
-      <ul class="rows">${problems.map(({name, link, target, message, todo}) => html`
+      <ul class="rows">${problems.map(({name, link, target, message, why, todo}) => html`
         <li>
           <p><a href=${link}>${name}</a>: <strong>${target}</strong> ${message}</p>
-          ${todo && html`<p class="quiet">Suggested action: ${todo}</p>`}
+          <p class="quiet">${capitalize(why)}. Suggested action: ${todo}</p>
         </li>`)}
       </ul>
     <//>`;

@@ -10,6 +10,7 @@ const kTones = {
   target_healthy: 'good', primary_healthy: 'good', write_replicated: 'good', sync_completed: 'good',
   sync_started: 'accent', primary_moved: 'accent', target_unhealthy: 'bad', primary_unhealthy: 'bad',
   write_failed: 'bad', failover_triggered: 'bad', failover_failed: 'bad', taken_over: 'bad',
+  problem_ended: 'good',
 };
 /** The words that connect an event's name to its store. */
 const kPrepositions = {primary_moved: ' to', failover_triggered: ' from'};

@@ -29,7 +29,9 @@ enum class EventType : std::uint8_t {
   failover_triggered,  ///< a failover has replaced the primary `target`
   failover_failed,     ///< no target could be promoted; see `message`
   primary_moved,       ///< `target` is the new primary; `message` lists writes that it lacks
-  taken_over           ///< another process now serves the store `target`
+  taken_over,          ///< another process now serves the store `target`
+  problem_began,       ///< only in the daemon: `godwit status` has begun to report `problem`
+  problem_ended        ///< only in the daemon: `godwit status` no longer reports `problem`
 };
 
 /// Returns the name used in logs and JSON, such as "target_healthy".
@@ -40,10 +42,11 @@ struct Event {
   std::uint64_t number = 0;  ///< sequence number within the group; increases across restarts
   EventType type = EventType::target_healthy;
   WallTime at{};
-  std::string target;   ///< the store concerned (a target or the primary), or empty
-  std::string key;      ///< the key concerned, or empty
-  std::string message;  ///< human-readable details
-  bool failed = false;  ///< only for `sync_completed`: the sync was aborted
+  std::string target;        ///< the store concerned (a target or the primary), or empty
+  std::string key;           ///< the key concerned, or empty
+  std::string message;       ///< human-readable details
+  bool failed = false;       ///< only for `sync_completed`: the sync was aborted
+  std::string problem = {};  ///< only for `problem_began` and `problem_ended`: the kind
 };
 
 /// See ReplicatedStore::on_event.

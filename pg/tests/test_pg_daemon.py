@@ -70,7 +70,7 @@ def test_the_commands_find_the_daemon_and_its_token_in_the_config(daemon, godwit
     assert "1 cluster" in godwit_pg("daemon", "check").stdout
     assert godwit_pg("daemon", "status", "--ready").stdout == "ready\n"
     assert "orders: no server accepts writes" in godwit_pg("daemon", "status", expect=1).stdout
-    assert "[patroni]" in godwit_pg("daemon", "doctor", "orders", expect=1).stdout
+    assert "[etcd]" in godwit_pg("daemon", "doctor", "orders", expect=1).stdout
     assert "'orders'?" in godwit_pg("daemon", "doctor", "order", expect=4).stderr
     assert godwit_pg("daemon", "events").stdout == ""
     assert godwit_pg("complete", "--", "drill", "o").stdout == "orders\tcluster\n"

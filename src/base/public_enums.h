@@ -35,6 +35,6 @@ BOOST_DESCRIBE_ENUM(EventType, target_healthy, target_degraded, target_unhealthy
                     queue_exceeded, write_replicated, write_failed, insufficient_acks,
                     conflict_detected, sync_started, sync_completed, removals_undone, removals_held,
                     primary_healthy, primary_unhealthy, failover_triggered, failover_failed,
-                    primary_moved, taken_over)
+                    primary_moved, taken_over, problem_began, problem_ended)
 
 }  // namespace godwit

@@ -60,7 +60,9 @@ TEST(StatusView, every_view_fits_100_columns) {
     store.update({{"note", error}, {"sync", {{"text", error}}}, {"round_trip_ms", 200}});
     ServiceJson groups = group({store, target("b")});
     groups[0].update({{"name", name}, {"primary", name}});
-    groups[0]["attention"].push_back({{"message", error}, {"todo", error + ": godwit x " + name}});
+    groups[0]["attention"].push_back(
+        {{"message", error},
+         {"steps", ServiceJson::array({{{"text", error}, {"command", "godwit x " + name}}})}});
     for (int i = 0; i < 64; ++i) groups[0]["shards"].push_back({{"owner", name}});
     for (int i = 0; i < 5; ++i) groups[0]["nodes"].push_back({{"store", name}});
     std::istringstream lines(status_view(groups).text + lag_view(groups) + queue_view(groups) +
@@ -78,7 +80,10 @@ TEST(StatusView, commands_can_be_copied) {
   ServiceJson groups = group({});
   groups[0]["attention"].push_back(
       {{"message", name + " (run `godwit failover --yes`)"},
-       {"todo", "if lost: godwit targets replace " + name + " --group backups; or wait"}});
+       {"steps",
+        ServiceJson::array({{{"text", "if lost"},
+                             {"command", "godwit targets replace " + name + " --group backups"}},
+                            {{"text", "or wait"}}})}});
   const std::string text = status_view(groups).text;
   EXPECT_TRUE(text.contains(" (run\n           `godwit failover --yes`)\n")) << text;
   EXPECT_TRUE(text.contains("do: if lost:\n               godwit targets replace " + name +
@@ -152,7 +157,8 @@ TEST(StatusView, lists_problems_and_remedies_first) {
       {{"kind", "differs"},
        {"target", "lon1"},
        {"message", "differs from the primary in 202 objects"},
-       {"todo", "godwit jobs repair lon1 --group backups"}}};
+       {"steps",
+        ServiceJson::parse(R"([{"command": "godwit jobs repair lon1 --group backups"}])")}}};
   const StatusView view = status_view(groups);
   EXPECT_TRUE(
       view.text.starts_with("ATTENTION  backups: primary sgp1 is unreachable\n"

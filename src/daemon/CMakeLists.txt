@@ -14,7 +14,8 @@ godwit_add_library(daemon
           changes/change_detector.cc changes/change_queue.cc changes/s3_events.cc
           monitoring/attention.cc monitoring/doctor.cc monitoring/drill.cc
           monitoring/event_webhook.cc monitoring/exposure.cc monitoring/history.cc
-          monitoring/metrics_text.cc monitoring/node_state.cc
+          monitoring/metrics_text.cc monitoring/node_state.cc monitoring/problem_tracker.cc
+          monitoring/problems.cc
           resources/groups.cc resources/jobs.cc resources/node_monitor.cc resources/reload.cc
           resources/s3_endpoint.cc resources/shared_port.cc
           service/api.cc service/forwarding.cc service/schemas.cc service/service.cc
@@ -29,6 +30,7 @@ godwit_add_library(daemon
   TESTS changes/change_detector_test.cc changes/s3_events_test.cc
         monitoring/attention_test.cc monitoring/doctor_test.cc monitoring/drill_test.cc
         monitoring/event_webhook_test.cc monitoring/history_test.cc monitoring/node_state_test.cc
+        monitoring/problems_test.cc
         service/api_test.cc service/event_record_test.cc service/rate_limit_test.cc
         service/request_test.cc service/routes_test.cc service/service_test.cc
         api/console_test.cc api/objects_test.cc api/review_test.cc api/versions_test.cc

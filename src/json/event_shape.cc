@@ -10,6 +10,7 @@ Shape shape_of(const Event& event) {
            {"event", event.type},
            {"at_ms", since_1970(event.at), "Unix time"},
            {"node", if_any(std::string()), "with `at=all`: the store of the event's node"},
+           {"problem", if_any(event.problem), "the kind of problem that began or ended"},
            {"target", if_any(event.target)},
            {"key", if_any(event.key)},
            {"message", if_any(event.message)},

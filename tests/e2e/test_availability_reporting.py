@@ -28,7 +28,7 @@ def test_a_version_that_cannot_expire_appears_in_status_log_and_metrics(daemon):
         eventually(lambda: "background" in attention_kinds(daemon.status()))
         assert "cannot expire older versions at a" in unwrapped(daemon.cli("status", expect=1).stdout)
         assert "cannot expire older versions" in daemon.log()
-        assert b'godwit_background_failing{group="g"} 1' in daemon.request("GET", "/metrics")[1]
+        assert b'godwit_problem{kind="background"' in daemon.request("GET", "/metrics")[1]
         s3.rules.clear()
         eventually(lambda: not daemon.status()["attention"])
 
@@ -42,7 +42,7 @@ def test_a_lost_etcd_member_is_reported_while_etcd_still_works(make_daemon, etcd
         for command in ("status", "doctor"):
             assert f"etcd member {member.endpoint} fails" in regions.cli("nyc3", command)
         metrics = regions["nyc3"].request("GET", "/metrics")[1]
-        assert b'godwit_etcd_members_failing{group="documents"} 1' in metrics
+        assert b'godwit_problem{kind="etcd_member"' in metrics
         assert "cannot use an etcd member" in regions["nyc3"].log()
         member.heal()
         regions.wait_healthy()

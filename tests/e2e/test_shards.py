@@ -205,6 +205,8 @@ class TestSeveralNodes:
             else:
                 assert victim.wait_exit() in (0, -signal.SIGKILL)
                 eventually(lambda: "fra-1 cannot take shards" in survivor.run("status", expect=None))
+                eventually(lambda: b'{kind="node_away"' in survivor.request("GET", "/metrics")[1])
+                eventually(lambda: "[node_away]" in survivor.run("doctor", "--no-probe", expect=None))
                 shutil.rmtree(victim.data_dir)
                 victim.start()
             for bucket in BUCKETS:

@@ -7,6 +7,7 @@
 #include "daemon/common/metrics_writer.h"
 #include "daemon/common/serve.h"
 #include "daemon/common/shapes.h"
+#include "pg_daemon/attention.h"
 #include "pg_daemon/doctor.h"
 #include "pg_daemon/metrics.h"
 #include "pg_daemon/service.h"
@@ -20,7 +21,7 @@ using daemon::Json;
 using daemon::Reply;
 
 Json json_of(const std::string& name, const ServedCluster& served) {
-  if (!served.cluster) return daemon::shape_of_unopened(name, served.failure).json();
+  if (!served.cluster) return daemon::shape_of_unopened(name, served.problems(name)).json();
   return cluster_shape(name, served.cluster->status()).json();
 }
 
@@ -119,6 +120,9 @@ Task<Reply> diagnose(Service& service, ApiRequest& request) {
     std::erase_if(results, [&only](const auto& each) { return each.group != only; });
   daemon::CheckList checks(results, "");
   daemon::check_api(node, checks);
+  if (const std::string error = service.access_log_error(); !error.empty())
+    checks.flag(
+        check_of(describe(Problem::access_log, {}, "cannot write the access log: " + error)));
   std::ranges::stable_sort(results, std::greater(), &daemon::CheckResult::severity);
   co_return Reply{.body = daemon::shape(results)};
 }

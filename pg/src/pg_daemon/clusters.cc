@@ -6,9 +6,16 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "pg_daemon/attention.h"
 #include "world/disk.h"
 
 namespace godwit::pg {
+
+std::vector<daemon::Attention> ServedCluster::problems(const std::string& name) const {
+  if (cluster) return attention_of(name, cluster->status());
+  if (!failure) return {describe(Problem::opening, {name}, "not open yet")};
+  return {describe(Problem::not_served, {name}, "not served: " + failure->to_string())};
+}
 
 std::string_view ServedCluster::readiness() const {
   if (!cluster) return "not_served";

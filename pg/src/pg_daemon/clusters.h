@@ -8,6 +8,7 @@
 #include "daemon/common/event_hub.h"
 #include "daemon/common/event_record.h"
 #include "daemon/common/line_log.h"
+#include "daemon/common/problem_table.h"
 #include "http/client.h"
 #include "patroni/managed_cluster.h"
 #include "pg_config/config.h"
@@ -21,6 +22,8 @@ struct ServedCluster {
   std::unique_ptr<daemon::EventRecord> record;
   std::uint64_t last_event = 0;  ///< number of the latest event
 
+  /// Returns the current problems of this cluster, which is called `name`.
+  [[nodiscard]] std::vector<daemon::Attention> problems(const std::string& name) const;
   /// Returns "not_served", "wrong_cluster", "leader_unresponsive" or "open". An open cluster may
   /// lack a leader: its proxy then lets clients wait for one, and still serves reads.
   [[nodiscard]] std::string_view readiness() const;

@@ -8,29 +8,16 @@ namespace godwit::pg {
 void check_cluster(const ClusterFacts& cluster, WallTime now,
                    std::vector<daemon::CheckResult>& results) {
   daemon::CheckList checks(results, cluster.name);
-  const std::string status_command = "godwit-pg status " + cluster.name;
   if (!cluster.failure.empty()) {
-    return checks.flag({.id = "proxy",
-                        .severity = Severity::problem,
-                        .what = cluster.failure,
-                        .why = "clients cannot connect through this node",
-                        .todo = "free the port, or correct read_write and read_only and restart"});
+    return checks.flag(check_of(describe(Problem::not_served, {cluster.name}, cluster.failure)));
   }
   if (!cluster.status.state) {
-    return checks.flag({.id = "patroni",
-                        .severity = Severity::problem,
-                        .what = cluster.status.last_error,
-                        .why = "failover of a dead leader depends on Patroni's own timeouts",
-                        .todo = "check that the cluster's etcd is reachable: " + status_command});
+    return checks.flag(
+        check_of(describe(Problem::etcd, {cluster.name}, cluster.status.last_error)));
   }
   for (const daemon::Attention& problem : attention_of(cluster.name, cluster.status)) {
-    if (problem.kind == "failover_paused") continue;  // `patroni::judge` reports a pause
-    checks.flag({.id = "attention",
-                 .severity = Severity::problem,
-                 .about = problem.target,
-                 .what = problem.message,
-                 .why = "the cluster is unavailable, or less able to survive a failure",
-                 .todo = problem.todo.empty() ? status_command : problem.todo});
+    if (problem.is(Problem::failover_paused)) continue;  // `patroni::judge` reports a pause
+    checks.flag(check_of(problem));
   }
   for (postgres::Finding& finding : patroni::judge(*cluster.status.state, now)) {
     results.push_back({.id = std::move(finding.id),

@@ -41,9 +41,9 @@ TEST(PgDoctor, a_cluster_is_checked_using_patroni_state) {
   cluster.status.state->settings.clear();
   EXPECT_EQ(failed_checks(cluster), "leader setting drill ");
   cluster.status.state.reset();
-  EXPECT_EQ(failed_checks(cluster), "patroni ");
+  EXPECT_EQ(failed_checks(cluster), "etcd ");
   cluster.failure = "the port is in use";
-  EXPECT_EQ(failed_checks(cluster), "proxy ");
+  EXPECT_EQ(failed_checks(cluster), "not_served ");
 }
 
 }  // namespace

@@ -77,7 +77,9 @@ void add_clusters(daemon::MetricsWriter& out, const std::vector<ClusterSample>& 
 
 std::string metrics_text(Service& service) {
   std::vector<ClusterSample> samples;
+  std::vector<daemon::Attention> problems;
   for (const auto& [name, served] : service.clusters().all()) {
+    std::ranges::move(served.problems(name), std::back_inserter(problems));
     samples.push_back({.name = name,
                        .status = served.cluster ? served.cluster->status() : patroni::Status(),
                        .is_served = served.cluster != nullptr});
@@ -85,6 +87,7 @@ std::string metrics_text(Service& service) {
   daemon::MetricsWriter out;
   daemon::add_process(out, "godwit_postgres_",
                       {.is_ready = service.is_ready(), .connections = service.connections()});
+  daemon::add_problems(out, "godwit_postgres_", "cluster", problems);
   add_clusters(out, samples);
   return out.take();
 }

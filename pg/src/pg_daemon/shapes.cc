@@ -88,7 +88,8 @@ std::vector<daemon::Schema> schemas() {
         {"checks", "[Check]", "most severe first"}}},
       daemon::derive(daemon::CheckResult()),
       daemon::derive(daemon::Attention()),
-      daemon::derive(daemon::shape_of_unopened("", std::nullopt)),
+      daemon::derive(daemon::RemedyStep()),
+      daemon::derive(daemon::shape_of_unopened("", {})),
       {"Events", {{"events", "[Event]"}}},
       daemon::derive(Event())};
   std::ranges::move(daemon::process_schemas(), std::back_inserter(all));

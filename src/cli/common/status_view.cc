@@ -20,6 +20,22 @@ struct ListedProblem {
   std::string remedy;
 };
 
+/// Formats the steps of a problem's remedy, with each command on its own line.
+std::string step_lines(const ServiceJson& problem) {
+  const std::size_t indent = kRemedyLabel.size();
+  std::string lines;
+  const auto indented = [&](const std::string& line) {
+    return fmt::format("{:{}}{}", lines.empty() ? kRemedyLabel : "", indent, line);
+  };
+  for (const ServiceJson& step : list_of(problem, "steps")) {
+    const std::string text = text_of(step, "text");
+    const std::string command = text_of(step, "command");
+    if (!text.empty()) lines += wrap_line(indented(command.empty() ? text : text + ":"), indent);
+    if (!command.empty()) lines += wrap_command(indented(command), indent + 2);
+  }
+  return lines;
+}
+
 /// Returns each problem once, even if several subjects report it, as with a node's certificate.
 std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
   std::vector<ListedProblem> problems;
@@ -27,7 +43,7 @@ std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
     for (const ServiceJson& each : list_of(subject, "attention")) {
       const std::string target = text_of(each, "target");
       const std::string message = (target.empty() ? "" : target + " ") + text_of(each, "message");
-      const std::string remedy = text_of(each, "todo");
+      const std::string remedy = step_lines(each);
       auto found = std::ranges::find_if(problems, [&](const ListedProblem& problem) {
         return problem.message == message && problem.remedy == remedy;
       });
@@ -36,22 +52,6 @@ std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
     }
   }
   return problems;
-}
-
-/// Formats a remedy with each command on its own line. A command begins the remedy or follows a
-/// colon, and extends to the next semicolon.
-std::string remedy_text(std::string_view remedy) {
-  const std::size_t indent = kRemedyLabel.size();
-  std::string text;
-  while (!remedy.empty()) {
-    const bool is_command = remedy.starts_with("godwit ");
-    const std::size_t end = std::min(remedy.find(is_command ? "; " : ": godwit "), remedy.size());
-    const std::string line = fmt::format("{:{}}{}", text.empty() ? kRemedyLabel : "", indent,
-                                         remedy.substr(0, is_command ? end : end + 1));
-    text += is_command ? wrap_command(line, indent + 2) : wrap_line(line, indent);
-    remedy.remove_prefix(std::min(end + 2, remedy.size()));
-  }
-  return text;
 }
 
 std::string details_of(const ServiceJson& subjects, Describe describe) {
@@ -68,7 +68,7 @@ StatusView status_view(const ServiceJson& subjects, Describe describe) {
     view.attention.push_back(
         fmt::format("{}: {}", fmt::join(problem.subjects, ", "), problem.message));
     view.text += wrap_line("ATTENTION  " + view.attention.back(), kProblemIndent.size());
-    view.text += remedy_text(problem.remedy);
+    view.text += problem.remedy;
   }
   if (view.attention.empty()) view.text = "All is well.\n";
   view.text += details_of(subjects, describe);
@@ -105,7 +105,7 @@ std::string colored(std::string_view status) {
 std::string event_view(const ServiceJson& event) {
   const auto at = std::chrono::milliseconds(static_cast<std::int64_t>(number_of(event, "at_ms")));
   std::string text = format_time(WallTime(at));
-  for (const char* name : {"group", "event", "target", "key", "message"}) {
+  for (const char* name : {"group", "event", "problem", "target", "key", "message"}) {
     const std::string part = text_of(event, name);
     if (!part.empty()) text += "  " + part;
   }

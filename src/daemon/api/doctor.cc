@@ -13,12 +13,15 @@ namespace {
 
 enum class Probing : std::uint8_t { no, yes };
 
-Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group, Probing probing) {
-  GroupFacts facts{
-      .config = *group.config, .detects = group.detect.any(), .open = group.host != nullptr};
-  if (!facts.open) co_return facts;
-  GODWIT_CO_TRY(facts.status, co_await group.host->status());
-  facts.last_scan_error = group.last_scan_error();
+Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group,
+                             const NodeState& node, Probing probing) {
+  GODWIT_CO_TRY(Observation seen, co_await group.observe(node));
+  GroupFacts facts{.config = *group.config,
+                   .detects = group.detect.any(),
+                   .problems = std::move(seen.problems),
+                   .open = seen.status.has_value()};
+  if (!seen.status) co_return facts;
+  facts.status = *std::move(seen.status);
   facts.last_drill = group.drills->last();
   if (probing == Probing::no) co_return facts;
   GODWIT_CO_TRY(facts.probes, co_await group.host->call(node::probe));
@@ -32,8 +35,8 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
   if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
   const Context context = Context(service.world()).with_cancel(call.exchange.stopping());
-  Facts facts{
-      .node = service.outermost().node_facts(), .groups = {}, .state = service.monitor().state()};
+  Facts facts{.node = service.outermost().node_facts(), .groups = {}};
+  const NodeState node = co_await service.node_state();
   auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
     return disk.space(data_dir);
   };
@@ -41,7 +44,7 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
     facts.node.space = *space;
   for (const auto& [name, group] : service.groups().all()) {
     if (!only.empty() && only != name) continue;
-    GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(context, group, probing));
+    GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(context, group, node, probing));
   }
   facts.exposure = find_open_ports(service.config());
   if (probing == Probing::yes) {

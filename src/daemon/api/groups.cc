@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/common/shapes.h"
 #include "daemon/monitoring/attention.h"
 #include "daemon/resources/s3_endpoint.h"
 #include "daemon/service/api.h"
@@ -23,39 +24,24 @@ Task<Reply> json_reply(Call& call, F work) {
 }
 
 Task<Json> json_of(const ServedGroup& group, const NodeState& node) {
-  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
-  Json json = shape_of(status, *group.config, group.last_scan_error(), group.drills->last()).json();
-  for (const Attention& problem : attention_of(node, status)) {
-    json["attention"].push_back(shape_of(problem).json());
-  }
-  co_return json;
-}
-
-/// Refreshes the imports, because operators start an import and then poll the status for its end.
-asio::awaitable<NodeState> current_node_state(Service& service) {
-  NodeState state = service.monitor().state();
-  if (service.is_ready() && service.s3() != nullptr) {
-    if (auto imports = co_await service.s3()->imports()) state.imports = *std::move(imports);
-  }
-  co_return state;
+  GODWIT_CO_TRY(const Observation seen, co_await group.observe(node));
+  if (!seen.status) co_return shape_of_unopened(group.config->name, seen.problems).json();
+  co_return shape_of(*seen.status, *group.config, seen.problems, group.drills->last()).json();
 }
 
 Task<Reply> list_groups(Call& call) {
-  const NodeState node = co_await current_node_state(call.service);
+  const NodeState node = co_await call.service.node_state();
   Reply reply;
   reply.body["groups"] = Json::array();
   for (const auto& [name, group] : call.service.groups().all()) {
-    Json json = shape_of_unopened(name, group.failure).json();
-    if (group.host) {
-      GODWIT_CO_TRY(json, co_await json_of(group, node));
-    }
+    GODWIT_CO_TRY(Json json, co_await json_of(group, node));
     reply.body["groups"].push_back(std::move(json));
   }
   co_return reply;
 }
 
 Task<Reply> group_status(Call& call) {
-  const NodeState node = co_await current_node_state(call.service);
+  const NodeState node = co_await call.service.node_state();
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(Json body, co_await json_of(*group, node));
   co_return Reply{.body = std::move(body)};

@@ -72,22 +72,20 @@ Task<Reply> metrics(Call& call) {
   Service& service = call.service;
   service.record_scrape();
   std::vector<GroupMetricsInput> groups;
-  bool can_serve = true;
+  ProcessMetricsInput process{.ready = service.is_ready() && service.groups().all_open(),
+                              .connections = service.connections(),
+                              .jobs_running = service.jobs().running()};
+  process.node = co_await service.node_state();
   for (const auto& [name, group] : service.groups().all()) {
-    if (!group.host) continue;
-    GODWIT_CO_TRY(GroupStatus status, co_await group.host->status());
+    GODWIT_CO_TRY(Observation seen, co_await group.observe(process.node));
+    std::ranges::move(seen.problems, std::back_inserter(process.problems));
+    if (!seen.status) continue;
     GODWIT_CO_TRY(ReplicationMetrics counts, co_await group.host->metrics());
-    can_serve = can_serve && readiness_of(status, *group.config) == "open";
-    groups.push_back({.status = std::move(status),
+    process.ready = process.ready && readiness_of(*seen.status, *group.config) == "open";
+    groups.push_back({.status = *std::move(seen.status),
                       .metrics = std::move(counts),
-                      .scan_failing = !group.last_scan_error().empty(),
                       .last_drill = group.drills->last()});
   }
-  const bool ready = service.is_ready() && service.groups().all_open();
-  ProcessMetricsInput process{.ready = ready && can_serve,
-                              .connections = service.connections(),
-                              .jobs_running = service.jobs().running(),
-                              .node = service.monitor().state()};
   if (service.is_ready() && service.s3() != nullptr) {
     GODWIT_CO_TRY(process.s3, co_await service.s3()->metrics());
   }

@@ -155,8 +155,7 @@ TEST_F(ChangeDetectorTest, scan_failures_are_reported_until_a_scan_succeeds) {
   const auto attention = [this] { return ask("GET", "/api/v1/groups/g").json()["attention"]; };
   EXPECT_TRUE(test::eventually(world_, [&] { return !attention().empty(); }));
   EXPECT_EQ(attention()[0]["kind"], "scan") << attention();
-  EXPECT_NE(ask("GET", "/metrics").body.find("godwit_scan_in_trouble{group=\"g\"} 1"),
-            std::string::npos);
+  EXPECT_NE(ask("GET", "/metrics").body.find("godwit_problem{kind=\"scan\""), std::string::npos);
   remove("a/d");
   EXPECT_TRUE(test::eventually(world_, [&] { return attention().empty(); }));
 }

@@ -114,8 +114,7 @@ NodeFacts ApiService::node_facts() const {
                  .reachable = at && !at->is_loopback(),
                  .has_tokens = api.has_tokens(),
                  .has_tls = !api.certificate_file.empty(),
-                 .up = now - started_at_,
-                 .access_log_error = access_log_error()};
+                 .up = now - started_at_};
   if (last_scrape_) node.since_scrape = now - *last_scrape_;
   return node;
 }

@@ -61,6 +61,8 @@ class ApiService {
   [[nodiscard]] std::string new_request_id();
   /// Returns the inputs of `check_api`.
   [[nodiscard]] NodeFacts node_facts() const;
+  /// Returns why the access log is not being written, or "".
+  [[nodiscard]] std::string access_log_error() const;
 
  protected:
   /// Fails if the access log is not writable.
@@ -84,8 +86,6 @@ class ApiService {
 
  private:
   [[nodiscard]] Task<void> flush(AccessLog& access_log);
-  /// Returns why the access log is not being written, or "".
-  [[nodiscard]] std::string access_log_error() const;
 
   RateLimit rate_limit_;
   std::optional<MonoTime> flushing_since_;  ///< start of the access log's write in flight

@@ -30,15 +30,6 @@ void check_tls(const NodeFacts& node, CheckList& checks) {
                .todo = "set api.certificate_file, or listen on 127.0.0.1 behind a proxy"});
 }
 
-void check_access_log(const NodeFacts& node, CheckList& checks) {
-  if (node.access_log_error.empty()) return;
-  checks.flag({.id = "access_log",
-               .severity = Severity::problem,
-               .what = "cannot write the access log: " + node.access_log_error,
-               .why = "once the log's buffer is full, requests leave no record",
-               .todo = "repair the disk, or change log.access_file and reload"});
-}
-
 void check_monitoring(const NodeFacts& node, CheckList& checks) {
   const Duration unmonitored = std::min(node.up, node.since_scrape.value_or(node.up));
   if (unmonitored < kMaxScrapeInterval) return checks.pass("alerts", "/metrics is being scraped");
@@ -51,10 +42,19 @@ void check_monitoring(const NodeFacts& node, CheckList& checks) {
 
 }  // namespace
 
+CheckResult check_of(const Attention& problem) {
+  return {.id = problem.kind,
+          .severity = problem.severity,
+          .group = problem.subject.group,
+          .about = problem.subject.target,
+          .what = problem.message,
+          .why = problem.consequence,
+          .todo = problem.todo()};
+}
+
 void check_api(const NodeFacts& node, CheckList& checks) {
   check_tokens(node, checks);
   check_tls(node, checks);
-  check_access_log(node, checks);
   check_monitoring(node, checks);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/severity.h"
 #include "daemon/common/json.h"
+#include "daemon/common/problem_table.h"
 #include "json/shape.h"
 #include "world/disk.h"
 
@@ -23,6 +24,9 @@ struct CheckResult {
   std::string why;    ///< why the finding matters; empty if the check passed
   std::string todo;   ///< suggested remedy; empty if the check passed
 };
+
+/// Presents a problem as a failed check.
+[[nodiscard]] CheckResult check_of(const Attention& problem);
 
 /// Collects the results for one group, one cluster or the daemon.
 class CheckList {
@@ -55,10 +59,9 @@ struct NodeFacts {
   std::optional<DiskSpace> space;        ///< disk space of the data directory
   Duration up{};                         ///< time since the daemon started
   std::optional<Duration> since_scrape;  ///< time since the last /metrics request
-  std::string access_log_error = {};     ///< from `ApiService::access_log_error`
 };
 
-/// Checks the API's tokens, TLS, access log and monitoring.
+/// Checks the API's tokens, TLS and monitoring.
 void check_api(const NodeFacts& node, CheckList& checks);
 
 struct EtcdAccess {

@@ -1,6 +1,7 @@
 #include "daemon/common/metrics_writer.h"
 
 #include <charconv>
+#include <set>
 
 #include "base/version.h"
 
@@ -28,6 +29,19 @@ void add_process(MetricsWriter& out, const std::string& prefix, const ProcessSta
   out.value("", process.is_ready ? 1 : 0);
   out.begin(prefix + "api_connections", Kind::gauge, "Connections to the API.");
   out.value("", double(process.connections));
+}
+
+void add_problems(MetricsWriter& out, const std::string& prefix, std::string_view group_label,
+                  const std::vector<Attention>& problems) {
+  std::set<std::string> series;
+  for (const Attention& problem : problems) {
+    series.insert(fmt::format(
+        "{},{},{},{}", label("kind", problem.kind), label("severity", to_string(problem.severity)),
+        label(group_label, problem.subject.group), label("target", problem.subject.target)));
+  }
+  out.begin(prefix + "problem", Kind::gauge,
+            "1 while the status reports a problem; otherwise absent.");
+  for (const std::string& labels : series) out.value(labels, 1);
 }
 
 }  // namespace godwit::daemon

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/public_enums.h"
+#include "daemon/common/problem_table.h"
 #include "godwit/histogram.h"
 
 // Formats metrics in the Prometheus text format.
@@ -95,5 +96,8 @@ struct ProcessState {
 };
 /// Writes the metrics that all daemons have. Their names start with `prefix`.
 void add_process(MetricsWriter& out, const std::string& prefix, const ProcessState& process);
+/// Writes the gauge `prefix` + "problem". `group_label` is the label for a group or a cluster.
+void add_problems(MetricsWriter& out, const std::string& prefix, std::string_view group_label,
+                  const std::vector<Attention>& problems);
 
 }  // namespace godwit::daemon

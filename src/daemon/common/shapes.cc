@@ -4,18 +4,8 @@
 
 namespace godwit::daemon {
 
-Shape shape_of(const Attention& attention) {
-  return {"Attention",
-          {{"kind", attention.kind},
-           {"message", attention.message},
-           {"target", if_any(attention.target)},
-           {"todo", if_any(attention.todo), "suggested action"}}};
-}
-
-Shape shape_of_unopened(const std::string& name, const std::optional<Error>& failure) {
-  const Attention why{.kind = failure ? "not_served" : "opening",
-                      .message = failure ? "not served: " + failure->to_string() : "not open yet"};
-  return {"GroupThatOpens", {{"name", name}, {"open", false}, {"attention", std::vector{why}}}};
+Shape shape_of_unopened(const std::string& name, const std::vector<Attention>& problems) {
+  return {"GroupThatOpens", {{"name", name}, {"open", false}, {"attention", problems}}};
 }
 
 Shape shape_of_error(const Error& error) {

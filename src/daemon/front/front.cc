@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "daemon/front/group_api.h"
+#include "daemon/monitoring/problem_tracker.h"
 #include "world/secret.h"
 
 namespace godwit::daemon {
@@ -72,6 +73,18 @@ ReloadReport combine(ReloadReport front, const std::vector<ReloadReport>& shards
   return front;
 }
 
+/// Returns the problems in a merged status, with only the fields that a `ProblemTracker` reads.
+std::vector<Attention> problems_in(const Json& status) {
+  std::vector<Attention> problems;
+  for (const Json& each : status["attention"]) {
+    problems.push_back(
+        {.kind = each.value("kind", ""),
+         .subject = {.target = each.value("target", ""), .resource = each.value("resource", "")},
+         .message = each.value("message", "")});
+  }
+  return problems;
+}
+
 }  // namespace
 
 Front::Front(World& world, config::Config config, Service::Reader reader, std::ostream& log)
@@ -89,6 +102,7 @@ Task<void> Front::open() {
   GODWIT_CO_CHECK(co_await listen_with_token(*this, config_, [this] { return open_ports(); }));
   background_.spawn(access_log_loop(drained_.token()));
   if (!layout.shared_stores.empty()) GODWIT_CO_CHECK(join_etcd());
+  tracking_.spawn(track_problems());
   if (!layout.region.empty()) co_return Result<void>();
   for (std::uint32_t shard = 0; shard < layout.shards; ++shard)
     fixed_shards_.spawn(store_result(local_.run(shard, nullptr, closing_.token()), last_run_));
@@ -145,6 +159,26 @@ Result<void> Front::join_etcd() {
   return {};
 }
 
+/// Emits one event for a problem, however many shards have it. Every node of the region tracks and
+/// logs the problems, but only the owner of the first served shard adds them to the group's events.
+asio::awaitable<void> Front::track_problems() {
+  const Context context = Context(world_).with_cancel(closing_.token());
+  const ShardedGroup group{*this, config_, addresses_, local_, tunnels_};
+  const std::string name = config_.groups.front().name;
+  ProblemTracker tracker;
+  while (co_await context.sleep(until_next(world_, History::kInterval))) {
+    const MonoTime now = world_.mono_now();
+    ShardsObservation seen = co_await observe_shards(context, group);
+    if (!context.check()) break;
+    const auto first_served = static_cast<std::uint32_t>(
+        std::ranges::find_if(seen.shards, &ShardStatus::is_served) - seen.shards.begin());
+    const Json status = merge_status(name, std::move(seen.shards), seen.problems);
+    for (const Event& event : tracker.update(problems_in(status), now)) {
+      if (!local_.emit(first_served, event)) log_event(log_, name, event);
+    }
+  }
+}
+
 Result<void> Front::renew_credentials(const config::Config& wanted) {
   const NodeLink& link = wanted.layout.link;
   const http::TlsOptions own{.certificate_file = link.certificate_file, .key_file = link.key_file};
@@ -161,6 +195,7 @@ Result<void> Front::renew_credentials(const config::Config& wanted) {
 
 asio::awaitable<void> Front::close() {
   closing_.cancel();
+  co_await tracking_.join();
   co_await fixed_shards_.join();
   if (ownership_) co_await ownership_->leave();
   TaskGroup stopping(world_.executor());

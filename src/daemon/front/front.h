@@ -38,6 +38,7 @@ class Front final : public ApiService {
   [[nodiscard]] Task<void> check_storage();
   [[nodiscard]] Result<void> open_ports();
   [[nodiscard]] Result<void> join_etcd();
+  [[nodiscard]] asio::awaitable<void> track_problems();
   [[nodiscard]] Result<void> renew_credentials(const config::Config& wanted);
 
   config::Config config_;
@@ -54,6 +55,7 @@ class Front final : public ApiService {
   std::unique_ptr<etcd::Client> etcd_;
   std::optional<Ownership> ownership_;  ///< present if any store is shared
   CancelSource closing_;
+  TaskGroup tracking_{world_.executor()};
   TaskGroup fixed_shards_{world_.executor()};
   Result<void> last_run_;  ///< of a fixed shard; `open` has reported any error
   CancelSource drained_;

@@ -56,6 +56,25 @@ Task<Reply> read_reply(Task<http::Response> call) {
   co_return fail(Code::unavailable, fmt::format("a node responded with status {}", reply.status));
 }
 
+ShardsObservation observation_of(const ShardedGroup& group, const Replies& statuses) {
+  ShardsObservation seen;
+  for (std::uint32_t shard = 0; shard < statuses.size(); ++shard)
+    seen.shards.push_back({group.addresses.owner_of(shard).node, statuses[shard].body});
+  std::vector<std::string> absent_nodes;
+  for (const auto& [node, region] : group.config.layout.sharing_nodes) {
+    if (!group.addresses.owners.candidates_in(region).contains(node)) absent_nodes.push_back(node);
+  }
+  seen.problems = sharding_problems(group.config.groups.front().name, seen.shards, absent_nodes);
+  return seen;
+}
+
+asio::awaitable<Reply> status_of_shard(Context context, ShardedGroup group, std::uint32_t shard) {
+  const std::string path = "/api/v1/groups/" + group.config.groups.front().name;
+  const Tunnelled call{Door::api, shard, {"GET", path}, 0};
+  Result<Reply> reply = co_await read_reply(group.tunnels.open(context, call, nullptr, Duration()));
+  co_return reply ? *std::move(reply) : error_reply(reply.error(), "");
+}
+
 /// One request. Each public function is the strategy of some routes.
 class GroupCall {
  public:
@@ -74,6 +93,7 @@ class GroupCall {
   Task<Reply> list_objects();
   Task<Reply> list_sorted();
   Task<Reply> status();
+  Task<Reply> diagnose();
   Task<Reply> health();
   Task<Reply> describe_node();
   Task<Reply> metrics();
@@ -242,20 +262,29 @@ Task<Reply> GroupCall::status() {
   const bool is_list = !request_.path.contains("group");
   if (is_list) question_.path += "/" + config().name;
   question_.timeout = kShardStatusTimeout;
-  std::vector<ShardStatus> shards;
   Replies replies = co_await ask_all(question_);
-  for (std::uint32_t shard = 0; shard < shards_.count; ++shard) {
-    if (replies[shard].status == 404) co_return std::move(replies[shard]);
-    shards.push_back({group_.addresses.owner_of(shard).node, replies[shard].body});
+  for (Reply& reply : replies) {
+    if (reply.status == 404) co_return std::move(reply);
   }
-  Json body = merge_status(config().name, std::move(shards));
-  for (const auto& [node, region] : group_.config.layout.sharing_nodes) {
-    if (group_.addresses.owners.candidates_in(region).contains(node)) continue;
-    add_attention(body, "node_away", fmt::format("the node {} cannot take shards", node),
-                  "start that node, or see its log; stop no other node of its region meanwhile");
-  }
+  ShardsObservation seen = observation_of(group_, replies);
+  Json body = merge_status(config().name, std::move(seen.shards), seen.problems);
   if (is_list) co_return Reply{.body = {{"groups", Json::array({std::move(body)})}}};
   co_return body.value("open", false) ? Reply{.body = std::move(body)} : std::move(replies.front());
+}
+
+/// Checks the shards that are served, and reports the others as a problem.
+Task<Reply> GroupCall::diagnose() {
+  const ShardsObservation seen = co_await observe_shards(context_, group_);
+  Replies replies(shards_.count, Reply{.body = {{"probed", false}}});
+  TaskGroup calls(context_.world().executor());
+  for (std::uint32_t shard = 0; shard < shards_.count; ++shard) {
+    if (seen.shards[shard].is_served())
+      calls.spawn(store_result(ask(shard, question_), replies[shard]));
+  }
+  co_await calls.join();
+  Reply reply = merged(std::move(replies));
+  if (!has_failed(reply)) add_to_diagnosis(reply.body, seen.problems);
+  co_return reply;
 }
 
 /// Succeeds if any shard does. A load balancer would otherwise drop all nodes for one shard.
@@ -294,11 +323,13 @@ Task<Reply> GroupCall::metrics() {
     if (response.status != 200) continue;  // the shard is closing
     GODWIT_CO_TRY(texts[shard], co_await read_all(*response.body, kMaxShardResponse));
   }
+  const ShardsObservation seen = co_await observe_shards(context_, group_);
   MetricsWriter own;
+  add_problems(own, "godwit_", "group", seen.problems);
   own.begin("godwit_shard_open", Kind::gauge, "1 if this node serves the shard, otherwise 0.");
   for (std::uint32_t shard = 0; shard < shards_.count; ++shard)
     own.value(label("shard", std::to_string(shard)), texts.contains(shard) ? 1 : 0);
-  co_return co_await send_text(request_, kMetricsMediaType, merge_metrics(texts) + own.take());
+  co_return co_await send_text(request_, kMetricsMediaType, merge_metrics(texts, own.take()));
 }
 
 /// Appends one shard's complete events to `events`, and follows the shard to its next owner.
@@ -467,6 +498,7 @@ Strategy strategy_of(const RouteInfo& route) {
       {"/events", &GroupCall::follow_events},
       {"/groups", &GroupCall::status},
       {"/groups/{group}", &GroupCall::status},
+      {"/doctor", &GroupCall::diagnose},
       {"/readyz", &GroupCall::health},
       {"/primary/{group}/{target}", &GroupCall::health},
       {"/node", &GroupCall::describe_node},
@@ -489,6 +521,16 @@ Strategy strategy_of(const RouteInfo& route) {
 }
 
 }  // namespace
+
+asio::awaitable<ShardsObservation> observe_shards(Context context, ShardedGroup group) {
+  context = context.with_timeout(kShardStatusTimeout);
+  Replies statuses(group.config.layout.shards);
+  TaskGroup calls(context.world().executor());
+  for (std::uint32_t shard = 0; shard < statuses.size(); ++shard)
+    calls.spawn(store_result(status_of_shard(context, group, shard), statuses[shard]));
+  co_await calls.join();
+  co_return observation_of(group, statuses);
+}
 
 Task<Reply> serve_as_one_group(ShardedGroup group, const RouteInfo& route, ApiRequest request) {
   // These routes work while no shard is open.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "daemon/front/local_shards.h"
+#include "daemon/front/merge.h"
 
 namespace godwit::daemon {
 
@@ -12,6 +13,17 @@ struct ShardedGroup {
   const LocalShards& local;
   TunnelClient& tunnels;
 };
+
+/// The condition of a sharded group at one moment.
+struct ShardsObservation {
+  std::vector<ShardStatus> shards;
+  std::vector<Attention> problems;  ///< from `sharding_problems`
+};
+
+/// Asks this region's owners of all shards for their status, and waits for at most three seconds.
+/// Use only on the main event loop.
+[[nodiscard]] asio::awaitable<ShardsObservation> observe_shards(Context context,
+                                                                ShardedGroup group);
 
 /// Executes an authorized request as one group would. A request about a key or a bucket goes to
 /// that shard. Other requests go to all shards, and their responses are merged. A change that fails

@@ -118,6 +118,13 @@ std::vector<std::uint32_t> LocalShards::open_shards() const {
   return indexes;
 }
 
+bool LocalShards::emit(std::uint32_t index, const Event& event) {
+  const auto shard = running_.find(index);
+  if (shard == running_.end() || !shard->second.is_open) return false;
+  shard->second.service->emit(config_.groups.front().name, event);
+  return true;
+}
+
 Task<std::vector<ReloadReport>> LocalShards::reload(const config::Config& wanted, ReloadMode mode) {
   std::vector<ReloadReport> reports;
   for (std::uint32_t index = 0; index < wanted.layout.shards; ++index) {

@@ -35,6 +35,8 @@ class LocalShards {
   [[nodiscard]] std::string why_closed(std::uint32_t index) const;
   /// Returns the indexes of the shards that are open.
   [[nodiscard]] std::vector<std::uint32_t> open_shards() const;
+  /// Adds an event to those of a shard. Returns false unless this node serves the shard.
+  [[nodiscard]] bool emit(std::uint32_t index, const Event& event);
   /// Applies `wanted` to each open shard, and returns their reports.
   [[nodiscard]] Task<std::vector<ReloadReport>> reload(const config::Config& wanted,
                                                        ReloadMode mode);

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "daemon/common/checks.h"
+#include "daemon/common/shapes.h"
 
 namespace godwit::daemon {
 namespace {
@@ -111,11 +113,21 @@ bool is_worse(const Json& one, const Json& other) {
   return badness(one) > badness(other);
 }
 
-/// Lists each problem once. Its text has the figures of one shard, and so names that shard.
+/// Appends the affected shards to a message that has the figures of the first: "(shard 1; likewise
+/// 2)".
+std::string naming_shards(const std::string& message, const std::vector<std::size_t>& indexes) {
+  std::string where = fmt::format("shard {}", indexes.front());
+  if (indexes.size() > 1)
+    where += fmt::format("; likewise {}", fmt::join(indexes.begin() + 1, indexes.end(), ", "));
+  return fmt::format("{} ({})", message, where);
+}
+
+/// Lists each problem once.
 Json merge_attention(std::vector<ShardStatus>& shards) {
-  std::map<std::pair<std::string, std::string>, std::vector<std::size_t>> affected;
+  std::map<std::array<std::string, 3>, std::vector<std::size_t>> affected;
   const auto subject = [](const Json& problem) {
-    return std::pair(problem.value("kind", ""), problem.value("target", ""));
+    return std::array{problem.value("kind", ""), problem.value("target", ""),
+                      problem.value("resource", "")};
   };
   Json problems = Json::array();
   for (std::size_t i = 0; i < shards.size(); ++i) {
@@ -127,11 +139,7 @@ Json merge_attention(std::vector<ShardStatus>& shards) {
   }
   if (shards.size() == 1) return problems;
   for (Json& problem : problems) {
-    const std::vector<std::size_t>& indexes = affected[subject(problem)];
-    std::string where = fmt::format("shard {}", indexes.front());
-    if (indexes.size() > 1)
-      where += fmt::format("; likewise {}", fmt::join(indexes.begin() + 1, indexes.end(), ", "));
-    problem["message"] = fmt::format("{} ({})", problem.value("message", ""), where);
+    problem["message"] = naming_shards(problem.value("message", ""), affected[subject(problem)]);
   }
   return problems;
 }
@@ -165,45 +173,68 @@ void merge_into(Json& sum, const Json& part) {
 
 // NOLINTEND(misc-no-recursion)
 
-void add_attention(Json& status, const char* kind, const std::string& message, const char* todo) {
-  status["attention"].push_back({{"kind", kind}, {"message", message}, {"todo", todo}});
+std::vector<Attention> sharding_problems(const std::string& name,
+                                         const std::vector<ShardStatus>& shards,
+                                         const std::vector<std::string>& absent_nodes) {
+  std::vector<std::size_t> away;
+  std::set<std::string> primaries;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    if (!shards[i].is_served()) away.push_back(i);
+    primaries.insert(shards[i].body.value("primary", ""));
+  }
+  primaries.erase("");
+  std::vector<Attention> problems;
+  if (!away.empty()) {
+    const std::string message =
+        "not served: " + shards[away.front()].body["error"].value("message", "");
+    problems.push_back(describe(Problem::shard_away, {name},
+                                shards.size() == 1 ? message : naming_shards(message, away)));
+  }
+  if (primaries.size() > 1) {
+    problems.push_back(describe(
+        Problem::shards_split, {name},
+        fmt::format("the shards have different primaries: {}", fmt::join(primaries, ", "))));
+  }
+  for (const std::string& node : absent_nodes) {
+    problems.push_back(describe(Problem::node_away, {.group = name, .resource = node},
+                                fmt::format("the node {} cannot take shards", node)));
+  }
+  return problems;
 }
 
-Json merge_status(const std::string& name, std::vector<ShardStatus> shards) {
+Json merge_status(const std::string& name, std::vector<ShardStatus> shards,
+                  const std::vector<Attention>& problems) {
   Json status;
   Json list = Json::array();
-  std::set<std::string> primaries;
-  bool is_partial = false;
-  for (auto& [owner, body] : shards) {
+  for (ShardStatus& shard : shards) {
+    auto& [owner, body] = shard;
     const std::string primary = body.value("primary", "");
     list.push_back({{"owner", owner}, {"primary", primary}, {"epoch", body.value("epoch", 0)}});
-    if (body.contains("error")) {
-      is_partial = true;
-      add_attention(body, "shard_away", "not served: " + body["error"].value("message", ""),
-                    "if this lasts, check etcd, the catalog's database and the nodes' logs");
-      continue;
-    }
-    if (!primary.empty()) primaries.insert(primary);
+    if (!shard.is_served()) continue;
     merge_into(status, body);
     // Show a primary that has moved, so that a failback is offered.
     if (primary.empty() || primary == body.value("configured_primary", "")) continue;
     for (const char* const field : {"primary", "primary_region", "primary_remote"})
       status[field] = body[field];
   }
-  if (status.is_null())
-    return {{"name", name}, {"open", false}, {"attention", merge_attention(shards)}};
+  if (status.is_null()) return shape_of_unopened(name, problems).json();
   status["attention"] = merge_attention(shards);
+  for (const Attention& problem : problems) status["attention"].push_back(shape_of(problem).json());
   status["shards"] = std::move(list);
   std::erase_if(status["targets"].get_ref<Json::array_t&>(),
                 [&](const Json& target) { return target["name"] == status["primary"]; });
-  if (is_partial) withdraw_claims(status);
-  if (primaries.size() > 1) {
-    add_attention(
-        status, "shards_split",
-        fmt::format("the shards have different primaries: {}", fmt::join(primaries, ", ")),
-        "godwit switchover STORE");
-  }
+  if (!std::ranges::all_of(shards, &ShardStatus::is_served)) withdraw_claims(status);
   return status;
+}
+
+void add_to_diagnosis(Json& diagnosis, const std::vector<Attention>& problems) {
+  auto checks = diagnosis.value("checks", Json::array_t());
+  for (const Attention& problem : problems) checks.push_back(shape_of(check_of(problem)).json());
+  std::ranges::stable_sort(checks, std::greater(), [](const Json& check) {
+    return rank_of(check.value("severity", Json()));
+  });
+  if (!checks.empty()) diagnosis["severity"] = checks.front()["severity"];
+  diagnosis["checks"] = std::move(checks);
 }
 
 Json merge_object_pages(const std::vector<Json>& pages, std::size_t limit) {
@@ -223,21 +254,25 @@ Json merge_object_pages(const std::vector<Json>& pages, std::size_t limit) {
   return {{"objects", std::move(objects)}, {"more", has_more}};
 }
 
-std::string merge_metrics(const std::map<std::uint32_t, std::string>& texts) {
+std::string merge_metrics(const std::map<std::uint32_t, std::string>& texts, std::string_view own) {
   std::map<std::string, std::string> series;  // by the HELP and TYPE lines of their metric
-  for (const auto& [shard, text] : texts) {
+  const auto add = [&series](std::string_view text, std::optional<std::uint32_t> shard) {
     std::string heading;
     for (std::string_view rest = text; !rest.empty();) {
       const std::string_view line = take_until(rest, '\n');
       if (line.starts_with("# HELP")) heading.clear();
       if (line.starts_with('#')) {
         heading.append(line).append("\n");
+      } else if (!shard) {
+        series[heading].append(line).append("\n");
       } else if (const std::size_t end = line.find_first_of("{ "); end != std::string_view::npos) {
-        series[heading] += fmt::format("{}{{shard=\"{}\"{}{}\n", line.substr(0, end), shard,
+        series[heading] += fmt::format("{}{{shard=\"{}\"{}{}\n", line.substr(0, end), *shard,
                                        line[end] == '{' ? "," : "} ", line.substr(end + 1));
       }
     }
-  }
+  };
+  for (const auto& [shard, text] : texts) add(text, shard);
+  add(own, std::nullopt);
   std::string all;
   for (const auto& [heading, lines] : series) all += heading + lines;
   return all;

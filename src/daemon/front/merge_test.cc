@@ -14,6 +14,10 @@ ShardStatus shard_with(const std::string& primary, const char* target) {
            {"attention", Json::array()}}};
 }
 
+Json merged_status(const std::vector<ShardStatus>& shards) {
+  return merge_status("g", shards, sharding_problems("g", shards, {}));
+}
+
 constexpr const char* kCurrentTarget = R"({"name": "b", "caught_up": true, "lag_ms": 1, "tasks": 2,
     "health": "healthy", "note": "fine", "reads_locally": true})";
 
@@ -22,14 +26,14 @@ TEST(MergeTest, a_target_is_as_good_as_its_worst_shard) {
     "health": "degraded", "note": "late"})";
   Json expected = Json::parse(late);
   expected["tasks"] = 7;
-  const Json status = merge_status("g", {shard_with("a", kCurrentTarget), shard_with("a", late),
-                                         shard_with("a", kCurrentTarget)});
+  const Json status = merged_status(
+      {shard_with("a", kCurrentTarget), shard_with("a", late), shard_with("a", kCurrentTarget)});
   EXPECT_EQ(status["targets"], Json::array({expected}));
 }
 
 TEST(MergeTest, a_silent_shard_makes_the_lag_unknown) {
-  const Json status = merge_status(
-      "g", {shard_with("a", kCurrentTarget), {"", {{"error", {{"message", "gone"}}}}}});
+  const Json status =
+      merged_status({shard_with("a", kCurrentTarget), {"", {{"error", {{"message", "gone"}}}}}});
   EXPECT_EQ(status["attention"][0]["message"], "not served: gone (shard 1)");
   EXPECT_EQ(status["targets"][0]["caught_up"], false);
   EXPECT_TRUE(status["targets"][0]["lag_ms"].is_null());
@@ -37,9 +41,18 @@ TEST(MergeTest, a_silent_shard_makes_the_lag_unknown) {
 
 TEST(MergeTest, different_primaries_need_attention) {
   const Json status =
-      merge_status("g", {shard_with("a", kCurrentTarget), shard_with("b", R"({"name": "a"})")});
+      merged_status({shard_with("a", kCurrentTarget), shard_with("b", R"({"name": "a"})")});
   EXPECT_EQ(status["primary"], "b");
   EXPECT_EQ(status["attention"][0]["kind"], "shards_split");
+}
+
+TEST(MergeTest, the_problems_of_the_front_join_the_diagnosis_and_the_gauge) {
+  Json diagnosis = Json::parse(R"({"severity": "advice", "checks": [{"severity": "advice"}]})");
+  add_to_diagnosis(diagnosis, sharding_problems("g", {}, {"fra-1"}));
+  EXPECT_EQ(diagnosis["severity"], "warning");
+  EXPECT_EQ(diagnosis["checks"][0]["id"], "node_away");
+  EXPECT_EQ(merge_metrics({{0, "# HELP p\np 1\n"}}, "# HELP p\np 1\n"),
+            "# HELP p\np{shard=\"0\"} 1\np 1\n");
 }
 
 TEST(MergeTest, a_page_ends_where_any_shard_has_more) {

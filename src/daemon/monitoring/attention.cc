@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <map>
 #include <optional>
 
 #include "base/duration.h"
@@ -36,43 +35,55 @@ std::string unreachable_replicas(const GroupStatus& status) {
   return fmt::to_string(fmt::join(names, ", "));
 }
 
-/// Returns a problem of `target`. An empty `todo` stands for the default remedy of `kind`.
-Attention problem_at(const TargetStatus& target, const char* kind, std::string message,
-                     std::string todo = {}) {
-  return {kind, target.name, std::move(message), std::move(todo)};
+/// Returns the name of the group's coordinator, for messages.
+std::string coordinator_name(const GroupConfig& config) {
+  return config.coordinator.url.empty() ? "etcd" : "the witness";
 }
 
-/// Returns a target's worst problem that does not depend on alert thresholds.
-std::optional<Attention> target_problem(const TargetStatus& target) {
-  if (target.state == State::failed) {
-    return problem_at(target, "failed", "failed: " + target.why_failed);
+/// Returns the command "godwit `words` --group GROUP".
+std::string command_for(const GroupConfig& config, const std::string& words) {
+  return fmt::format("godwit {} --group {}", words, config.name);
+}
+
+// The problems of a target. `at` names the target and its group.
+
+Attention unreachable_target(const ProblemSubject& at, const TargetStatus& target) {
+  const std::string cause =
+      target.last_error.empty() ? "is unreachable" : "fails: " + target.last_error;
+  Attention problem = describe(Problem::away, at, cause + "; " + pending_writes(target));
+  if (target.is_remote) {
+    problem.remedy = {{fmt::format(
+        "check that the daemon of {} is running and reachable, and that its store works",
+        target.name)}};
   }
-  const std::string pending = "; " + pending_writes(target);
-  if (target.state == State::paused) {
-    return problem_at(target, "paused", "paused by an operator" + pending);
-  }
-  if (target.health == Health::unhealthy) {
-    const std::string cause =
-        target.last_error.empty() ? "is unreachable" : "fails: " + target.last_error;
-    return problem_at(target, "away", cause + pending);
-  }
-  if (target.is_full) return problem_at(target, "full", "is out of space" + pending);
+  return problem;
+}
+
+/// Reports a target that does not receive all writes.
+std::optional<Attention> delivery_problem(const ProblemSubject& at, const TargetStatus& target) {
+  if (target.state == State::failed)
+    return describe(Problem::failed, at, "failed: " + target.why_failed);
+  if (target.state == State::paused)
+    return describe(Problem::paused, at, "paused by an operator; " + pending_writes(target));
+  if (target.health == Health::unhealthy) return unreachable_target(at, target);
+  if (target.is_full)
+    return describe(Problem::full, at, "is out of space; " + pending_writes(target));
   if (target.dead_letters == 0) return std::nullopt;
-  return problem_at(target, "dead_letters",
-                    "has " + count_of(target.dead_letters, "dead letter", "dead letters"));
+  return describe(Problem::dead_letters, at,
+                  "has " + count_of(target.dead_letters, "dead letter", "dead letters"));
 }
 
 /// Reports a store that has no complete copy yet.
-std::optional<Attention> sync_problem(const TargetStatus& target) {
+std::optional<Attention> sync_problem(const ProblemSubject& at, const TargetStatus& target) {
   if (!target.sync) return std::nullopt;
   std::string message = "is " + to_string(*target.sync);
   if (!target.last_error.empty()) message += "; " + target.last_error;
-  return problem_at(target, "syncing", std::move(message),
-                    "wait for the copy to finish; until then this store cannot replace another");
+  return describe(Problem::syncing, at, std::move(message));
 }
 
 /// Reports unrepaired differences from the last comparison.
-std::optional<Attention> comparison_problem(const TargetStatus& target, const GroupStatus& status) {
+std::optional<Attention> comparison_problem(const ProblemSubject& at, const TargetStatus& target,
+                                            const GroupStatus& status) {
   if (!target.last_comparison || target.last_comparison->found_nothing()) return std::nullopt;
   const LastComparison& last = *target.last_comparison;
   const std::string source =
@@ -81,241 +92,88 @@ std::optional<Attention> comparison_problem(const TargetStatus& target, const Gr
     const char* differs = status.primary.empty() ? "differs" : "differs from the primary";
     const std::string objects = count_of(last.differ, "object", "objects");
     Attention problem =
-        problem_at(target, "differs", fmt::format("{} in {} {}", differs, objects, source));
-    problem.todo = fmt::format("godwit jobs repair {} --group {}{}", target.name, status.name,
-                               last.level == VerifyLevel::content ? " --level content" : "");
+        describe(Problem::differs, at, fmt::format("{} in {} {}", differs, objects, source));
+    if (last.level == VerifyLevel::content) problem.remedy.front().command += " --level content";
     return problem;
   }
-  return problem_at(target, "extra",
-                    fmt::format("has {} that others put there and that are unknown to the group {}",
-                                count_of(last.extra, "object", "objects"), source));
+  return describe(Problem::extra, at,
+                  fmt::format("has {} that others put there and that are unknown to the group {}",
+                              count_of(last.extra, "object", "objects"), source));
 }
 
 /// Reports a lag or a queue length above its alert threshold.
-std::optional<Attention> threshold_problem(const TargetStatus& target, const GroupConfig& config) {
+std::optional<Attention> threshold_problem(const ProblemSubject& at, const TargetStatus& target,
+                                           const GroupConfig& config) {
   if (!target.is_known) return std::nullopt;
   const Duration max_lag = config.alerts.lag.value_or(config.max_replication_lag);
   if (target.lag > max_lag) {
-    Attention problem = problem_at(target, "lag",
-                                   fmt::format("lags {}, more than {}", format_duration(target.lag),
-                                               format_duration(max_lag)));
+    Attention problem = describe(Problem::lag, at,
+                                 fmt::format("lags {}, more than {}", format_duration(target.lag),
+                                             format_duration(max_lag)));
     if (!target.last_error.empty()) {
       problem.message += ": " + target.last_error;
-      problem.todo = "fix this error; replication then resumes automatically";
+      problem.remedy = {{"fix this error; replication then resumes automatically"}};
     }
     // A faster link (the default advice) cannot speed up a comparison or an unconfirmed write.
     if (target.state == State::syncing || target.in_doubt > 0) {
-      problem.todo = "wait a minute or two for a running comparison or for late writes; ";
-      problem.todo += "then run: godwit status --queue " + config.name;
+      problem.remedy = {{"wait a minute or two for a running comparison or for late writes"},
+                        {"then run", "godwit status --queue " + config.name}};
     }
     return problem;
   }
   if (target.tasks <= config.alerts.queue) return std::nullopt;
-  return problem_at(target, "queue",
-                    fmt::format("{}, more than {}", pending_writes(target), config.alerts.queue));
-}
-
-/// Reports a recent error on a target that still works.
-std::optional<Attention> recent_error(const TargetStatus& target) {
-  if (target.health == Health::degraded) {
-    return problem_at(target, "warning", "failed its last health check: " + target.last_error,
-                      "no action yet: the health check is repeated within seconds");
-  }
-  if (target.health != Health::healthy || target.last_error.empty()) return std::nullopt;
-  return problem_at(target, "warning", target.last_error);
+  return describe(Problem::queue, at,
+                  fmt::format("{}, more than {}", pending_writes(target), config.alerts.queue));
 }
 
 /// Reports a target that is leaving or is outside the in-sync set.
-std::optional<Attention> standing_problem(const TargetStatus& target) {
-  if (target.is_leaving) {
-    return problem_at(target, "leaving", "is leaving, but the group still needs this store",
-                      "keep the store running until the remaining targets are in sync");
-  }
+std::optional<Attention> standing_problem(const ProblemSubject& at, const TargetStatus& target) {
+  if (target.is_leaving)
+    return describe(Problem::leaving, at, "is leaving, but the group still needs this store");
   if (target.standing == Standing::in_sync) return std::nullopt;
-  const char* const standing = target.standing == Standing::joining ? "joining" : "behind";
-  std::string message = fmt::format("is {}, and cannot take over automatically", standing);
+  const Problem kind = target.standing == Standing::joining ? Problem::joining : Problem::behind;
+  std::string message = fmt::format("is {}, and cannot take over automatically", enum_name(kind));
   if (!target.last_error.empty()) message += "; " + target.last_error;
-  return problem_at(
-      target, standing, std::move(message),
-      "the store catches up while the primary works; a forced failover to it can lose writes");
+  return describe(kind, at, std::move(message));
 }
 
-/// Returns the name of the group's coordinator, for messages.
-std::string coordinator_name(const GroupConfig& config) {
-  return config.coordinator.url.empty() ? "etcd" : "the witness";
+/// Reports a recent error on a target that still works.
+std::optional<Attention> recent_error(const ProblemSubject& at, const TargetStatus& target) {
+  if (target.health == Health::degraded) {
+    Attention problem =
+        describe(Problem::warning, at, "failed its last health check: " + target.last_error);
+    problem.remedy = {{"no action yet: the health check is repeated within seconds"}};
+    return problem;
+  }
+  if (target.health != Health::healthy || target.last_error.empty()) return std::nullopt;
+  return describe(Problem::warning, at, target.last_error);
 }
 
-/// Reports that too few stores are available for the write or read quorum.
-std::optional<Attention> quorum_problem(const GroupStatus& status) {
-  const auto available = std::ranges::count_if(status.targets, [](const TargetStatus& store) {
-    return store.state != State::paused && store.health != Health::unhealthy;
-  });
-  if (std::cmp_greater_equal(available, std::max(status.write_quorum, status.read_quorum))) {
-    return std::nullopt;
+/// Returns only the first problem of a target, because the others usually follow from it.
+std::optional<Attention> worst_problem(const TargetStatus& target, const GroupStatus& status,
+                                       const GroupConfig& config) {
+  const ProblemSubject at{config.name, target.name};
+  auto found = delivery_problem(at, target);
+  if (!found) found = sync_problem(at, target);
+  if (!found) found = comparison_problem(at, target, status);
+  if (!found) found = threshold_problem(at, target, config);
+  if (!found) found = standing_problem(at, target);
+  if (!found) found = recent_error(at, target);
+  if (found && found->is(Problem::away) && !status.primary.empty()) {
+    found->remedy.push_back(
+        {"if the store is lost", command_for(config, "targets replace " + target.name)});
   }
-  return Attention{
-      .kind = "no_quorum",
-      .message = fmt::format("{} of {} available: a write needs {}, a read {}", available,
-                             count_of(status.targets.size(), "store", "stores"),
-                             status.write_quorum, status.read_quorum)};
+  return found;
 }
 
-/// Returns the problems that concern the group or its primary.
-std::vector<Attention> group_problems(const GroupStatus& status, const GroupConfig& config,
-                                      const std::string& last_scan_error) {
-  std::vector<Attention> problems;
-  const auto add = [&problems](const char* kind, std::string message) {
-    problems.push_back({.kind = kind, .message = std::move(message)});
-  };
-  if (status.primary_health == Health::unhealthy) {
-    const std::string cause =
-        status.primary_error.empty() ? "is unreachable" : "fails: " + status.primary_error;
-    add("primary_away", fmt::format("primary {} {}", status.primary, cause));
-  } else if (const auto& refusal = status.refusal) {
-    const std::string subject =
-        refusal->store.empty() ? "the primary's catalog" : "primary " + status.primary;
-    add("writes_refused", fmt::format("{} has refused writes for {}: {}", subject,
-                                      time_between(refusal->since, status.at), refusal->why));
-  }
-  if (status.primary_sync) {
-    add("syncing",
-        fmt::format("primary {} is {}", status.primary, to_string(*status.primary_sync)));
-  }
-  if (status.failover_is_paused) {
-    add("failover_paused", "failovers are paused: no store takes over if the primary is lost");
-  }
-  if (!status.coordinator_error.empty()) {
-    add("coordinator", fmt::format("automatic failover is unavailable because {} fails: {}",
-                                   coordinator_name(config), status.coordinator_error));
-  }
-  if (auto problem = quorum_problem(status)) problems.push_back(*std::move(problem));
-  if (status.targets.empty()) {
-    add("one_copy", status.primary + " has the only copy");
-  } else if (status.copies_written == 1U && status.primary_health != Health::unhealthy) {
-    add("one_copy_written", "only one copy is being written, at " + status.primary);
-  }
-  if (!last_scan_error.empty()) {
-    add("scan", "some external changes may be undetected: " + last_scan_error);
-  }
-  return problems;
-}
-
-/// Reports a primary other than the configured one. Failback is never automatic.
-std::optional<Attention> moved_primary(const GroupStatus& status, const GroupConfig& config) {
-  const std::string& configured = config.configured_primary;
-  const bool is_known = !status.primary.empty() && !configured.empty();
-  if (!is_known || status.primary == configured) return std::nullopt;
-  return Attention{
-      .kind = "primary_moved",
-      .message = fmt::format("the primary is {}, but the configured primary is {}", status.primary,
-                             configured),
-      .todo = fmt::format("when {} has caught up: godwit switchover --back --group {}; or change "
-                          "`primary` in the config, and reload",
-                          configured, config.name)};
-}
-
-/// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
-std::vector<Attention> review_problems(const GroupStatus& status, const GroupConfig& config) {
-  std::vector<Attention> problems;
-  if (status.conflicts > 0) {
-    const char* const consequence =
-        config.conflict_resolution == ConflictPolicy::manual
-            ? " manual review; until then reads return the newer version"
-            : " review; the losing versions are archived";
-    problems.push_back(
-        {.kind = "conflicts",
-         .message = count_of(status.conflicts, "conflict needs", "conflicts need") + consequence,
-         .todo = "godwit review --kind conflict --group " + config.name});
-  }
-  if (status.removals_held > 0) {
-    problems.push_back(
-        {.kind = "removals_held",
-         .message =
-             fmt::format("{} on hold: external clients removed more than {} in an hour, "
-                         "or a store may have been emptied or restored",
-                         count_of(status.removals_held, "removal is", "removals are"),
-                         count_of(config.detection.max_deletes_per_hour, "object", "objects")),
-         .todo = fmt::format("godwit review --kind removal --group {}; then `review drop` if the "
-                             "removals were intended, otherwise `review restore`",
-                             config.name)});
-  }
-  return problems;
-}
-
-/// Reports etcd members that fail while etcd as a whole works, and damaged objects.
-std::vector<Attention> latent_problems(const GroupStatus& status) {
-  std::vector<Attention> problems;
-  for (const EtcdMember& member : status.etcd_members) {
-    if (member.error.empty() || !status.coordinator_error.empty()) continue;
-    problems.push_back(
-        {.kind = "etcd_member",
-         .message = fmt::format("etcd member {} fails: {}", member.endpoint, member.error),
-         .todo = "restart or replace the member (see the runbook); failover needs a majority of "
-                 "the members"});
-  }
-  for (const ScrubStatus& scrub : status.scrubs) {
-    if (scrub.damaged == 0) continue;
-    problems.push_back(
-        {.kind = "damaged",
-         .message = fmt::format("{} damaged at {}, and not repaired yet",
-                                count_of(scrub.damaged, "object is", "objects are"), scrub.store),
-         .todo = "check the store's disks, and who else writes to it; if no repair succeeds, write "
-                 "the objects again (the log names them)"});
-  }
-  return problems;
-}
-
-/// Reports failing background work, as one problem per error. Omits an error that a problem in
-/// `reported` already gives as the cause of an outage.
-std::vector<Attention> background_problems(const GroupStatus& status,
-                                           const std::vector<Attention>& reported) {
-  std::map<std::string, std::vector<BackgroundFailure>> by_error;
-  for (const BackgroundFailure& failure : status.background_failures) {
-    const auto has_same_cause = [&failure](const Attention& problem) {
-      const bool is_outage =
-          problem.kind == "primary_away" || problem.kind == "away" || problem.kind == "coordinator";
-      return is_outage && problem.message.contains(failure.error);
-    };
-    if (std::ranges::none_of(reported, has_same_cause)) by_error[failure.error].push_back(failure);
-  }
-  std::vector<Attention> problems;
-  for (const auto& [error, failures] : by_error) {
-    std::string message;
-    WallTime since = status.at;
-    for (const BackgroundFailure& failure : failures) {
-      const std::string place = failure.store.empty() ? "" : " at " + failure.store;
-      message += fmt::format("cannot {}{}, ", failure.work, place);
-      since = std::min(since, failure.since);
-    }
-    message += fmt::format("for {} now: {}", time_between(since, status.at), error);
-    problems.push_back({.kind = "background",
-                        .message = std::move(message),
-                        .todo = "fix this error; godwit keeps retrying"});
-  }
-  return problems;
-}
+// The remedies that depend on the cause of an outage. Each function returns nullopt if its cause
+// does not apply.
 
 /// Explains why automatic failover is on hold, and for how long.
 std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
   const std::string remaining =
       hold.until ? fmt::format(" for {} more", time_between(now, *hold.until)) : "";
   return fmt::format("automatic failover is blocked{}: {}", remaining, hold.why);
-}
-
-/// `group` is the option that names the group in a command.
-std::string remedy_for_refusal(const GroupStatus& status, const GroupConfig& config,
-                               const std::string& group) {
-  const std::string& store = status.refusal->store;
-  if (!store.empty() && store != status.primary) {
-    if (config.mode != Mode::sync) return "make the targets listed below available again";
-    return fmt::format("make {0} available again, or write without it: godwit targets pause {0}{1}",
-                       store, group);
-  }
-  std::string remedy = fmt::format(
-      "free disk space or grant godwit write access; to test the fix: godwit doctor --drill {}",
-      config.name);
-  if (status.refusal->store.empty()) return remedy;
-  return remedy + "; until then another store can take the writes: godwit switchover" + group;
 }
 
 /// Returns true if the primary refuses writes because its catalog in PostgreSQL fails.
@@ -327,95 +185,210 @@ bool has_failed_database(const GroupStatus& status, const GroupConfig& config) {
          std::ranges::any_of(config.stores, is_remote);
 }
 
-/// Returns the remedy for a problem that `group_problems` reported.
-std::string group_remedy(const std::string& kind, const GroupStatus& status,
-                         const GroupConfig& config) {
-  const std::string group = " --group " + config.name;
-  const std::string coordinator = coordinator_name(config);
-  const bool has_not_started = status.epoch == 0 && !status.coordinator_error.empty();
-  if (has_not_started && (kind == "primary_away" || kind == "coordinator")) {
-    return fmt::format(
-        "make {} reachable, and check that no earlier group has left its state there; this node "
-        "accepts no requests until then",
-        coordinator);
+std::optional<Remedy> remedy_for_database(const GroupStatus& status, const GroupConfig& config) {
+  if (!has_failed_database(status, config)) return std::nullopt;
+  if (config.remote_stores().empty()) {
+    return Remedy{
+        {"make the catalog's database available; a single daemon cannot fail over without it"}};
   }
-  if ((kind == "primary_away" || kind == "writes_refused") && has_failed_database(status, config)) {
-    return config.remote_stores().empty()
-               ? "make the catalog's database available; a single daemon cannot fail over without "
-                 "it"
-               : "make the catalog's database available, or run: godwit failover" + group;
-  }
-  if (kind == "primary_away") {
-    std::string failover = "godwit failover" + group;
-    if (!config.failover.automatic) return failover;
-    const auto& hold = status.failover_hold;
-    if (std::ranges::all_of(status.targets, [](const auto& each) { return bool(each.sync); })) {
-      return fmt::format("{}; make {} reachable again, or see what a failover would lack: {}",
-                         hold ? describe_failover_hold(*hold, status.at) : "no target is complete",
-                         status.primary, failover);
-    }
-    const auto is_stale = [](const auto& each) { return each.standing != Standing::in_sync; };
-    if (std::ranges::all_of(status.targets, is_stale)) {
-      return fmt::format(
-          "bring {} back, because no target is in sync; a failover would hide acknowledged writes: "
-          "{}",
-          status.primary, failover);
-    }
-    if (hold) {
-      return fmt::format("{}; to fail over now: {} --yes", describe_failover_hold(*hold, status.at),
-                         failover);
-    }
-    if (!status.coordinator_error.empty()) {
-      return fmt::format("make the primary or {} reachable again", coordinator);
-    }
-    return "automatic failover should follow within seconds; otherwise run: " + failover;
-  }
-  if (kind == "writes_refused") return remedy_for_refusal(status, config, group);
-  if (kind == "syncing") {
-    return "keep the other stores reachable, because they hold any missing objects; a brief sync "
-           "is normal after a mirror tool has deleted .godwit/";
-  }
-  if (kind == "failover_paused") return "godwit failover --resume" + group;
-  if (kind == "coordinator") {
-    return fmt::format(
-        "restore access to {}; until then writes continue while all daemons are reachable",
-        coordinator);
-  }
-  if (kind == "one_copy_written") {
-    return "bring a target in sync; until then no store can take over automatically";
-  }
-  if (kind == "no_quorum") return "make the stores listed below available again";
-  if (kind == "one_copy") return "godwit targets add STORE" + group;
-  return "restore the daemon's read access to that location; the warning may last until a scan";
+  return Remedy{{"make the catalog's database available, or run", command_for(config, "failover")}};
 }
 
-/// Returns the default remedy for a target's problem.
-std::string target_remedy(const Attention& attention, const std::string& group) {
-  const std::string& kind = attention.kind;
-  const std::string arguments = fmt::format(" {} --group {}", attention.target, group);
-  if (kind == "dead_letters") return "godwit review --kind dead_letter --store" + arguments;
+std::optional<Remedy> remedy_for_first_start(const GroupStatus& status, const GroupConfig& config) {
+  if (status.epoch > 0 || status.coordinator_error.empty()) return std::nullopt;
+  return Remedy{{fmt::format(
+      "make {} reachable, and check that no earlier group has left its state there; this node "
+      "accepts no requests until then",
+      coordinator_name(config))}};
+}
 
-  if (kind == "extra") {
-    return fmt::format(
-        "to keep these objects, write them through godwit; to move them to the "
-        "conflict archive: godwit jobs repair{} --delete",
-        arguments);
+std::optional<Remedy> remedy_for_pending_failover(const GroupStatus& status,
+                                                  const GroupConfig& config) {
+  if (!config.failover.automatic) return std::nullopt;
+  const std::string failover = command_for(config, "failover");
+  const auto& hold = status.failover_hold;
+  if (std::ranges::all_of(status.targets, [](const auto& each) { return bool(each.sync); })) {
+    return Remedy{
+        {hold ? describe_failover_hold(*hold, status.at) : "no target is complete"},
+        {fmt::format("make {} reachable again, or see what a failover would lack", status.primary),
+         failover}};
   }
-  if (kind == "paused") return "godwit targets resume" + arguments;
-  if (kind == "warning")
-    return "wait for the comparison or initial sync to finish; otherwise fix the reported error";
-  if (kind == "full") {
-    return "free space on the store, or delete objects; with keep_versions, also run: godwit prune "
-           "versions";
+  const auto is_stale = [](const auto& each) { return each.standing != Standing::in_sync; };
+  if (std::ranges::all_of(status.targets, is_stale)) {
+    return Remedy{{fmt::format("bring {} back, because no target is in sync", status.primary)},
+                  {"a failover would hide acknowledged writes", failover}};
   }
-  if (kind == "failed") {
-    return "fix the reported error, or replace the store: godwit targets replace" + arguments;
+  if (hold) {
+    return Remedy{{describe_failover_hold(*hold, status.at)},
+                  {"to fail over now", failover + " --yes"}};
   }
-  if (kind == "lag" || kind == "queue") {
-    return fmt::format(
-        "godwit status --queue {}; use a faster store or link, or lift a `workers` limit", group);
+  if (!status.coordinator_error.empty())
+    return Remedy{
+        {fmt::format("make the primary or {} reachable again", coordinator_name(config))}};
+  return Remedy{{"automatic failover should follow within seconds; otherwise run", failover}};
+}
+
+// The problems of a group.
+
+Attention unreachable_primary(const GroupStatus& status, const GroupConfig& config) {
+  const std::string cause =
+      status.primary_error.empty() ? "is unreachable" : "fails: " + status.primary_error;
+  Attention problem = describe(Problem::primary_away, {config.name},
+                               fmt::format("primary {} {}", status.primary, cause));
+  auto remedy = remedy_for_first_start(status, config);
+  if (!remedy) remedy = remedy_for_database(status, config);
+  if (!remedy) remedy = remedy_for_pending_failover(status, config);
+  if (remedy) problem.remedy = *std::move(remedy);
+  return problem;
+}
+
+Attention refused_writes(const Refusal& refusal, const GroupStatus& status,
+                         const GroupConfig& config) {
+  const std::string& store = refusal.store;
+  const std::string subject = store.empty() ? "the primary's catalog" : "primary " + status.primary;
+  Attention problem = describe(Problem::writes_refused, {config.name},
+                               fmt::format("{} has refused writes for {}: {}", subject,
+                                           time_between(refusal.since, status.at), refusal.why));
+  if (store.empty()) {
+    problem.remedy = remedy_for_database(status, config).value_or(problem.remedy);
+  } else if (store == status.primary) {
+    problem.remedy.push_back(
+        {"until then another store can take the writes", command_for(config, "switchover")});
+  } else if (config.mode == Mode::sync) {
+    problem.remedy = {{fmt::format("make {} available again, or write without it", store),
+                       command_for(config, "targets pause " + store)}};
+  } else {
+    problem.remedy = {{"make the targets listed below available again"}};
   }
-  return "check that the store is running and reachable and that its URL is correct; see the log";
+  return problem;
+}
+
+Attention incomplete_primary(const SyncProgress& sync, const GroupStatus& status,
+                             const GroupConfig& config) {
+  Attention problem = describe(Problem::syncing, {config.name},
+                               fmt::format("primary {} is {}", status.primary, to_string(sync)));
+  problem.remedy = {{"keep the other stores reachable, because they hold any missing objects"},
+                    {"a brief sync is normal after a mirror tool has deleted .godwit/"}};
+  return problem;
+}
+
+Attention failing_coordinator(const GroupStatus& status, const GroupConfig& config) {
+  const std::string name = coordinator_name(config);
+  Attention problem = describe(Problem::coordinator, {.group = config.name, .resource = name},
+                               fmt::format("automatic failover is unavailable because {} fails: {}",
+                                           name, status.coordinator_error));
+  problem.remedy = remedy_for_first_start(status, config).value_or(problem.remedy);
+  return problem;
+}
+
+/// Reports that too few stores are available for the write or read quorum.
+std::optional<Attention> quorum_problem(const GroupStatus& status, const GroupConfig& config) {
+  const auto available = std::ranges::count_if(status.targets, [](const TargetStatus& store) {
+    return store.state != State::paused && store.health != Health::unhealthy;
+  });
+  if (std::cmp_greater_equal(available, std::max(status.write_quorum, status.read_quorum))) {
+    return std::nullopt;
+  }
+  return describe(Problem::no_quorum, {config.name},
+                  fmt::format("{} of {} available: a write needs {}, a read {}", available,
+                              count_of(status.targets.size(), "store", "stores"),
+                              status.write_quorum, status.read_quorum));
+}
+
+/// Returns the problems that concern the group or its primary.
+std::vector<Attention> group_problems(const GroupStatus& status, const GroupConfig& config,
+                                      const std::string& last_scan_error) {
+  std::vector<Attention> problems;
+  const auto add = [&](Problem kind, std::string message) {
+    problems.push_back(describe(kind, {config.name}, std::move(message)));
+  };
+  if (status.primary_health == Health::unhealthy) {
+    problems.push_back(unreachable_primary(status, config));
+  } else if (status.refusal) {
+    problems.push_back(refused_writes(*status.refusal, status, config));
+  }
+  if (status.primary_sync)
+    problems.push_back(incomplete_primary(*status.primary_sync, status, config));
+  if (status.failover_is_paused) {
+    add(Problem::failover_paused,
+        "failovers are paused: no store takes over if the primary is lost");
+  }
+  if (!status.coordinator_error.empty()) problems.push_back(failing_coordinator(status, config));
+  if (auto problem = quorum_problem(status, config)) problems.push_back(*std::move(problem));
+  if (status.targets.empty()) {
+    add(Problem::one_copy, status.primary + " has the only copy");
+  } else if (status.copies_written == 1U && status.primary_health != Health::unhealthy) {
+    add(Problem::one_copy_written, "only one copy is being written, at " + status.primary);
+  }
+  if (!last_scan_error.empty()) {
+    add(Problem::scan, "some external changes may be undetected: " + last_scan_error);
+  }
+  return problems;
+}
+
+/// Reports a primary other than the configured one. Failback is never automatic.
+std::optional<Attention> moved_primary(const GroupStatus& status, const GroupConfig& config) {
+  const std::string& configured = config.configured_primary;
+  const bool is_known = !status.primary.empty() && !configured.empty();
+  if (!is_known || status.primary == configured) return std::nullopt;
+  return describe(Problem::primary_moved, {.group = config.name, .resource = configured},
+                  fmt::format("the primary is {}, but the configured primary is {}", status.primary,
+                              configured));
+}
+
+/// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.
+std::vector<Attention> review_problems(const GroupStatus& status, const GroupConfig& config) {
+  std::vector<Attention> problems;
+  if (status.conflicts > 0) {
+    const char* const consequence =
+        config.conflict_resolution == ConflictPolicy::manual
+            ? " manual review; until then reads return the newer version"
+            : " review; the losing versions are archived";
+    problems.push_back(
+        describe(Problem::conflicts, {config.name},
+                 count_of(status.conflicts, "conflict needs", "conflicts need") + consequence));
+  }
+  if (status.removals_held > 0) {
+    problems.push_back(describe(
+        Problem::removals_held, {config.name},
+        fmt::format("{} on hold: external clients removed more than {} in an hour, "
+                    "or a store may have been emptied or restored",
+                    count_of(status.removals_held, "removal is", "removals are"),
+                    count_of(config.detection.max_deletes_per_hour, "object", "objects"))));
+  }
+  return problems;
+}
+
+/// Reports etcd members that fail while etcd as a whole works, damaged objects, and failing
+/// background work.
+std::vector<Attention> latent_problems(const GroupStatus& status, const GroupConfig& config) {
+  std::vector<Attention> problems;
+  const auto add = [&](Problem kind, const std::string& resource, std::string message) {
+    problems.push_back(
+        describe(kind, {.group = config.name, .resource = resource}, std::move(message)));
+  };
+  for (const EtcdMember& member : status.etcd_members) {
+    if (member.error.empty() || !status.coordinator_error.empty()) continue;
+    add(Problem::etcd_member, member.endpoint,
+        fmt::format("etcd member {} fails: {}", member.endpoint, member.error));
+  }
+  for (const ScrubStatus& scrub : status.scrubs) {
+    if (scrub.damaged == 0) continue;
+    add(Problem::damaged, scrub.store,
+        fmt::format("{} damaged at {}, and not repaired yet",
+                    count_of(scrub.damaged, "object is", "objects are"), scrub.store));
+  }
+  // An outage of the group explains the failures of its work. The status likewise omits the work on
+  // a store that is not healthy.
+  const bool has_outage =
+      status.primary_health == Health::unhealthy || quorum_problem(status, config);
+  for (const auto& [store, work, since, error] : status.background_failures) {
+    if (store.empty() && has_outage) continue;
+    add(Problem::background, store,
+        fmt::format("cannot {}{}, for {} now: {}", work, store.empty() ? "" : " at " + store,
+                    time_between(since, status.at), error));
+  }
+  return problems;
 }
 
 }  // namespace
@@ -423,30 +396,12 @@ std::string target_remedy(const Attention& attention, const std::string& group) 
 std::vector<Attention> attention_of(const GroupStatus& status, const GroupConfig& config,
                                     const std::string& last_scan_error) {
   std::vector<Attention> problems = group_problems(status, config, last_scan_error);
-  for (Attention& problem : problems) problem.todo = group_remedy(problem.kind, status, config);
   std::ranges::move(review_problems(status, config), std::back_inserter(problems));
   for (const TargetStatus& target : status.targets) {
-    auto found = target_problem(target);
-    if (!found) found = sync_problem(target);
-    if (!found) found = comparison_problem(target, status);
-    if (!found) found = threshold_problem(target, config);
-    if (!found) found = standing_problem(target);
-    if (!found) found = recent_error(target);
-    if (!found) continue;
-    if (found->todo.empty()) found->todo = target_remedy(*found, config.name);
-    if (target.is_remote && found->kind == "away") {
-      found->todo = fmt::format(
-          "check that the daemon of {} is running and reachable, and that its store works",
-          target.name);
-    }
-    if (found->kind == "away" && !status.primary.empty()) {
-      found->todo += fmt::format("; if the store is lost: godwit targets replace {} --group {}",
-                                 target.name, config.name);
-    }
-    problems.push_back(*std::move(found));
+    if (auto problem = worst_problem(target, status, config))
+      problems.push_back(*std::move(problem));
   }
-  std::ranges::move(latent_problems(status), std::back_inserter(problems));
-  std::ranges::move(background_problems(status, problems), std::back_inserter(problems));
+  std::ranges::move(latent_problems(status, config), std::back_inserter(problems));
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));
   return problems;
 }
@@ -484,9 +439,10 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
 }
 
 std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
-  if (const auto problem = target_problem(target)) return problem->message;
+  const ProblemSubject at{status.name, target.name};
+  if (const auto problem = delivery_problem(at, target)) return problem->message;
   if (target.sync) return to_string(*target.sync);
-  if (const auto problem = standing_problem(target)) return problem->message;
+  if (const auto problem = standing_problem(at, target)) return problem->message;
   if (target.caught_up) {
     const std::string unreachable = unreachable_replicas(status);
     if (unreachable.empty()) return "has every write made through godwit";

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/common/shapes.h"
+#include "daemon/monitoring/problems.h"
 #include "godwit/status.h"
 #include "node/group_config.h"
 
@@ -13,13 +13,6 @@ namespace godwit::daemon {
 
 /// Returns the problems of the group and its primary, then the worst problem of each target. An
 /// empty result means healthy. `last_scan_error` comes from `ChangeDetector::last_scan_error`.
-/// Kinds for a group: "primary_away", "writes_refused", "failover_paused", "coordinator",
-/// "etcd_member", "background", "no_quorum", "one_copy", "one_copy_written", "scan", "conflicts",
-/// "removals_held", "primary_moved".
-/// For a target: "failed", "paused", "away", "full", "dead_letters", "differs", "extra", "lag",
-/// "queue", "warning", "joining", "behind", "leaving". For both: "syncing".
-/// A command in a remedy comes first or after ": ", and ends at "; ", so that the CLI can print it
-/// on its own line.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const GroupConfig& config,
                                                   const std::string& last_scan_error = {});

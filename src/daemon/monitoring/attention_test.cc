@@ -19,7 +19,7 @@ std::vector<std::string> lines_of(const GroupStatus& status,
                                   const GroupConfig& config = group_config()) {
   std::vector<std::string> lines;
   for (const Attention& each : attention_of(status, config)) {
-    lines.push_back(each.kind + "|" + each.target + "|" + each.message);
+    lines.push_back(each.kind + "|" + each.subject.target + "|" + each.message);
   }
   return lines;
 }
@@ -44,9 +44,9 @@ TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
   status.coordinator_error = "refused";
-  EXPECT_TRUE(attention_of(status, group_config()).front().todo.starts_with("make etcd"));
+  EXPECT_TRUE(attention_of(status, group_config()).front().todo().starts_with("make etcd"));
   status.epoch = 1;
-  EXPECT_EQ(attention_of(status, group_config()).front().todo,
+  EXPECT_EQ(attention_of(status, group_config()).front().todo(),
             "make the primary or etcd reachable again");
 }
 
@@ -81,7 +81,7 @@ TEST(Attention, does_not_advise_a_failover_to_a_target_that_is_behind) {
   status.failover_hold = FailoverHold{.why = "the last failover was a minute ago"};
   status.targets = {target("b")};
   status.targets[0].standing = Standing::behind;
-  EXPECT_TRUE(attention_of(status, group_config(), "").front().todo.starts_with("bring a back"));
+  EXPECT_TRUE(attention_of(status, group_config(), "").front().todo().starts_with("bring a back"));
 }
 
 TEST(Attention, reports_comparison_results_with_a_remedy) {
@@ -101,7 +101,7 @@ TEST(Attention, reports_comparison_results_with_a_remedy) {
                 "differs|b|differs from the primary in 202 objects (found by verify 3h 02m ago)",
                 "extra|c|has 2000 objects that others put there and that are unknown to the group "
                 "(found by scan 2.0s ago)"}));
-  EXPECT_EQ(attention_of(status, config)[0].todo, "godwit jobs repair b --group g");
+  EXPECT_EQ(attention_of(status, config)[0].todo(), "godwit jobs repair b --group g");
   EXPECT_EQ(comparison_of(lacking, now), "3h 02m ago: 202 differ, 1 extra");
   EXPECT_EQ(comparison_of(target("d"), now), "never");
   lacking.last_comparison = LastComparison{.when = now - 2s, .prefix = "logs/"};
@@ -121,7 +121,7 @@ TEST(Attention, suggests_keeping_extra_objects_before_removing_them) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.targets[0].last_comparison = LastComparison{.extra = 5};
-  const std::string todo = attention_of(status, {{.name = "g"}})[0].todo;
+  const std::string todo = attention_of(status, {{.name = "g"}})[0].todo();
   const std::size_t back = todo.find("to keep these objects");
   const std::size_t gone = todo.find("godwit jobs repair b --group g --delete");
   EXPECT_LT(back, gone) << todo;
@@ -137,18 +137,18 @@ TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{
                 "writes_refused||primary a has refused writes for 3m 00s: disk full"}));
-  EXPECT_NE(attention_of(status, {{.name = "g"}})[0].todo.find("godwit switchover --group g"),
+  EXPECT_NE(attention_of(status, {{.name = "g"}})[0].todo().find("godwit switchover --group g"),
             std::string::npos);
   status.refusal->store = "";
   const Attention own = attention_of(status, group_config())[0];
   EXPECT_TRUE(own.message.starts_with("the primary's catalog has refused writes"));
-  EXPECT_EQ(own.todo.find("switchover"), std::string::npos) << "a switchover would not help";
+  EXPECT_EQ(own.todo().find("switchover"), std::string::npos) << "a switchover would not help";
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(attention_of(status, group_config())[0].kind, "primary_away");
   EXPECT_EQ(attention_of(status, group_config()).size(), 1U);
 }
 
-TEST(Attention, states_the_cause_of_several_failures_once) {
+TEST(Attention, omits_the_background_failures_that_an_outage_explains) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);
   GroupStatus status{.at = now, .primary = "a", .primary_health = Health::healthy};
@@ -157,10 +157,10 @@ TEST(Attention, states_the_cause_of_several_failures_once) {
                                 {"b", "scrub", now - 2s, "slow"},
                                 {"", "refresh buckets", now - 5s, "refused"}};
   const std::string unrelated = "background||cannot scrub at b, for 2.0s now: slow";
-  EXPECT_EQ(lines_of(status),
-            (std::vector<std::string>{
-                "background||cannot refresh keys, cannot refresh buckets, for 5.0s now: refused",
-                unrelated}));
+  EXPECT_EQ(
+      lines_of(status),
+      (std::vector<std::string>{"background||cannot refresh keys, for 2.0s now: refused", unrelated,
+                                "background||cannot refresh buckets, for 5.0s now: refused"}));
   status.primary_health = Health::unhealthy;
   status.primary_error = "refused";
   EXPECT_EQ(lines_of(status),
@@ -177,9 +177,10 @@ TEST(Attention, announces_a_pending_automatic_failover) {
   status.targets = {target("b")};
   GroupConfig config = group_config();
   config.failover.automatic = true;
-  EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("automatic failover should follow"));
+  EXPECT_TRUE(
+      attention_of(status, config)[0].todo().starts_with("automatic failover should follow"));
   config.failover.automatic = false;
-  EXPECT_EQ(attention_of(status, config)[0].todo, "godwit failover --group g");
+  EXPECT_EQ(attention_of(status, config)[0].todo(), "godwit failover --group g");
 }
 
 TEST(Attention, explains_a_blocked_failover_and_the_manual_override) {
@@ -189,15 +190,15 @@ TEST(Attention, explains_a_blocked_failover_and_the_manual_override) {
   status.targets = {target("b")};
   status.failover_hold =
       FailoverHold{.why = "the last failover was at 21:00:38", .until = now + 190s};
-  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo,
+  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo(),
             "automatic failover is blocked for 3m 10s more: the last failover was at 21:00:38; "
             "to fail over now: godwit failover --group g --yes");
   status.failover_hold = FailoverHold{.why = "no target answers either"};
-  EXPECT_TRUE(attention_of(status, {{.name = "g"}})[0].todo.starts_with(
+  EXPECT_TRUE(attention_of(status, {{.name = "g"}})[0].todo().starts_with(
       "automatic failover is blocked: no target answers either; "));
   status = {.primary = "a", .primary_health = Health::healthy, .failover_is_paused = true};
   status.targets = {target("b")};
-  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo, "godwit failover --resume --group g");
+  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo(), "godwit failover --resume --group g");
 }
 
 TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
@@ -210,10 +211,11 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   status.targets = {target("sgp1"), away};
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes pending"}));
-  EXPECT_TRUE(
-      attention_of(status, group_config())[0].todo.starts_with("check that the daemon of nyc3 is"));
+  EXPECT_TRUE(attention_of(status, group_config())[0].todo().starts_with(
+      "check that the daemon of nyc3 is"));
   status.targets.back().state = State::paused;
-  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo, "godwit targets resume nyc3 --group g");
+  EXPECT_EQ(attention_of(status, {{.name = "g"}})[0].todo(),
+            "godwit targets resume nyc3 --group g");
   EXPECT_EQ(summary_of(status.targets[0], status),
             "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;
@@ -308,9 +310,9 @@ TEST(Attention, names_the_review_command_for_each_kind_of_item) {
                 "1000 objects in an hour, or a store may have been emptied or restored",
                 "dead_letters|b|has 3 dead letters"}));
   const auto all = attention_of(status, {{.name = "g"}});
-  EXPECT_EQ(all[0].todo, "godwit review --kind conflict --group g");
-  EXPECT_TRUE(all[1].todo.starts_with("godwit review --kind removal --group g; "));
-  EXPECT_EQ(all[2].todo, "godwit review --kind dead_letter --store b --group g");
+  EXPECT_EQ(all[0].todo(), "godwit review --kind conflict --group g");
+  EXPECT_TRUE(all[1].todo().starts_with("godwit review --kind removal --group g; "));
+  EXPECT_EQ(all[2].todo(), "godwit review --kind dead_letter --store b --group g");
 }
 
 TEST(Attention, reports_a_primary_other_than_the_configured_one) {
@@ -340,9 +342,9 @@ TEST(Attention, reports_exceeded_alert_limits) {
   EXPECT_EQ(summary_of(late), "catching up");
   late.last_error = "'a' is no directory";
   EXPECT_EQ(summary_of(late), "catching up; last error: 'a' is no directory");
-  EXPECT_NE(attention_of(status, config)[0].todo.find("workers"), std::string::npos);
+  EXPECT_NE(attention_of(status, config)[0].todo().find("workers"), std::string::npos);
   status.targets[0].state = State::syncing;
-  EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("wait a minute or two"));
+  EXPECT_TRUE(attention_of(status, config)[0].todo().starts_with("wait a minute or two"));
   config.alerts.lag = std::chrono::minutes(1);
   EXPECT_EQ(lines_of(status, config).size(), 1U);
   late.state = State::syncing;

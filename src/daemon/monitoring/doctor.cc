@@ -21,7 +21,20 @@ constexpr Duration kMaxComparisonAge = kMaxDrillAge;
 constexpr Duration kClockOffsetWarning = std::chrono::seconds(5);
 constexpr Bytes kMinFreeSpace = Bytes{512} * kMiB;
 
-void check_disk(const NodeFacts& node, CheckList& checks) {
+/// Returns true if the group as a whole has a problem of `kind`.
+bool has_problem(const GroupFacts& group, Problem kind) {
+  return std::ranges::any_of(group.problems, [kind](const Attention& problem) {
+    return problem.is(kind) && problem.subject.target.empty();
+  });
+}
+
+/// Warns of little space in `data_dir` before that becomes a problem.
+void check_disk(const Facts& facts, CheckList& checks) {
+  const auto is_low = [](const GroupFacts& group) {
+    return has_problem(group, Problem::low_space);
+  };
+  if (std::ranges::any_of(facts.groups, is_low)) return;
+  const NodeFacts& node = facts.node;
   if (!node.space) {
     checks.flag({.id = "disk",
                  .severity = Severity::advice,
@@ -33,10 +46,9 @@ void check_disk(const NodeFacts& node, CheckList& checks) {
   const auto [free, total] = *node.space;
   const std::string what = fmt::format("{} free for the catalogs ({} %)", format_bytes(free),
                                        total == 0 ? 0 : free * 100 / total);
-  const bool full = free < kMinFreeSpace || free < total / 20;
-  if (!full && free >= total / 20 * 3) return checks.pass("disk", what);
+  if (free >= kMinFreeSpace && free >= total / 20 * 3) return checks.pass("disk", what);
   checks.flag({.id = "disk",
-               .severity = full ? Severity::problem : Severity::warning,
+               .severity = Severity::warning,
                .what = what,
                .why = "writes fail when the disk is full",
                .todo = "free space on the disk of node.data_dir, or use a dedicated disk"});
@@ -48,6 +60,7 @@ bool has_primary(const GroupFacts& group) {
 }
 
 void check_copies(const GroupFacts& group, CheckList& checks) {
+  if (has_problem(group, Problem::one_copy)) return;
   const std::size_t copies = group.status.targets.size() + (has_primary(group) ? 1 : 0);
   const std::string what = fmt::format("{} {}", copies, copies == 1 ? "copy" : "copies");
   // A witness shows that the operator has chosen two sites.
@@ -124,65 +137,13 @@ void check_failover(const GroupFacts& group, CheckList& checks) {
     check.severity = Severity::warning;
     check.what = "no target may become primary: all are read replicas";
     check.todo = "remove is_read_replica from at least one target";
+  } else if (has_problem(group, Problem::failover_paused) ||
+             has_problem(group, Problem::coordinator)) {
+    return;
   } else {
-    return checks.pass("failover", "automatic failover is on");
+    return checks.pass("failover", "the config permits automatic failover");
   }
   checks.flag(std::move(check));
-}
-
-void check_configured_primary(const GroupFacts& group, CheckList& checks) {
-  const std::string& configured = group.config.configured_primary;
-  if (group.status.primary == configured)
-    return checks.pass("home", "the primary is " + configured);
-  checks.flag({.id = "home",
-               .severity = Severity::advice,
-               .what = fmt::format("the primary is {}, but the configured primary is {}",
-                                   group.status.primary, configured),
-               .why = "writers may be far from the current primary",
-               .todo = fmt::format("godwit switchover --back --group {}, when {} is healthy",
-                                   checks.group(), configured)});
-}
-
-Severity severity_of(const std::string& kind) {
-  const bool is_warning = kind == "paused" || kind == "lag" || kind == "queue" ||
-                          kind == "conflicts" || kind == "extra" || kind == "removals_held" ||
-                          kind == "certificate_expiring" || kind == "joining" || kind == "behind" ||
-                          kind == "leaving";
-  return is_warning ? Severity::warning : Severity::problem;
-}
-
-const char* why_it_matters(const std::string& kind) {
-  if (kind == "writes_refused") return "new writes fail, and no automatic failover follows";
-  if (kind == "conflicts") return "reads may return the wrong version of a conflict";
-  if (kind == "removals_held")
-    return "one store is missing objects that the other stores still hold";
-  if (kind == "extra") return "extra objects are not served and not replicated";
-  if (kind.starts_with("certificate_")) return "TLS connections fail with an expired certificate";
-  if (kind.starts_with("secret_")) return "access keys are rejected, and policies deny all access";
-  if (kind == "not_imported") return "the bucket lacks versions or settings that the service has";
-  if (kind == "low_space") return "writes fail when the disk is full";
-  return "redundancy is reduced until the problem is fixed";
-}
-
-/// Reports the same problems as `godwit status`.
-void check_attention(const NodeState& node, const GroupFacts& group, CheckList& checks) {
-  auto problems = attention_of(group.status, group.config, group.last_scan_error);
-  // `check_configured_primary` reports this problem, as advice.
-  std::erase_if(problems, [](const Attention& problem) { return problem.kind == "primary_moved"; });
-  for (Attention& problem : attention_of(node, group.status)) {
-    // `check_disk` reports the space in data_dir.
-    if (problem.kind != "low_space" || !problem.target.empty())
-      problems.push_back(std::move(problem));
-  }
-  if (problems.empty()) checks.pass("attention", "nothing in the group needs attention");
-  for (const Attention& problem : problems) {
-    checks.flag({.id = problem.kind,
-                 .severity = severity_of(problem.kind),
-                 .about = problem.target,
-                 .what = problem.message,
-                 .why = why_it_matters(problem.kind),
-                 .todo = problem.todo});
-  }
 }
 
 void check_access(const StoreProbe& probe, CheckList& checks) {
@@ -303,24 +264,16 @@ void check_in_doubt(const GroupFacts& group, CheckList& checks) {
                .todo = "check that the store is reachable: godwit status " + checks.group()});
 }
 
-void check_group(const Facts& facts, const GroupFacts& group, std::vector<CheckResult>& results) {
+void check_group(const NodeFacts& node, const GroupFacts& group,
+                 std::vector<CheckResult>& results) {
   CheckList checks(results, group.config.name);
-  if (!group.open) {
-    checks.flag({.id = "open",
-                 .severity = Severity::problem,
-                 .what = "the group is not open yet",
-                 .why = "writes and replication start only when the group is open",
-                 .todo = "wait, or see the log"});
-    return;
-  }
-  const NodeFacts& node = facts.node;
-  check_attention(facts.state, group, checks);
+  for (const Attention& problem : group.problems) checks.flag(check_of(problem));
+  if (!group.open) return;
   check_copies(group, checks);
   check_regions(group, checks);
   check_drill(node, group, checks);
   if (has_primary(group)) {
     check_failover(group, checks);
-    check_configured_primary(group, checks);
     check_detection(group, checks);
     check_comparison(node, group, checks);
     check_durability(group, checks);
@@ -338,9 +291,9 @@ void check_group(const Facts& facts, const GroupFacts& group, std::vector<CheckR
 
 std::vector<CheckResult> examine(const Facts& facts) {
   std::vector<CheckResult> results = facts.exposure;
-  for (const GroupFacts& group : facts.groups) check_group(facts, group, results);
+  for (const GroupFacts& group : facts.groups) check_group(facts.node, group, results);
   CheckList checks(results, "");
-  check_disk(facts.node, checks);
+  check_disk(facts, checks);
   check_api(facts.node, checks);
   std::ranges::stable_sort(results, std::greater(), &CheckResult::severity);
   return results;

@@ -7,23 +7,22 @@
 #include "daemon/common/checks.h"
 #include "daemon/common/json.h"
 #include "daemon/monitoring/attention.h"
-#include "daemon/monitoring/node_state.h"
 #include "godwit/status.h"
 #include "json/shape.h"
 #include "node/group_config.h"
 #include "world/disk.h"
 
-// Checks the daemon's configuration and state against best practices. Does no I/O: the caller
-// gathers the facts.
+// Checks the daemon's setup against best practices, and adds the current problems (problems.h). No
+// check restates a problem. Does no I/O: the caller gathers the facts.
 namespace godwit::daemon {
 
 /// The inputs for checking a group.
 struct GroupFacts {
   GroupConfig config;
-  bool detects = false;  ///< external change detection is enabled
-  bool open = true;      ///< if false, the fields below are not set
+  bool detects = false;             ///< external change detection is enabled
+  std::vector<Attention> problems;  ///< as in the status
+  bool open = true;                 ///< if false, the fields below are not set
   GroupStatus status;
-  std::string last_scan_error;          ///< from `ChangeDetector::last_scan_error`
   Json last_drill;                      ///< from `DrillRecord::last`
   std::vector<StoreProbe> probes;       ///< empty unless the stores were probed
   std::optional<Result<void>> witness;  ///< set if the group has a witness, and it was probed
@@ -34,7 +33,6 @@ struct Facts {
   NodeFacts node;
   std::vector<GroupFacts> groups;
   std::vector<CheckResult> exposure = {};  ///< the findings of exposure.h
-  NodeState state = {};
 };
 
 /// Runs all checks. Returns the results, including passes, most severe first.

@@ -80,8 +80,7 @@ const std::vector<Case>& cases() {
          f.node.reachable = true;
        }},
       {"disk", warning, "", [](Facts& f) { f.node.space->free = 10 * kGiB; }},
-      {"disk", problem, "", [](Facts& f) { f.node.space->free = 3 * kGiB; }},
-      {"disk", problem, "",
+      {"disk", warning, "",
        [](Facts& f) { f.node.space = DiskSpace{.free = 400 * kMiB, .total = kGiB}; }},
       {"disk", advice, "", [](Facts& f) { f.node.space.reset(); }},
       {"alerts", advice, "", [](Facts& f) { f.node.since_scrape.reset(); }},
@@ -99,7 +98,7 @@ const std::vector<Case>& cases() {
          for (StoreConfig& store : f.groups[0].config.stores)
            store.is_read_replica = store.name != "sgp1";
        }},
-      {"home", advice, "",
+      {"primary_moved", advice, "",
        [](Facts& f) {
          GroupStatus& status = f.groups[0].status;
          std::swap(status.primary, status.targets[0].name);
@@ -115,7 +114,6 @@ const std::vector<Case>& cases() {
        }},
       {"clock", warning, "nyc3", [](Facts& f) { f.groups[0].probes[1].clock_offset = 20s; }},
       {"clock", problem, "nyc3", [](Facts& f) { f.groups[0].probes[1].clock_offset = -2min; }},
-      {"open", problem, "", [](Facts& f) { f.groups[0].open = false; }},
       {"primary_away", problem, "",
        [](Facts& f) { f.groups[0].status.primary_health = Health::unhealthy; }},
       {"writes_refused", problem, "",
@@ -132,7 +130,7 @@ const std::vector<Case>& cases() {
       {"dead_letters", problem, "nyc3",
        [](Facts& f) { f.groups[0].status.targets[0].dead_letters = 1; }},
       {"conflicts", warning, "", [](Facts& f) { f.groups[0].status.conflicts = 1; }},
-      {"removals_held", warning, "", [](Facts& f) { f.groups[0].status.removals_held = 1; }}};
+      {"removals_held", problem, "", [](Facts& f) { f.groups[0].status.removals_held = 1; }}};
   return all;
 }
 
@@ -148,6 +146,7 @@ void check(const Case& each) {
   EXPECT_TRUE(!green || green->severity == Severity::ok) << each.id;
   Facts facts = healthy_facts();
   each.inject(facts);
+  facts.groups[0].problems = attention_of(facts.groups[0].status, facts.groups[0].config);
   const auto red = result_of(facts, each.id);
   ASSERT_TRUE(red) << each.id;
   EXPECT_EQ(red->severity, each.severity) << each.id << ": " << red->what;
@@ -172,6 +171,18 @@ TEST(Doctor, the_comparison_check_fails_if_stale_or_with_differences) {
       {"extra", warning, "nyc3",
        [](Facts& f) { f.groups[0].status.targets[0].last_comparison->extra = 1; }}};
   for (const Case& each : all) check(each);
+}
+
+TEST(Doctor, no_check_restates_or_contradicts_a_problem) {
+  for (const auto& [kind, id] : {std::pair(Problem::failover_paused, "failover"),
+                                 {Problem::coordinator, "failover"},
+                                 {Problem::one_copy, "copies"},
+                                 {Problem::low_space, "disk"}}) {
+    Facts facts = healthy_facts();
+    EXPECT_TRUE(result_of(facts, id));
+    facts.groups[0].problems = {describe(kind, {"backups"}, "")};
+    EXPECT_FALSE(result_of(facts, id)) << id;
+  }
 }
 
 TEST(Doctor, a_new_daemon_is_not_reported_as_unmonitored) {

@@ -13,7 +13,7 @@ constexpr Duration kIdleWait = std::chrono::seconds(15);
 std::string describe_event(const Json& event) {
   std::string text = event["group"].get<std::string>() + ": ";
   for (const char c : event["event"].get<std::string>()) text += c == '_' ? ' ' : c;
-  for (const char* const name : {"target", "key", "message"}) {
+  for (const char* const name : {"problem", "target", "key", "message"}) {
     if (event.contains(name)) text += ": " + event[name].get<std::string>();
   }
   return text;

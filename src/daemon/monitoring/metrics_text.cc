@@ -69,16 +69,9 @@ const std::vector<GroupMetric>& group_metrics() {
       {"godwit_external_writes_under_way", Kind::gauge,
        "Objects being written externally to the primary and not yet imported.",
        [](G g) { return double(g.status.being_written); }},
-      {"godwit_writes_refused", Kind::gauge,
-       "1 if writes are refused because of a disk, or for lack of targets.",
-       [](G g) { return double(g.status.refusal.has_value()); }},
-      {"godwit_primary_syncing", Kind::gauge, "1 while the primary itself lacks objects.",
-       [](G g) { return double(g.status.primary_sync.has_value()); }},
       {"godwit_background_errors_total", Kind::counter,
        "Failures of background work, such as scans and expiry; the log shows the causes.",
        [](G g) { return double(g.status.background_errors); }},
-      {"godwit_background_failing", Kind::gauge, "Kinds of background work that keep failing.",
-       [](G g) { return double(g.status.background_failures.size()); }},
       {"godwit_damaged_objects", Kind::gauge,
        "Objects that contradict their checksums and have not been repaired.",
        [](G g) {
@@ -86,32 +79,15 @@ const std::vector<GroupMetric>& group_metrics() {
          for (const ScrubStatus& scrub : g.status.scrubs) damaged += double(scrub.damaged);
          return damaged;
        }},
-      {"godwit_scan_in_trouble", Kind::gauge,
-       "1 if scans of the primary fail, so that external changes may be missed.",
-       [](G g) { return double(g.scan_failing); }},
+      {"godwit_copies_written", Kind::gauge,
+       "Stores that hold a new write when it is acknowledged; absent if async or without a "
+       "primary.",
+       [](G g) { return g.status.copies_written ? double(*g.status.copies_written) : kUnknown; }},
       {"godwit_epoch", Kind::gauge, "Increases by one with each change of the primary.",
        [](G g) { return double(g.status.epoch); }},
       {"godwit_events_dropped_total", Kind::counter,
        "Events dropped because handlers were too slow.",
        [](G g) { return double(g.status.events_dropped); }}};
-  return metrics;
-}
-
-const std::vector<GroupMetric>& redundancy_metrics() {
-  using G = const GroupMetricsInput&;
-  static const std::vector<GroupMetric> metrics = {
-      {"godwit_copies_written", Kind::gauge,
-       "Stores that hold a new write when it is acknowledged; absent if async or without a "
-       "primary.",
-       [](G g) { return g.status.copies_written ? double(*g.status.copies_written) : kUnknown; }},
-      {"godwit_coordinator_failing", Kind::gauge,
-       "1 if this node cannot use etcd or the witness, which prevents failover.",
-       [](G g) { return double(!g.status.coordinator_error.empty()); }},
-      {"godwit_etcd_members_failing", Kind::gauge,
-       "etcd members that keep failing this node's health checks.", [](G g) {
-         const auto is_failing = [](const EtcdMember& member) { return !member.error.empty(); };
-         return double(std::ranges::count_if(g.status.etcd_members, is_failing));
-       }}};
   return metrics;
 }
 
@@ -306,10 +282,10 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   const Subjects subjects(groups);
   MetricsWriter out;
   add_process(out, "godwit_", {.is_ready = process.ready, .connections = process.connections});
+  add_problems(out, "godwit_", "group", process.problems);
   out.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
   out.value("", double(process.jobs_running));
   for (const GroupMetric& metric : group_metrics()) out.add(metric, subjects.groups);
-  for (const GroupMetric& metric : redundancy_metrics()) out.add(metric, subjects.groups);
   add_primaries(out, subjects.groups);
   add_targets(out, subjects);
   add_histograms(out, subjects);

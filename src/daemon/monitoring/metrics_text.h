@@ -14,8 +14,7 @@ namespace godwit::daemon {
 struct GroupMetricsInput {
   GroupStatus status;
   ReplicationMetrics metrics;
-  bool scan_failing = false;  ///< scans for external changes keep failing
-  Json last_drill;            ///< from `DrillRecord::last`
+  Json last_drill;  ///< from `DrillRecord::last`
 };
 
 /// The data from which the process-wide Prometheus metrics are rendered.
@@ -25,6 +24,7 @@ struct ProcessMetricsInput {
   std::size_t jobs_running = 0;
   gateway::RequestMetrics s3 = {};
   NodeState node = {};
+  std::vector<Attention> problems = {};  ///< of all groups, open or not
 };
 
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four

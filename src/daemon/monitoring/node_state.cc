@@ -15,22 +15,20 @@ namespace {
 constexpr Duration kCertificateWarning = std::chrono::days(14);
 constexpr Bytes kMinFreePercent = 5;
 
-Attention certificate_problem(const CertificateExpiry& certificate, WallTime now) {
-  const bool has_expired = certificate.expires <= now;
-  return {.kind = has_expired ? "certificate_expired" : "certificate_expiring",
-          .message = fmt::format("the certificate of {} {} at {}", certificate.setting,
-                                 has_expired ? "expired" : "expires",
-                                 format_time("%Y-%m-%d %H:%M UTC", certificate.expires)),
-          .todo = fmt::format("renew {}, then run: godwit config reload", certificate.path)};
+Attention certificate_problem(const CertificateExpiry& certificate, const GroupStatus& group) {
+  const bool has_expired = certificate.expires <= group.at;
+  return describe(has_expired ? Problem::certificate_expired : Problem::certificate_expiring,
+                  {.group = group.name, .resource = certificate.path},
+                  fmt::format("the certificate of {} {} at {}", certificate.setting,
+                              has_expired ? "expired" : "expires",
+                              format_time("%Y-%m-%d %H:%M UTC", certificate.expires)));
 }
 
-Attention space_problem(const DiskUse& disk) {
-  return {.kind = "low_space",
-          .target = disk.store,
-          .message = fmt::format("{}is low on space: {} of {} free",
-                                 disk.store.empty() ? "the daemon's data_dir " : "",
-                                 format_bytes(disk.space.free), format_bytes(disk.space.total)),
-          .todo = fmt::format("free space on the disk of {}, or enlarge the disk", disk.path)};
+Attention space_problem(const DiskUse& disk, const GroupStatus& group) {
+  return describe(Problem::low_space, {group.name, disk.store, disk.path},
+                  fmt::format("{}is low on space: {} of {} free",
+                              disk.store.empty() ? "the daemon's data_dir " : "",
+                              format_bytes(disk.space.free), format_bytes(disk.space.total)));
 }
 
 /// Names the first few buckets: "'a', 'b' and 7 more".
@@ -45,17 +43,13 @@ std::string bucket_names(const std::vector<std::string>& buckets) {
 void add_import_problems(const Imports& imports, std::vector<Attention>& problems) {
   if (!imports.unfinished.empty()) {
     problems.push_back(
-        {.kind = "importing",
-         .message = "the settings are still being imported for " + bucket_names(imports.unfinished),
-         .todo = "wait: a bucket accepts S3 requests only after its first import. If the service "
-                 "is lost: godwit bucket import BUCKET --abandon"});
+        describe(Problem::importing, {imports.group},
+                 "the settings are still being imported for " + bucket_names(imports.unfinished)));
   }
   if (imports.incomplete.empty()) return;
-  problems.push_back(
-      {.kind = "not_imported",
-       .message = "not everything was imported from the S3 service for " +
-                  bucket_names(imports.incomplete),
-       .todo = "read the details: godwit bucket list; then: godwit bucket import BUCKET --accept"});
+  problems.push_back(describe(
+      Problem::not_imported, {imports.group},
+      "not everything was imported from the S3 service for " + bucket_names(imports.incomplete)));
 }
 
 }  // namespace
@@ -68,23 +62,19 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
   for (const CertificateExpiry& certificate : node.certificates) {
     if (!affects_group(certificate) || certificate.expires > group.at + kCertificateWarning)
       continue;
-    problems.push_back(certificate_problem(certificate, group.at));
+    problems.push_back(certificate_problem(certificate, group));
   }
   if (node.unreadable_records > 0) {
     problems.push_back(
-        {.kind = "secret_of_records",
-         .message = fmt::format("this node's cluster_secret does not match the stored access keys, "
-                                "policies, ACLs or encrypted objects ({} unreadable)",
-                                node.unreadable_records),
-         .todo = "add the original secret to cluster_secret, and reload; if that secret is lost, "
-                 "see the runbook"});
+        describe(Problem::secret_of_records, {group.name},
+                 fmt::format("this node's cluster_secret does not match the stored access keys, "
+                             "policies, ACLs or encrypted objects ({} unreadable)",
+                             node.unreadable_records)));
   }
   if (const auto others = node.other_secrets.find(group.name); others != node.other_secrets.end()) {
     for (const std::string& store : others->second) {
-      problems.push_back({.kind = "secret_of_node",
-                          .target = store,
-                          .message = "is on a node with another cluster_secret",
-                          .todo = "give all nodes the same cluster_secret, and reload them"});
+      problems.push_back(describe(Problem::secret_of_node, {group.name, store},
+                                  "is on a node with another cluster_secret"));
     }
   }
   for (const DiskUse& disk : node.disks) {
@@ -96,7 +86,11 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
         std::ranges::any_of(group.targets, is_reported_full)) {
       continue;
     }
-    problems.push_back(space_problem(disk));
+    problems.push_back(space_problem(disk, group));
+  }
+  if (!node.access_log_error.empty()) {
+    problems.push_back(describe(Problem::access_log, {group.name},
+                                "cannot write the access log: " + node.access_log_error));
   }
   if (node.imports.group == group.name) add_import_problems(node.imports, problems);
   return problems;

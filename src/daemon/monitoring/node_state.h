@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/common/shapes.h"
+#include "daemon/monitoring/problems.h"
 #include "godwit/status.h"
 #include "world/disk.h"
 
@@ -45,11 +45,10 @@ struct NodeState {
   /// By group: a store of each node whose cluster secret does not match this node's.
   std::map<std::string, std::vector<std::string>> other_secrets = {};
   Imports imports = {};
+  std::string access_log_error = {};  ///< from `ApiService::access_log_error`
 };
 
-/// Returns the node's problems that affect a group. Kinds: "certificate_expired",
-/// "certificate_expiring", "secret_of_records", "secret_of_node", "low_space", "importing",
-/// "not_imported".
+/// Returns the node's problems that affect a group.
 [[nodiscard]] std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& group);
 
 }  // namespace godwit::daemon

@@ -15,7 +15,7 @@ const WallTime kNodeTestTime{days(20'000)};
 std::vector<std::string> node_problems(const NodeState& node) {
   std::vector<std::string> lines;
   for (const Attention& each : attention_of(node, {.name = "g", .at = kNodeTestTime})) {
-    lines.push_back(each.kind + "|" + each.target);
+    lines.push_back(each.kind + "|" + each.subject.target);
   }
   return lines;
 }

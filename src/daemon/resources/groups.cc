@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "daemon/monitoring/attention.h"
 #include "node/admin.h"
 #include "world/disk.h"
 #include "world/real/real_thread.h"
@@ -18,6 +19,7 @@ LogLevel level_of(EventType type) {
   switch (type) {
     case EventType::write_replicated: return LogLevel::debug;
     case EventType::target_healthy:
+    case EventType::problem_ended:
     case EventType::sync_started:
     case EventType::sync_completed: return LogLevel::info;
     default: return LogLevel::warning;
@@ -65,11 +67,29 @@ void ServedGroup::forget_store(const std::string& store) {
   config = std::move(changed);
 }
 
+Task<Observation> ServedGroup::observe(const NodeState& node) const {
+  Observation seen;
+  if (!host) {
+    seen.problems.push_back(failure ? describe(Problem::not_served, {config->name},
+                                               "not served: " + failure->to_string())
+                                    : describe(Problem::opening, {config->name}, "not open yet"));
+    co_return seen;
+  }
+  GODWIT_CO_TRY(GroupStatus status, co_await host->status());
+  seen.problems = attention_of(status, *config, detector ? detector->last_scan_error() : "");
+  std::ranges::move(attention_of(node, status), std::back_inserter(seen.problems));
+  seen.status = std::move(status);
+  co_return seen;
+}
+
 void log_event(LineLog& log, const std::string& group, const Event& event) {
   const LogLevel level = level_of(event.type);
   if (!log.wants(level)) return;
   log.record(level, to_string(event.type), group,
-             {{"target", event.target}, {"key", event.key}, {"what", event.message}});
+             {{"problem", event.problem},
+              {"target", event.target},
+              {"key", event.key},
+              {"what", event.message}});
 }
 
 asio::awaitable<void> Groups::open_group(ServedGroup& group) {
@@ -200,12 +220,19 @@ asio::awaitable<std::vector<GroupClosing>> Groups::close(Duration drain) {
   co_return closings;
 }
 
-asio::awaitable<void> Groups::sample_history() {
-  for (auto& [name, group] : groups_) {
-    if (!group.host) continue;
-    const Result<GroupStatus> status = co_await group.host->status();
-    if (status) group.history.add_sample(world_.mono_now(), *status);
+asio::awaitable<void> Groups::emit(std::string name, Event event) {
+  const auto add = [&event](node::Session& session) -> Result<void> {
+    session.group().events().emit(event);
+    return {};
+  };
+  if (const auto& host = groups_.at(name).host) {
+    if (co_await host->call(add)) co_return;
   }
+  Events unsaved(world_);  // assigns the number and the time
+  unsaved.emit(std::move(event));
+  event = unsaved.recent().front();
+  events_->publish(name, event);
+  log_event(log_, name, event);
 }
 
 /// Checks that adding `target` to `group` would not overlap a store of any group.

@@ -12,10 +12,17 @@
 #include "daemon/common/line_log.h"
 #include "daemon/monitoring/drill.h"
 #include "daemon/monitoring/history.h"
+#include "daemon/monitoring/node_state.h"
 #include "daemon/resources/shared_port.h"
 #include "node/host.h"
 
 namespace godwit::daemon {
+
+/// The condition of a group at one moment.
+struct Observation {
+  std::optional<GroupStatus> status;  ///< absent unless the group is open
+  std::vector<Attention> problems;
+};
 
 /// The daemon's state for one group.
 struct ServedGroup {
@@ -31,10 +38,10 @@ struct ServedGroup {
   /// Removes a store that has left the group from `config`. The configured primary keeps its entry,
   /// without which the config would be invalid.
   void forget_store(const std::string& store);
-  /// See `ChangeDetector::last_scan_error`.
-  [[nodiscard]] std::string last_scan_error() const {
-    return detector ? detector->last_scan_error() : std::string();
-  }
+  /// Returns the status and all current problems, including those of `node` that affect the group.
+  /// Every report of a problem starts here. Sends no request to a store or to another node.
+  /// Errors: those of `node::Host::call`.
+  [[nodiscard]] Task<Observation> observe(const NodeState& node) const;
 };
 
 /// The result of closing one group.
@@ -66,8 +73,9 @@ class Groups {
   /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
   /// until `destroy_groups`, because requests and jobs may still refer to them.
   [[nodiscard]] asio::awaitable<std::vector<GroupClosing>> close(Duration drain);
-  /// Adds a sample to the history of each open group. Must not overlap with `close`.
-  [[nodiscard]] asio::awaitable<void> sample_history();
+  /// Adds an event to those of the group `name`. If the group is not open or is overloaded, only
+  /// the subscribers and the log receive the event. Must not overlap with `close`.
+  [[nodiscard]] asio::awaitable<void> emit(std::string name, Event event);
   void destroy_groups() { groups_.clear(); }
 
   // These methods change an open group and its `config`. They return the errors of the functions
@@ -88,6 +96,7 @@ class Groups {
   /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
   [[nodiscard]] Result<ServedGroup*> find(const std::string& name);
   [[nodiscard]] const std::map<std::string, ServedGroup>& all() const { return groups_; }
+  [[nodiscard]] std::map<std::string, ServedGroup>& all() { return groups_; }
   [[nodiscard]] bool all_open() const;
 
  private:

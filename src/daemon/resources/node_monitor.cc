@@ -92,7 +92,6 @@ asio::awaitable<void> NodeMonitor::run(Context context, S3Endpoint* s3) {
       certificates_due = world_.mono_now() + kCertificateCheckInterval;
       co_await check_certificates();
     }
-    log_new_problems();
   } while (co_await context.sleep(kNodeCheckInterval));
 }
 
@@ -160,20 +159,6 @@ asio::awaitable<void> NodeMonitor::check_disks(const Context& context) {
     measured.push_back(std::move(each));
   }
   state_.disks = std::move(measured);
-}
-
-void NodeMonitor::log_new_problems() {
-  std::set<std::string> current;
-  for (const auto& [name, group] : groups_.all()) {
-    for (const Attention& problem : attention_of(state_, {.name = name, .at = world_.wall_now()})) {
-      // The message is left out, because its numbers change.
-      const std::string id = problem.kind + problem.target + problem.todo;
-      if (!current.insert(id).second || logged_.contains(id)) continue;
-      const std::string subject = problem.target.empty() ? "" : problem.target + " ";
-      log_.line(LogLevel::warning, subject + problem.message, name, {{"remedy", problem.todo}});
-    }
-  }
-  logged_ = std::move(current);
 }
 
 }  // namespace godwit::daemon

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -13,15 +12,14 @@
 namespace godwit::daemon {
 
 class Groups;
-class LineLog;
 class S3Endpoint;
 
-/// Measures the `NodeState`, and logs each new problem. Use only on the main event loop.
+/// Measures the `NodeState`. Use only on the main event loop.
 class NodeMonitor {
  public:
   /// All arguments must outlive this object. `config` is the running config.
-  NodeMonitor(World& world, const config::Config& config, const Groups& groups, LineLog& log)
-      : world_(world), config_(config), groups_(groups), log_(log), threads_(world) {}
+  NodeMonitor(World& world, const config::Config& config, const Groups& groups)
+      : world_(world), config_(config), groups_(groups), threads_(world) {}
 
   /// Returns the last measurements. Does no I/O, so a hung disk cannot delay the status.
   [[nodiscard]] const NodeState& state() const { return state_; }
@@ -38,16 +36,13 @@ class NodeMonitor {
 
  private:
   [[nodiscard]] asio::awaitable<void> check_disks(const Context& context);
-  void log_new_problems();
 
   World& world_;
   const config::Config& config_;
   const Groups& groups_;
-  LineLog& log_;
   Bulkhead threads_;
   NodeState state_;
   std::map<std::string, std::vector<http::CertificateInfo>> certificates_;  ///< by config key
-  std::set<std::string> logged_;  ///< identifies the problems of the last check
 };
 
 }  // namespace godwit::daemon

@@ -440,11 +440,16 @@ TEST_F(ApiTest, status_describes_problems_as_text) {
   EXPECT_EQ(well["primary_region"], "a");
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   const Json listed = ask("GET", "/api/v1/groups").json()["groups"][0];
-  EXPECT_EQ(listed["attention"],
-            Json::array({{{"kind", "paused"},
-                          {"message", "paused by an operator; 0 writes pending"},
-                          {"target", "b"},
-                          {"todo", "godwit targets resume b --group g"}}}));
+  EXPECT_EQ(
+      listed["attention"],
+      Json::array(
+          {{{"kind", "paused"},
+            {"severity", "warning"},
+            {"message", "paused by an operator; 0 writes pending"},
+            {"target", "b"},
+            {"why", "the store receives no writes"},
+            {"todo", "godwit targets resume b --group g"},
+            {"steps", Json::parse(R"([{"command": "godwit targets resume b --group g"}])")}}}));
 }
 
 TEST_F(ApiTest, history_is_available_from_startup) {

@@ -78,8 +78,8 @@ std::vector<Schema> system_schemas() {
 std::vector<Schema> group_schemas() {
   return {
       {"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
-      derive(shape_of_unopened("", std::nullopt)),
-      derive(shape_of(GroupStatus(), GroupConfig(), "", Json())
+      derive(shape_of_unopened("", {})),
+      derive(shape_of(GroupStatus(), GroupConfig(), {}, Json())
                  .with({{"shards", only_if(false, JsonValue(Json(), "[Shard]")),
                          "by index; only with shards or a region of several nodes"}})),
       {"Shard",
@@ -91,6 +91,7 @@ std::vector<Schema> group_schemas() {
       derive(shape_of(LastMove())),
       derive(NodeVersion()),
       derive(Attention()),
+      derive(RemedyStep()),
       derive(LastComparison()),
       derive(ScrubStatus()),
       derive(SyncProgress()),

@@ -4,9 +4,11 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "base/duration.h"
 #include "daemon/monitoring/event_webhook.h"
 #include "daemon/monitoring/exposure.h"
+#include "daemon/monitoring/problem_tracker.h"
 #include "daemon/service/forwarding.h"
 #include "http/calls.h"
 #include "node/admin.h"
@@ -123,7 +125,7 @@ Task<void> Service::open() {
   if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
   GODWIT_CO_CHECK(co_await accept_forwarded(*this));
   ready_ = true;
-  helpers_.spawn(history_loop());
+  helpers_.spawn(sampling_loop());
   helpers_.spawn(monitor_.run(Context(world_).with_cancel(closing_.token()), s3_.get()));
   if (shard().index == 0) background_.spawn(warn_of_exposure());
   co_return Result<void>();
@@ -187,10 +189,35 @@ void Service::start_webhooks() {
   }
 }
 
-asio::awaitable<void> Service::history_loop() {
+asio::awaitable<NodeState> Service::node_state() {
+  NodeState state = monitor_.state();
+  state.access_log_error = outermost().access_log_error();
+  // Refresh the imports, because operators start an import and then poll the status for its end.
+  if (ready_ && s3_) {
+    if (auto imports = co_await s3_->imports()) state.imports = *std::move(imports);
+  }
+  co_return state;
+}
+
+void Service::emit(const std::string& group, Event event) {
+  GODWIT_ASSERT(ready_);
+  helpers_.spawn(groups_.emit(group, std::move(event)));
+}
+
+/// Observes the groups, for the console's charts and for the events about problems.
+asio::awaitable<void> Service::sampling_loop() {
   const Context context = Context(world_).with_cancel(closing_.token());
+  std::map<std::string, ProblemTracker> trackers;
   do {
-    co_await groups_.sample_history();
+    const NodeState node = co_await node_state();
+    for (auto& [name, group] : groups_.all()) {
+      const Result<Observation> seen = co_await group.observe(node);
+      if (!seen) continue;  // an overloaded group misses a sample
+      if (seen->status) group.history.add_sample(world_.mono_now(), *seen->status);
+      if (embedding_.front != nullptr) continue;  // the front tracks all shards together
+      for (Event& event : trackers[name].update(seen->problems, world_.mono_now()))
+        co_await groups_.emit(name, std::move(event));
+    }
   } while (co_await context.sleep(until_next(world_, History::kInterval)));
 }
 

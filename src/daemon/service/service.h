@@ -63,6 +63,10 @@ class Service final : public ApiService {
   [[nodiscard]] SignOn& sign_on() { return sign_on_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   [[nodiscard]] NodeMonitor& monitor() { return monitor_; }
+  /// Returns the input of `ServedGroup::observe`. Does not wait for a disk.
+  [[nodiscard]] asio::awaitable<NodeState> node_state();
+  /// Calls `Groups::emit` in the background. REQUIRES: `is_ready()`.
+  void emit(const std::string& group, Event event);
   /// Limits the object bodies of the HTTP API. The S3 endpoint's thread has its own instance.
   [[nodiscard]] gateway::AdmissionControl& admission() { return admission_; }
   [[nodiscard]] bool is_ready() const { return ready_; }
@@ -74,7 +78,7 @@ class Service final : public ApiService {
   [[nodiscard]] Task<void> open_s3();
   [[nodiscard]] asio::awaitable<void> upload_expiry_loop();
   [[nodiscard]] asio::awaitable<void> warn_of_exposure();
-  [[nodiscard]] asio::awaitable<void> history_loop();
+  [[nodiscard]] asio::awaitable<void> sampling_loop();
   void start_webhooks();
 
   config::Config config_;
@@ -83,7 +87,7 @@ class Service final : public ApiService {
   Groups groups_;
   Jobs jobs_;
   SignOn sign_on_{*this, config_};
-  NodeMonitor monitor_{world_, config_, groups_, log_};
+  NodeMonitor monitor_{world_, config_, groups_};
   gateway::AdmissionControl admission_{world_};
 
   std::unique_ptr<S3Endpoint> s3_;                ///< null without [s3]

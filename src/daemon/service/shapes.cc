@@ -107,7 +107,7 @@ Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
 }
 
 Shape shape_of(const GroupStatus& status, const GroupConfig& config,
-               const std::string& last_scan_error, const Json& last_drill) {
+               const std::vector<Attention>& problems, const Json& last_drill) {
   const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
@@ -123,8 +123,7 @@ Shape shape_of(const GroupStatus& status, const GroupConfig& config,
        {"last_move",
         only_if(status.last_move.has_value(), shape_of(status.last_move.value_or(LastMove())))},
        {"primary_remote", is_remote, "another node serves the primary"},
-       {"attention", attention_of(status, config, last_scan_error),
-        "problems that need an operator"},
+       {"attention", problems, "problems that need an operator"},
        {"open", true},
        {"last_drill", {last_drill, "Drill?"}}});
 }

@@ -4,6 +4,7 @@
 
 #include "base/public_enums.h"
 #include "daemon/common/json.h"
+#include "daemon/common/shapes.h"
 #include "daemon/monitoring/attention.h"
 #include "daemon/service/api.h"
 #include "node/json_shapes.h"
@@ -43,7 +44,7 @@ namespace godwit::daemon {
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
 /// Returns the JSON fields of an open group. `last_drill` comes from `DrillRecord::last`.
 [[nodiscard]] Shape shape_of(const GroupStatus& status, const GroupConfig& config,
-                             const std::string& last_scan_error, const Json& last_drill);
+                             const std::vector<Attention>& problems, const Json& last_drill);
 
 // These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.
 [[nodiscard]] Result<std::optional<Duration>> duration_argument(const std::string& name,

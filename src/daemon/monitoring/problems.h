@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "daemon/common/problem_table.h"
+
+namespace godwit::daemon {
+
+/// The kinds of problem. A new kind needs a row in problems.cc and in docs/guides/runbook.md, and a
+/// place that detects it: attention.cc, node_state.cc or front/merge.cc.
+BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primary_away,
+                              writes_refused, no_quorum, failover_paused, coordinator, etcd_member,
+                              one_copy, one_copy_written, primary_moved, scan, conflicts,
+                              removals_held, damaged, background, failed, paused, away, full,
+                              dead_letters, syncing, differs, extra, lag, queue, leaving, joining,
+                              behind, warning, certificate_expiring, certificate_expired,
+                              secret_of_records, secret_of_node, low_space, access_log, importing,
+                              not_imported, shard_away, shards_split, node_away)
+
+/// Returns an occurrence of `kind`, with the table's severity, consequence and remedy.
+[[nodiscard]] Attention describe(Problem kind, const ProblemSubject& subject, std::string message);
+
+}  // namespace godwit::daemon
