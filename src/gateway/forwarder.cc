@@ -84,7 +84,8 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const objects::Group& 
   // As in `get_object`, the deadline of a read applies only to the first byte.
   const bool is_write = kind == RequestKind::write;
   if (!is_write) exchange.set_response_deadline(target.operation_context().deadline());
-  const CancelScope scope(target.context, is_write ? CancelToken() : exchange.abandoned());
+  const CancelScope scope(target.context.with_proxy_permit(exchange.proxy_permit()),
+                          is_write ? CancelToken() : exchange.abandoned());
   ViewBody buffered(as_bytes(body->begun));
   ChainedBody streamed(as_bytes(body->begun), raw);
   const ForwardedHead head{std::move(view), call.id, exchange.head(), exchange.body_size(),

@@ -33,6 +33,7 @@ class Inlet::InnerExchange final : public Exchange {
   bool has_responded() const override { return has_responded_; }
   const CancelToken& stopping() const override { return stopping_; }
   const CancelToken& abandoned() const override { return abandoned_; }
+  std::shared_ptr<ProxyPermit> proxy_permit() const override { return outer_.proxy_permit(); }
 
   Task<void> log_in(const Login& login) override { return call(outer_.log_in(login)); }
   Task<std::size_t> read(MutableByteSpan into) override {

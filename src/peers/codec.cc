@@ -70,7 +70,7 @@ GODWIT_MAP(MemberState, MemberState,
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
             is_forced, inherits_commits, settled_epoch));
-GODWIT_MAP(primary::ClockReading, ClockReading, (process, time));
+GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,
             finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams, time,

@@ -67,8 +67,7 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
 }
 
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
-                                              primary::ClockReading deadline,
-                                              group::ClientWrite& write) {
+                                              ClockReading deadline, group::ClientWrite& write) {
   // Name every member, so that a new member cannot be forgotten. The primary sets the others.
   const auto& [key, operation, options, replaced, guard, keeps_replaced, may_miss_versions] = write;
   Forwarded call{.state = state,

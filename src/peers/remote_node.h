@@ -32,7 +32,7 @@ class RemoteNode final : public primary::OtherNode {
   [[nodiscard]] Task<primary::Heartbeat> exchange(const Context& context,
                                                   const primary::Heartbeat& own) override;
   [[nodiscard]] Task<primary::WriteAttempt> write(const Context& context, const GroupState& state,
-                                                  primary::ClockReading deadline,
+                                                  ClockReading deadline,
                                                   group::ClientWrite& write) override;
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const GroupState& state,
                                             const std::string& key,

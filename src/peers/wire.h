@@ -100,8 +100,8 @@ struct Forwarded {
   std::string holder = {};  ///< the store that asks for a read lease
   bool s3_etag = false;     ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
-  primary::ClockReading deadline = {};  ///< for the start of a write, on the receiver's clock
-  bool keeps_replaced = false;          ///< see group::ClientWrite
+  ClockReading deadline = {};   ///< for the start of a write, on the receiver's clock
+  bool keeps_replaced = false;  ///< see group::ClientWrite
   // The call "remove" has at most one of these operations, and without one is a replica::Delete.
   std::optional<replica::DeleteVersion> delete_version = {};
   std::optional<replica::SetLock> set_lock = {};

@@ -33,6 +33,12 @@ Context Context::with_permit(std::shared_ptr<const WritePermit> permit) const {
   return child;
 }
 
+Context Context::with_proxy_permit(std::shared_ptr<ProxyPermit> permit) const {
+  Context child = *this;
+  child.proxy_permit_ = std::move(permit);
+  return child;
+}
+
 Context Context::with_request_id(std::string id) const {
   Context child = *this;
   if (!id.empty()) child.request_id_ = std::make_shared<const std::string>(std::move(id));

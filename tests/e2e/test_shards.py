@@ -4,6 +4,7 @@ import json
 import shutil
 import signal
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import botocore.exceptions
 import pytest
@@ -16,6 +17,7 @@ from support.minio import Minio
 from support.ports import reserve_port
 from support.relay import Relay
 from support.sharded import TOKEN, Node, ShardedGroup, bucket_in
+from support.trap import Trap
 from support.wait import eventually
 
 S3_ERRORS = (botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError)
@@ -163,6 +165,52 @@ def test_several_groups_share_the_port_for_other_nodes(make_daemon, tmp_path):
     assert [daemon.stop() for daemon in daemons] == [0, 0]
 
 
+class TrappedRegion:
+    """Starts a group of one shard, with a Trap in front of each node and of fra's store."""
+
+    def __init__(self, group):
+        self.traps = {node: group.enter_context(Trap(node.peer_port)) for node in group.nodes}
+        self.store = group.enter_context(Trap(group.minio.url))
+        group.url_of = lambda node, _: self.traps[node].endpoint if node else group.etcd.url
+        group.store_url = group.store_url.replace(group.minio.url, self.store.endpoint)
+        group.configure()
+        (self.bucket,), (self.owner,) = group.start().create_buckets(), group.owners()
+        (self.proxy,) = set(group.fra) - {self.owner}
+        self.s3, self.clients = self.proxy.s3(), group.enter_context(ThreadPoolExecutor())
+        self.put("source", b"failed")  # The proxy learns the owner's clock.
+
+    def put(self, key, body):
+        self.s3.put_object(Bucket=self.bucket, Key=key, Body=body)
+
+    @contextlib.contextmanager
+    def held_tunnel(self, marker, write):
+        """Runs `write`, and holds its tunnel at `marker`. Yields the request and the future."""
+        self.traps[self.owner].arm(marker)
+        result = self.clients.submit(write)
+        with self.traps[self.owner].caught() as request:
+            yield request, result
+
+    @contextlib.contextmanager
+    def stalled_upload(self, key, body):
+        """Uploads an object through the proxy, whose last byte waits for the end of the block."""
+        with contextlib.closing(self.proxy.connect()) as connection:
+            headers = {**self.proxy.authorization(), "Content-Length": len(body)}
+            connection.request("PUT", f"{GROUP}/objects/{self.bucket}/{key}", body[:-1], headers)
+            yield
+            connection.send(body[-1:])
+            assert connection.getresponse().status == 200
+        assert read(self.s3, self.bucket, key) == body
+
+    def overwrite_after_failure(self, result, key):
+        assert "503" in str(result.exception()) or "ServiceUnavailable" in str(result.exception())
+        self.put(key, b"later")
+
+    def overtaken(self, keys):
+        """Returns the keys that no longer hold the write of overwrite_after_failure()."""
+        path = f"{GROUP}/objects/{self.bucket}"
+        return [key for key in keys if self.proxy.request("GET", f"{path}/{key}")[1] != b"later"]
+
+
 @pytest.mark.databases
 @pytest.mark.usefixtures("postgres_servers")
 class TestSeveralNodes:
@@ -250,6 +298,76 @@ class TestSeveralNodes:
             connection.sendall(delayed[0])
             assert b" 421" in connection.recv(100)
         assert read(proxy.s3(), bucket) == b"later"
+
+    def test_a_write_that_is_delayed_in_a_broken_tunnel_never_overtakes(self, make_group):
+        region = TrappedRegion(make_group(shards=1, others=()))
+        s3, bucket = region.s3, region.bucket
+        upload = {"Bucket": bucket, "Key": "completion"}
+        upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+        part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"failed")["ETag"]}
+        writes = {
+            "head": (b"DELETE /.tunnel", lambda: s3.delete_object(Bucket=bucket, Key="head")),
+            "body": (b"last bytes", lambda: region.put("body", b"first and last bytes")),
+            "api": (b"PUT /.tunnel", lambda: region.proxy.put(f"{bucket}/api")),
+            "completion": (b"</CompleteMultipartUpload>", lambda: s3.complete_multipart_upload(
+                **upload, MultipartUpload={"Parts": [part]}))}
+        with contextlib.ExitStack() as stack:
+            held = {key: stack.enter_context(region.held_tunnel(*writes[key])) for key in writes}
+            for key, (request, result) in held.items():
+                request.disconnect_sender()
+                region.overwrite_after_failure(result, key)
+                request.deliver()
+                request.discard_response()
+        assert region.overtaken(writes) == []
+
+    def test_slow_uploads_outlast_their_first_permits(self, make_group):
+        region = TrappedRegion(make_group(shards=1, others=()))
+        delete = lambda: region.s3.delete_object(Bucket=region.bucket, Key="k")
+        with (region.stalled_upload("buffered", noise(1 << 20)),
+              region.stalled_upload("streamed", noise(9 << 20)),
+              region.held_tunnel(b"DELETE /.tunnel", delete) as (request, result)):
+            request.disconnect_sender()
+            assert result.exception()  # A permit that was issued after theirs has now expired.
+
+    def test_a_write_that_is_delayed_at_the_owner_never_overtakes(self, make_group):
+        region = TrappedRegion(make_group(shards=1, others=()))
+        source = f"{region.bucket}/source"
+        copy = lambda: region.s3.copy_object(Bucket=region.bucket, Key="k", CopySource=source)
+        region.store.arm(source.encode())
+        with region.held_tunnel(b"PUT /.tunnel", copy) as (request, result):
+            request.deliver()
+            with region.store.caught() as read_of_source:
+                request.disconnect_sender()
+                region.overwrite_after_failure(result, "k")
+                read_of_source.deliver()
+            request.discard_response()
+        assert region.overtaken(["k"]) == []
+
+    def test_a_write_that_the_owner_has_forwarded_never_overtakes(self, make_group):
+        group = make_group(shards=1, group=SEMI_SYNC)
+        region = TrappedRegion(group)
+        group.wait_settled()
+        eventually(lambda: region.owner.run("switchover"))
+        region.owner.run("switchover", "--yes")
+        group.wait_settled()
+        region.put("large", noise(9 << 20))  # This write needs more time than a first permit has.
+        primary = region.traps[group.others[0]]
+        # The owner forwards a put as a single write, and DeleteObjects as a whole request.
+        writes = {
+            "single": (b"failed put", lambda: region.put("single", b"failed put" * 50_000)),
+            "whole": (b"</Delete>", lambda: region.s3.delete_objects(
+                Bucket=region.bucket, Delete={"Objects": [{"Key": "whole"}]}))}
+        for key, (marker, write) in writes.items():
+            primary.arm(marker)
+            with region.held_tunnel(marker, write) as (request, result):
+                request.deliver()
+            with primary.caught() as forwarded:
+                request.lose_response()
+                forwarded.disconnect_sender()
+                region.overwrite_after_failure(result, key)
+                forwarded.deliver()
+                forwarded.discard_response()
+        assert region.overtaken(writes) == []
 
     def test_a_node_that_loses_the_database_leaves_its_shards_to_another(self, make_group):
         group = make_group(group=SEMI_SYNC)

@@ -12,7 +12,6 @@ namespace godwit::sim {
 namespace {
 
 using namespace std::chrono_literals;
-using primary::ClockReading;
 using primary::WriteAttempt;
 
 /// A body of one byte, which arrives after a delay.

@@ -151,7 +151,10 @@ Task<void> apply_bucket(objects::Registry& registry, const std::string& group,
 /// The key of a write, and the S3 bucket whose rules apply to that key.
 struct WriteAddress {
   explicit WriteAddress(const Call& call)
-      : group(call.path.at("group")), key(call.path.at("key")), s3(call.service.s3()) {
+      : group(call.path.at("group")),
+        key(call.path.at("key")),
+        s3(call.service.s3()),
+        permit(call.exchange.proxy_permit()) {
     if (s3 != nullptr) bucket = call.service.config().s3->gateway.bucket_of(group, key);
   }
 
@@ -160,15 +163,17 @@ struct WriteAddress {
     GODWIT_CO_TRY(objects::Object object,
                   object_to_read(session, key,
                                  {.timeout = options.timeout, .request_id = options.request_id}));
-    if (bucket.empty()) co_return object;
-    GODWIT_CO_CHECK(co_await s3->call(apply_bucket, group, bucket, options.request_id, object));
+    if (!bucket.empty())
+      GODWIT_CO_CHECK(co_await s3->call(apply_bucket, group, bucket, options.request_id, object));
+    object.bucket.context = object.bucket.context.with_proxy_permit(permit);
     co_return object;
   }
 
   std::string group;
   std::string key;
   S3Endpoint* s3;
-  std::string bucket;  ///< empty if no bucket can contain the key
+  std::shared_ptr<ProxyPermit> permit;  ///< may be null
+  std::string bucket;                   ///< empty if no bucket can contain the key
 };
 
 /// A body that belongs to another event loop. Buffering the first bytes on that loop saves a small
@@ -328,9 +333,10 @@ Reply write_reply(const Call& call, const Result<Receipt>& written, const Receip
 /// Runs on the group's thread. Cancellation interrupts a read that waits for the client.
 Task<Receipt> put_at(node::Session& session, const WriteAddress& address,
                      const transfer::Incoming& body, const WriteOptions& options) {
-  const Context context = body.interrupt
-                              ? session.streaming_context(options.timeout, options.request_id)
-                              : session.context(options.timeout, options.request_id);
+  const Context timed = body.interrupt
+                            ? session.streaming_context(options.timeout, options.request_id)
+                            : session.context(options.timeout, options.request_id);
+  const Context context = timed.with_proxy_permit(address.permit);
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
   CancelRegistration on_cancel;
   if (body.interrupt) on_cancel = context.cancel().on_cancel(body.interrupt);
@@ -392,7 +398,8 @@ Task<Reply> put_object(Call& call) {
 Task<Receipt> remove_at(node::Session& session, const WriteAddress& address,
                         const WriteOptions& options) {
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
-  const Context context = session.context(options.timeout, options.request_id);
+  const Context context =
+      session.context(options.timeout, options.request_id).with_proxy_permit(address.permit);
   const WriteParams params = write_params(options);
   co_return objects::to_result(co_await object.remove(context, params));
 }

@@ -46,7 +46,9 @@ Task<std::optional<objects::Bucket>> find_restored_bucket(objects::Registry& reg
   GODWIT_CO_TRY(const auto settings, to_result(co_await registry.buckets().settings(name)));
   GODWIT_CO_CHECK(registry.buckets().check_group(name, call.path.at("group")));
   if (!settings || !(settings->encrypts || settings->notifications)) co_return std::nullopt;
-  co_return to_result(co_await registry.buckets().find(name, call.id));
+  GODWIT_CO_TRY(objects::Bucket bucket, to_result(co_await registry.buckets().find(name, call.id)));
+  bucket.context = bucket.context.with_proxy_permit(call.exchange.proxy_permit());
+  co_return bucket;
 }
 
 /// Runs objects::restore or objects::undelete on the group's thread.
@@ -58,7 +60,8 @@ Task<RestoreReport> run_restore(node::Session& session, const Call& call,
     find = [s3, &call](const std::string& key) {
       return s3->call(find_restored_bucket, call, key);
     };
-  const Context context = session.streaming_context({}, call.id);
+  const Context context =
+      session.streaming_context({}, call.id).with_proxy_permit(call.exchange.proxy_permit());
   co_return co_await operation(context, session.group(), session.stores(), options, find);
 }
 

@@ -85,6 +85,15 @@ std::vector<Attention> problems_in(const Json& status) {
   return problems;
 }
 
+/// Stops two servers concurrently. Either may be null.
+asio::awaitable<void> stop_ports(World& world, http::Server* first, http::Server* second) {
+  TaskGroup stopping(world.executor());
+  for (http::Server* const port : {first, second}) {
+    if (port != nullptr) stopping.spawn(port->stop(kOwnerPatience));
+  }
+  co_await stopping.join();
+}
+
 }  // namespace
 
 Front::Front(World& world, config::Config config, Service::Reader reader, std::ostream& log)
@@ -146,12 +155,13 @@ Result<void> Front::join_etcd() {
   const GroupConfig& group = config_.groups.front();
   GODWIT_TRY(etcd_,
              etcd::Client::make(*etcd_transport_, node::etcd_options_of(layout.etcd, group)));
+  addresses_.url = layout.nodes.at(config_.node.name);
   // A node with another number of shards must not take any of these shards.
   Ownership::Options options{
       .prefix = fmt::format("{}/{}/regions-{}", layout.etcd.prefix, group.name, layout.shards),
       .region = layout.region,
       .node = config_.node.name,
-      .url = layout.nodes.at(config_.node.name),
+      .url = addresses_.url,
       .shards = layout.shards,
       .serve = std::bind_front(&LocalShards::run, &local_),
       .probe = std::bind_front(&Front::check_storage, this)};
@@ -198,11 +208,9 @@ asio::awaitable<void> Front::close() {
   co_await tracking_.join();
   co_await fixed_shards_.join();
   if (ownership_) co_await ownership_->leave();
-  TaskGroup stopping(world_.executor());
-  for (http::Server* const port : {server_.get(), s3_.get(), nodes_.get(), loopback_.get()}) {
-    if (port != nullptr) stopping.spawn(port->stop(kOwnerPatience));
-  }
-  co_await stopping.join();
+  // Owners need the nodes' port to extend the permits of the last clients.
+  co_await stop_ports(world_, server_.get(), s3_.get());
+  co_await stop_ports(world_, nodes_.get(), loopback_.get());
   if (ownership_) co_await ownership_->stop();
   // Closing idle connections cannot fail in a way that matters now.
   std::ignore = co_await tunnels_.close();

@@ -10,11 +10,23 @@ namespace godwit::daemon {
 namespace {
 
 /// The request inside a tunnel. Failed logins count against the client, not against the proxy.
+/// The end of the body is withheld unless the proxy still waits. `permit` is null for a read.
 class TunnelExchange final : public http::Exchange {
  public:
   TunnelExchange(World& world, http::Exchange& link, const Tunnelled& request,
-                 http::LoginThrottle& logins)
-      : world_(world), link_(link), request_(request), logins_(logins) {}
+                 std::shared_ptr<HeldPermit> permit, http::LoginThrottle& logins)
+      : world_(world),
+        link_(link),
+        request_(request),
+        permit_(std::move(permit)),
+        logins_(logins) {}
+
+  /// Checks that the proxy still waits. Call once the whole request has arrived.
+  Task<void> confirm() {
+    if (permit_ && confirmed_) confirmed_ = co_await permit_->activate();
+    co_return confirmed_;
+  }
+  [[nodiscard]] const Result<void>& confirmed() const { return confirmed_; }
 
   const http::RequestHead& head() const override { return request_.head; }
   std::optional<Bytes> body_size() const override { return request_.body_size; }
@@ -28,13 +40,20 @@ class TunnelExchange final : public http::Exchange {
     // The end of a chunked tunnel also shows that the proxy has not given up.
     if (received_ == request_.body_size && !link_.body_size())
       GODWIT_CO_CHECK(co_await link_.read_body(0));
+    if (count == 0 || received_ == request_.body_size) GODWIT_CO_CHECK(co_await confirm());
     co_return count;
   }
+  Task<std::string> read_body(Bytes limit) override {
+    GODWIT_CO_TRY(std::string body, co_await link_.read_body(limit));
+    GODWIT_CO_CHECK(co_await confirm());
+    co_return body;
+  }
+  std::shared_ptr<ProxyPermit> proxy_permit() const override { return permit_; }
 
   bool evict_if_slow() override { return link_.evict_if_slow(); }
-  Task<std::string> read_body(Bytes limit) override { return link_.read_body(limit); }
   Task<void> respond(http::ServerResponse whole) override {
-    return link_.respond(std::move(whole));
+    if (!confirmed_) co_return confirmed_;  // the handler would blame the client for the body
+    co_return co_await link_.respond(std::move(whole));
   }
   Task<void> begin(http::ServerResponse response, http::ResponseLength size) override {
     return link_.begin(std::move(response), size);
@@ -51,8 +70,10 @@ class TunnelExchange final : public http::Exchange {
   World& world_;
   http::Exchange& link_;
   const Tunnelled& request_;
+  const std::shared_ptr<HeldPermit> permit_;
   http::LoginThrottle& logins_;
   Bytes received_ = 0;
+  Result<void> confirmed_;
 };
 
 /// Returns the bucket that an S3 request addresses, or "".
@@ -89,6 +110,14 @@ asio::awaitable<void> serve_reload(ApiService& front, http::Exchange& link,
   const Result<Reply> result = co_await reload_reply(front, call);
   const Reply reply = result ? *result : error_reply(result.error(), front.new_request_id());
   std::ignore = co_await link.respond({.status = reply.status, .body = dump(reply.body)});
+}
+
+asio::awaitable<void> serve_extension(PermitIssuer& permits, http::Exchange& link,
+                                      const Tunnelled& request) {
+  const auto extension = PermitExtension::decode(request.head.target);
+  if (!extension) co_return co_await http::refuse_call(link, 400);
+  if (!permits.extend(*extension)) co_return co_await http::refuse_call(link, 410);
+  std::ignore = co_await link.respond({.status = 204});  // the owner reports a lost response
 }
 
 }  // namespace
@@ -149,14 +178,34 @@ asio::awaitable<std::optional<Tunnelled>> Router::accept(http::Exchange& link, s
 
 asio::awaitable<void> Router::deliver(http::Exchange& link, Tunnelled request) {
   if (request.door == Door::node) co_return co_await serve_reload(front_, link, request);
+  if (request.door == Door::permits)
+    co_return co_await serve_extension(tunnels_.permits(), link, request);
   if (request.door == Door::api)
     request.head.headers.set("Authorization", "Bearer " + addresses_.loopback.token);
-  TunnelExchange exchange(front_.world(), link, request, logins_);
+  co_await deliver_to_shard(link, request);
+}
+
+asio::awaitable<void> Router::deliver_to_shard(http::Exchange& link, const Tunnelled& request) {
+  std::shared_ptr<HeldPermit> permit;
+  if (request.permit.id != 0) {
+    permit = std::make_shared<HeldPermit>(
+        front_.world(), process_, request.permit,
+        std::bind_front(&TunnelClient::ask_proxy, &tunnels_, request.permit.proxy_url));
+  }
+  TunnelExchange exchange(front_.world(), link, request, permit, logins_);
+  const bool may_start = request.has_body() || co_await exchange.confirm();
   const bool is_current = std::cmp_equal(request.claim, addresses_.owner_of(request.shard).claim);
-  if (is_current && co_await local_.serve(request.door, request.shard, exchange))
-    co_return co_await respond_if_silent(front_, request.door, link);
-  std::ignore =
-      co_await link.respond({.status = kNotTheOwner, .body = local_.why_closed(request.shard)});
+  const bool is_served =
+      may_start && is_current && co_await local_.serve(request.door, request.shard, exchange);
+  if (link.has_responded()) co_return;
+  if (is_served && !permit) co_return co_await respond_if_silent(front_, request.door, link);
+
+  // An interrupted write may be on its way to the primary, so the proxy waits for the expiry.
+  const Result<void>& confirmed = exchange.confirmed();
+  http::ServerResponse failure{
+      .status = is_served ? kWriteInterrupted : kNotTheOwner,
+      .body = confirmed ? local_.why_closed(request.shard) : confirmed.error().message()};
+  std::ignore = co_await link.respond(std::move(failure));  // nobody is left to notify
 }
 
 }  // namespace godwit::daemon

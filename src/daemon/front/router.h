@@ -23,12 +23,15 @@ class Router {
   [[nodiscard]] asio::awaitable<std::optional<Tunnelled>> accept(http::Exchange& link,
                                                                  std::string tokens);
   [[nodiscard]] asio::awaitable<void> deliver(http::Exchange& link, Tunnelled request);
+  [[nodiscard]] asio::awaitable<void> deliver_to_shard(http::Exchange& link,
+                                                       const Tunnelled& request);
 
   ApiService& front_;
   const config::Config& config_;
   const Addresses& addresses_;
   LocalShards& local_;
   TunnelClient& tunnels_;
+  const std::uint64_t process_ = front_.world().random();  ///< see ClockReading
   http::LoginThrottle logins_{front_.log(), "s3"};
 };
 

@@ -13,6 +13,7 @@ namespace godwit::daemon {
 namespace {
 
 constexpr Duration kOwnerRetryInterval = std::chrono::milliseconds(50);
+constexpr Duration kExtensionTimeout = std::chrono::seconds(3);
 
 /// A client's body that can be sent again, unless it is large and has been started.
 class RepeatableBody final : public Body {
@@ -51,6 +52,23 @@ class RepeatableBody final : public Body {
   bool can_rewind_ = true;
 };
 
+/// One attempt at a write, and then the body of its response. A slow copy or completion begins its
+/// response before it writes, so the permit lasts as long as that body.
+struct PermittedCall final : Body {
+  PermittedCall(Context caller, PermitIssuer& issuer, const std::string& owner)
+      : context(std::move(caller)), grant(issuer, owner) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    Result<std::size_t> count = co_await body->read(into);
+    if (!count) co_await grant.expire(context, Outcome::unknown);
+    co_return count;
+  }
+
+  Context context;
+  PermitIssuer::Grant grant;
+  std::unique_ptr<Body> body;
+};
+
 Task<void> relay_to(http::Exchange& exchange, http::Response response) {
   constexpr Bytes kMaxBuffered = 64 * kKiB;
   const auto size = parse_integer<Bytes>(response.headers.find("Content-Length").value_or(""));
@@ -70,20 +88,24 @@ Task<void> relay_to(http::Exchange& exchange, http::Response response) {
 
 std::string Tunnelled::encode() const {
   const gateway::ForwardedHead request{.head = head, .body_size = body_size};
-  return to_base64(
-      as_bytes(pack(std::uint32_t{std::to_underlying(door)}, shard, claim, request.encode())));
+  return to_base64(as_bytes(pack(std::uint32_t{std::to_underlying(door)}, shard, claim, permit.id,
+                                 permit.deadline.process, permit.deadline.time, permit.proxy_url,
+                                 request.encode())));
 }
 
 std::optional<Tunnelled> Tunnelled::decode(std::string_view text) {
   std::uint32_t number = 0;
   std::uint32_t index = 0;
   std::uint64_t tenure = 0;
+  PermitTerms terms;
   std::string inner;
-  if (!unpack(from_base64(text).value_or(""), number, index, tenure, inner)) return std::nullopt;
+  if (!unpack(from_base64(text).value_or(""), number, index, tenure, terms.id,
+              terms.deadline.process, terms.deadline.time, terms.proxy_url, inner))
+    return std::nullopt;
   auto request = gateway::ForwardedHead::decode(inner);
   if (!request || number > std::to_underlying(Door::node)) return std::nullopt;
-  return Tunnelled{static_cast<Door>(number), index, std::move(request->head), request->body_size,
-                   tenure};
+  return Tunnelled{static_cast<Door>(number), index,  std::move(request->head),
+                   request->body_size,        tenure, std::move(terms)};
 }
 
 http::Node Addresses::credentials() const {
@@ -130,9 +152,26 @@ Task<http::Response> TunnelClient::open_at(const Context& context, const http::N
   GODWIT_CO_TRY(http::Response response, co_await transport_.send(context, outer));
   if (response.status == 401)
     co_return fail(Code::permission_denied, "another node has a different nodes_token");
-  if (response.status != kNotTheOwner) co_return response;
+  if (response.status != kNotTheOwner && response.status != kWriteInterrupted) co_return response;
   GODWIT_CO_TRY(const std::string reason, co_await read_all(*response.body, 64 * kKiB));
-  co_return fail(Error(Code::unavailable, reason).with(Outcome::not_applied));
+  const Outcome outcome = response.status == kNotTheOwner ? Outcome::not_applied : Outcome::unknown;
+  co_return fail(Error(Code::unavailable, reason).with(outcome));
+}
+
+/// Sends `request` once, with a new permit, to `node`, whose name is `owner`.
+Task<http::Response> TunnelClient::open_permitted(const Context& context, const std::string& owner,
+                                                  const http::Node& node, Tunnelled& request,
+                                                  Body* body) {
+  auto call = std::make_unique<PermittedCall>(context, permits_, owner);
+  request.permit = call->grant.terms(owner == addresses_.node ? "" : addresses_.url);
+  Result<http::Response> response = co_await open_at(context, node, request, body);
+  if (response) {
+    call->body = std::move(response->body);
+    response->body = std::move(call);
+  } else {
+    co_await call->grant.expire(context, response.error().outcome());
+  }
+  co_return response;
 }
 
 Task<http::Response> TunnelClient::open(const Context& context, Tunnelled request, Body* body,
@@ -146,7 +185,9 @@ Task<http::Response> TunnelClient::open(const Context& context, Tunnelled reques
     http::Node remote = addresses_.credentials();
     remote.endpoint.host = OwnerDirectory::host_of(addresses_.region, request.shard);
     const http::Node& node = owner.node == addresses_.node ? addresses_.loopback : remote;
-    auto response = co_await open_at(context, node, request, body);
+    auto opening = is_read ? open_at(context, node, request, body)
+                           : open_permitted(context, owner.node, node, request, body);
+    auto response = co_await std::move(opening);
     if (response) co_return response;
     const Error& error = response.error();
     const bool may_repeat = error.retry() == Retry::later &&
@@ -160,13 +201,29 @@ Task<http::Response> TunnelClient::open(const Context& context, Tunnelled reques
 Task<unsigned> TunnelClient::relay(http::Exchange& exchange, const Tunnelled& request) {
   const Context context = Context(world_).with_cancel(exchange.abandoned());
   RepeatableBody body(exchange);
-  const bool has_body = request.body_size > 0U || request.head.headers.find("Transfer-Encoding");
-  auto opened = co_await open(context, request, has_body ? &body : nullptr, kOwnerPatience);
+  auto opened =
+      co_await open(context, request, request.has_body() ? &body : nullptr, kOwnerPatience);
   if (body.failure) co_return fail(Code::invalid_argument, body.failure->message());
   GODWIT_CO_TRY(http::Response response, std::move(opened));
   const unsigned status = response.status;
   GODWIT_CO_CHECK(co_await relay_to(exchange, std::move(response)));
   co_return status;
+}
+
+Task<void> TunnelClient::ask_proxy(std::string url, PermitExtension extension) {
+  http::Node proxy = addresses_.loopback;
+  if (!url.empty()) {
+    GODWIT_CO_TRY(const http::Url parsed, http::parse_url(url));
+    proxy = addresses_.credentials();
+    proxy.endpoint = parsed.endpoint;
+  }
+  // The call is idempotent, and the transport repeats a GET if a pooled connection was closed.
+  const Tunnelled call{.door = Door::permits, .head = {"GET", extension.encode()}};
+  const Context context = Context(world_).with_timeout(kExtensionTimeout);
+  GODWIT_CO_TRY(const http::Response response, co_await open_at(context, proxy, call, nullptr));
+  if (response.status == 204) co_return Result<void>();
+  co_return fail(Code::unavailable,
+                 fmt::format("the proxy refused with status {}", response.status));
 }
 
 Task<http::Response> TunnelClient::send(const Context& context, http::Request& request) {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "coordination/owner_directory.h"
+#include "daemon/front/permits.h"
 #include "http/calls.h"
 #include "http/client.h"
 
@@ -12,12 +13,16 @@
 /// method and body, with the head in a header. The response is that of the inner request.
 namespace godwit::daemon {
 
-/// The servers of a shard. `node` is the API of a node's front, and accepts only reloads.
-enum class Door : std::uint8_t { s3, api, shards, peers, node };
+/// The servers of a shard, and two of a node's front: `permits` extends the permits that the node
+/// has issued, and `node` is its API, which accepts only reloads.
+enum class Door : std::uint8_t { s3, api, shards, peers, permits, node };
 
 inline constexpr std::string_view kTunnelPath = "/.tunnel";
-/// The status with which a node refuses a tunnel, unread, because it does not serve the shard.
+/// The status with which a node refuses a tunnel, unread, because it does not serve the shard or
+/// has no valid permit.
 inline constexpr unsigned kNotTheOwner = 421;
+/// The status with which a node reports that a write has lost its shard or its permit midway.
+inline constexpr unsigned kWriteInterrupted = 424;
 /// How long a request waits for its shard to have an owner.
 inline constexpr Duration kOwnerPatience = std::chrono::seconds(10);
 
@@ -29,7 +34,11 @@ struct Tunnelled {
   std::optional<Bytes> body_size = {};
   /// The only tenure in which the request may run. Its sender gives up when that tenure ends.
   std::uint64_t claim = 0;
+  PermitTerms permit = {};
 
+  [[nodiscard]] bool has_body() const {
+    return body_size > 0U || head.headers.find("Transfer-Encoding");
+  }
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<Tunnelled> decode(std::string_view text);
 };
@@ -49,6 +58,7 @@ class Addresses {
   OwnerDirectory owners;
   std::string region;  ///< empty if this node has all shards
   std::string node;
+  std::string url;  ///< of this node's port for other nodes; use only on the main event loop
   std::string ca_file;
   http::Node loopback;  ///< a private port of this process, for tunnels to its own shards
 
@@ -64,7 +74,8 @@ class TunnelClient final : public http::Transport {
   TunnelClient(World& world, const Addresses& addresses);
 
   /// Sends `request` to the owner of its shard. `body` may be null. Until `patience` ends, repeats
-  /// a request that has had no effect, if its body can rewind.
+  /// a request that has had no effect, if its body can rewind. A request that can write gets a
+  /// permit, and neither this call nor the response's body fails before that permit has expired.
   /// Errors: those of `http::Transport`; permission_denied for a wrong token.
   [[nodiscard]] Task<http::Response> open(const Context& context, Tunnelled request, Body* body,
                                           Duration patience);
@@ -75,15 +86,26 @@ class TunnelClient final : public http::Transport {
   /// Errors: those of `open` and of the exchange; invalid_argument if the client's body fails.
   [[nodiscard]] Task<unsigned> relay(http::Exchange& exchange, const Tunnelled& request);
 
+  /// Asks the proxy at `url` (see PermitTerms) for `extension`.
+  /// Errors: those of `open_at`; unavailable if the proxy refuses.
+  [[nodiscard]] Task<void> ask_proxy(std::string url, PermitExtension extension);
+  [[nodiscard]] PermitIssuer& permits() { return permits_; }
+
   /// Calls `Door::shards` of the shard whose index is the request's port.
   [[nodiscard]] Task<http::Response> send(const Context& context, http::Request& request) override;
   [[nodiscard]] Task<void> close() override;
 
  private:
+  [[nodiscard]] Task<http::Response> open_permitted(const Context& context,
+                                                    const std::string& owner,
+                                                    const http::Node& node, Tunnelled& request,
+                                                    Body* body);
+
   World& world_;
   const Addresses& addresses_;
   std::unique_ptr<http::Client> client_;
   OwnerTransport transport_;
+  PermitIssuer permits_{world_};
 };
 
 }  // namespace godwit::daemon

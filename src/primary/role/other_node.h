@@ -7,14 +7,9 @@
 #include "coordination/coordinator.h"
 #include "group/group_interface.h"
 #include "replica/state/peer.h"
+#include "world/remote_clock.h"
 
 namespace godwit::primary {
-
-/// A point in time on the monotonic clock of one process. A reboot resets that clock.
-struct ClockReading {
-  std::uint64_t process = 0;  ///< random, chosen when the process opens the group
-  Duration time{};            ///< since the clock's zero point
-};
 
 /// The message that the nodes of a primary-replica group exchange several times per second.
 struct Heartbeat {

@@ -18,9 +18,6 @@ using group::Member;
 using group::ReplicaSet;
 using group::StoreNames;
 
-/// Shortens `period` by 10%, the largest assumed difference between the rates of two clocks.
-[[nodiscard]] constexpr Duration less_drift(Duration period) { return period * 9 / 10; }
-
 /// How long a target may serve reads after asking for a read lease. See LocalReads.
 inline constexpr Duration kReadLeasePeriod = std::chrono::seconds(2);
 
@@ -32,17 +29,6 @@ struct PrimaryLocation {
   [[nodiscard]] replica::Peer& peer() const {
     if (local != nullptr) return *local->replica;
     return remote->replica();
-  }
-};
-
-/// The monotonic clock of another node, as of its last response to a heartbeat.
-struct RemoteClock {
-  ClockReading reading = {};
-  MonoTime arrival{};  ///< when the reading arrived, on this node's clock
-
-  /// Returns a time that the other clock will have reached when this node's clock shows `local`.
-  [[nodiscard]] ClockReading no_later_than(MonoTime local) const {
-    return {.process = reading.process, .time = reading.time + less_drift(local - arrival)};
   }
 };
 

@@ -1,5 +1,6 @@
 #include "primary/routing/request_forwarder.h"
 
+#include <algorithm>
 #include <tuple>
 #include <utility>
 
@@ -28,6 +29,8 @@ bool RequestForwarder::should_forward(group::RequestKind kind) const {
 }
 
 Task<void> RequestForwarder::forward(const Context& context, const group::WholeRequest& request) {
+  if (ProxyPermit* const proxy = context.proxy_permit())
+    GODWIT_CO_CHECK(co_await proxy->ensure(kTimeToLock));
   if (!should_forward(request.kind)) co_return fail(primary_changed());
   Sent sent{*lease_.locate_primary().remote, role_.primary(), node_.world.random(),
             CancelSource(context.cancel())};
@@ -37,11 +40,15 @@ Task<void> RequestForwarder::forward(const Context& context, const group::WholeR
   co_return co_await std::move(forwarding);
 }
 
+/// Returns a period that outlasts a lost renewal. `check_timeout` exceeds one round trip.
+Duration RequestForwarder::permit_period() const {
+  return 3 * kPermitRenewalInterval + 2 * node_.failover.check_timeout;
+}
+
 /// Extends the permit of `sent` to the current epoch, and returns the message for the receiver.
-RequestEnvelope RequestForwarder::grant(Sent& sent) const {
-  // The permit outlasts a lost renewal. `check_timeout` exceeds one round trip.
-  const Duration period = 3 * kPermitRenewalInterval + 2 * node_.failover.check_timeout;
-  sent.granted = {role_.epoch(), node_.world.mono_now() + period};
+RequestEnvelope RequestForwarder::grant(const Context& context, Sent& sent) const {
+  const MonoTime expiry = node_.world.mono_now() + permit_period();
+  sent.granted = {role_.epoch(), std::min(expiry, latest_start(context))};
   const RemoteClock clock = lease_.node_of(sent.store).clock;
   return {role_.state(), clock.no_later_than(sent.granted.deadline), sent.id};
 }
@@ -50,7 +57,7 @@ Task<void> RequestForwarder::forward_read(const Context& context, Sent& sent,
                                           const group::WholeRequest& request) {
   const Context call = context.with_cancel(sent.given_up.token());
   CancelRegistration on_failover = role_.abandoned().on_cancel([&] { sent.given_up.cancel(); });
-  auto response = co_await sent.receiver.request(call, grant(sent), request);
+  auto response = co_await sent.receiver.request(call, grant(context, sent), request);
   on_failover = {};  // a download that has begun continues
   Result<void> received;
   if (response) received = co_await request.receive(**response);
@@ -61,7 +68,7 @@ Task<void> RequestForwarder::forward_read(const Context& context, Sent& sent,
 Task<void> RequestForwarder::forward_write(const Context& context, Sent& sent,
                                            const group::WholeRequest& request) {
   const Context call = context.with_cancel(sent.given_up.token());
-  RequestEnvelope envelope = grant(sent);
+  RequestEnvelope envelope = grant(context, sent);
   TaskGroup renewals(node_.world.executor());
   renewals.spawn(keep_permitted(call, sent));
   auto response = co_await sent.receiver.request(call, std::move(envelope), request);
@@ -90,6 +97,9 @@ asio::awaitable<void> RequestForwarder::keep_permitted(Context context, Sent& se
   for (MonoTime last = node_.world.mono_now();;) {
     const Context pause = context.with_deadline(last + kPermitRenewalInterval);
     std::ignore = co_await role_.availability().wait_until(pause, is_outdated);
+    // Without an extension, the receiver fails the request at the proxy's deadline.
+    if (ProxyPermit* const proxy = context.proxy_permit(); proxy != nullptr && context.check())
+      std::ignore = co_await proxy->ensure(permit_period());
     if (is_outdated() && context.check()) {
       const Context limited = context.with_timeout(timeout);
       co_await lease_.refresh(limited, sent.store);
@@ -99,7 +109,7 @@ asio::awaitable<void> RequestForwarder::keep_permitted(Context context, Sent& se
     last = node_.world.mono_now();
     const CancelScope until_failover(context.with_timeout(2 * timeout), role_.abandoned());
     // The next renewal makes up for a failure.
-    std::ignore = co_await sent.receiver.renew(until_failover.context(), grant(sent));
+    std::ignore = co_await sent.receiver.renew(until_failover.context(), grant(context, sent));
   }
 }
 

@@ -18,6 +18,8 @@ namespace godwit::primary {
 ///   t=2  The former primary's node responds to a heartbeat, so this node grants the permit. The
 ///        record goes to the new primary. A silent node would get no permit, and the part fails.
 ///
+/// If the request has come through a proxy, its WritePermit never outlasts its ProxyPermit.
+///
 /// Thread safety: engine executor only.
 class RequestForwarder final : public group::RequestChannel {
  public:
@@ -42,7 +44,8 @@ class RequestForwarder final : public group::RequestChannel {
  private:
   struct Sent;
 
-  [[nodiscard]] RequestEnvelope grant(Sent& sent) const;
+  [[nodiscard]] Duration permit_period() const;
+  [[nodiscard]] RequestEnvelope grant(const Context& context, Sent& sent) const;
   [[nodiscard]] Task<void> forward_read(const Context& context, Sent& sent,
                                         const group::WholeRequest& request);
   [[nodiscard]] Task<void> forward_write(const Context& context, Sent& sent,

@@ -9,21 +9,18 @@
 namespace godwit::primary {
 namespace {
 
-/// Returns the time that a forwarded write is given to reach the primary and lock its key. The
-/// primary buffers the beginning of the body first, so the time depends on the body's size.
-Duration time_to_start(const group::ClientWrite& write, int retries) {
-  constexpr Duration kBaseTime = std::chrono::seconds(3);
-  constexpr Bytes kSlowestRate = 128 * kKiB;  // bytes per second
-  Bytes buffered = write.body() == nullptr ? 0 : write.body()->begun.size();
-  if (write.is_large()) buffered = transfer::kMaxBufferedBody;
-  return (kBaseTime + std::chrono::seconds(buffered / kSlowestRate)) * (1 + retries);
-}
-
 asio::awaitable<void> cancel_after(World& world, Duration delay, CancelSource& source) {
   if (co_await world.sleep_until(world.mono_now() + delay, source.token())) source.cancel();
 }
 
 }  // namespace
+
+Duration time_to_start(const group::ClientWrite& write, int retries) {
+  constexpr Bytes kSlowestRate = 128 * kKiB;  // bytes per second
+  Bytes buffered = write.body() == nullptr ? 0 : write.body()->begun.size();
+  if (write.is_large()) buffered = transfer::kMaxBufferedBody;
+  return (kTimeToLock + std::chrono::seconds(buffered / kSlowestRate)) * (1 + retries);
+}
 
 asio::awaitable<WriteAttempt> WriteForwarder::forward(const Context& context, OtherNode& primary,
                                                       group::ClientWrite& write, int retries) {

@@ -38,4 +38,8 @@ class WriteForwarder {
   PrimaryLocator& locator_;
 };
 
+/// Returns the time that a forwarded write is given to reach the primary and lock its key. The
+/// primary buffers the beginning of the body first, so the time depends on the body's size.
+[[nodiscard]] Duration time_to_start(const group::ClientWrite& write, int retries);
+
 }  // namespace godwit::primary

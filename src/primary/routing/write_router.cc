@@ -46,7 +46,9 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
   // client's own retry finds the next primary.
   const StreamWatch stream(write);
   for (int retries = 0;; ++retries) {
-    auto primary = co_await until_writable(context, write);
+    auto waiting = context.proxy_permit() == nullptr ? until_writable(context, write)
+                                                     : until_proxy_permits(context, write, retries);
+    auto primary = co_await std::move(waiting);
     if (!primary) co_return fail(std::move(primary).error().with(outcome));
     auto attempting = primary->local != nullptr
                           ? attempt(context, *primary->local, write, latest_start(context))
@@ -97,6 +99,20 @@ Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
     if (context.permit() != nullptr) GODWIT_CO_CHECK(co_await until_permitted(context, role_));
     GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
     if (context.permit() == nullptr || context.permit()->epoch == role_.epoch()) co_return primary;
+  }
+}
+
+/// Waits like `until_writable`, and until the proxy's permit leaves time for the next attempt.
+Task<PrimaryLocation> WriteRouter::until_proxy_permits(const Context& context,
+                                                       const group::ClientWrite& write,
+                                                       int retries) {
+  ProxyPermit& permit = *context.proxy_permit();
+  while (true) {
+    GODWIT_CO_TRY(const PrimaryLocation primary, co_await until_writable(context, write));
+    const Duration needed =
+        primary.local != nullptr ? kTimeToLock * (1 + retries) : time_to_start(write, retries);
+    if (node_.world.mono_now() + needed <= permit.deadline()) co_return primary;
+    GODWIT_CO_CHECK(co_await permit.ensure(needed));  // the primary can change meanwhile
   }
 }
 
