@@ -3,6 +3,7 @@
 #include <array>
 #include <ctime>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/checksum.h"
 #include "base/crc.h"
@@ -212,6 +213,11 @@ TEST(Suggest, suggests_the_nearest_word_or_lists_all) {
 
 TEST(Timestamp, formats_a_time_in_utc) {
   EXPECT_EQ(timestamp(WallTime(1'700'000'000'007ms)), "2023-11-14T22:13:20.007Z");
+}
+
+TEST(AssertDeathTest, a_false_condition_aborts_and_prints_the_condition_and_its_place) {
+  const int copies = 1;
+  EXPECT_DEATH(GODWIT_ASSERT(copies > 1), "base_test.cc:[0-9]+: assertion failed: copies > 1");
 }
 
 }  // namespace

@@ -15,6 +15,8 @@
 #include <new>
 #include <variant>
 
+#include "base/assert.h"
+
 namespace godwit {
 namespace {
 
@@ -186,6 +188,7 @@ std::string to_hex(ByteSpan bytes) {
 
 Md5Digest md5_from_hex(std::string_view hex) {
   Md5Digest digest{};
+  GODWIT_ASSERT(hex.size() == 2 * digest.size());
   for (std::size_t i = 0; i < digest.size(); ++i) {
     digest[i] = static_cast<std::byte>(hex_value(hex[2 * i]) << 4 | hex_value(hex[2 * i + 1]));
   }

@@ -23,6 +23,20 @@ bool should_wait(std::size_t steps, std::size_t pending_writes, std::size_t wait
   return siblings >= kMinSiblings && steps < siblings * 3 / 2 && waited_milliseconds < siblings / 2;
 }
 
+/// Runs the steps of a batch, and asserts before the commit that the replica has only advanced.
+Result<void> run_steps(std::vector<Catalog::Step>& steps, CatalogTables& tables,
+                       RowBatch& changes) {
+  const ReplicaState& self = tables.self();
+  const Dot last_write{self.id, self.counter};
+  const FeedPosition feed_end = self.last;
+  const VersionVector clock = self.clock;
+  for (Catalog::Step& step : steps) GODWIT_CHECK(step(tables, changes));
+  GODWIT_ASSERT(self.counter >= last_write.counter || self.id != last_write.replica);
+  GODWIT_ASSERT(self.last >= feed_end);
+  GODWIT_ASSERT(self.clock.covers(clock));
+  return {};
+}
+
 }  // namespace
 
 ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)); }
@@ -356,7 +370,7 @@ Result<void> Catalog::execute(Batch& batch) {
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {
     tables->set_time(HybridTime::at(world_.wall_now()));
     RowBatch changes(*database_);
-    for (Step& step : batch.steps) GODWIT_CHECK(step(*tables, changes));
+    GODWIT_CHECK(run_steps(batch.steps, *tables, changes));
     tables->save(changes);
     GODWIT_CHECK(database_->write(changes.take_batch(), batch.durability));
     is_synced_ = batch.durability == kv::Durability::now || database_->is_remote();

@@ -87,7 +87,7 @@ inline constexpr std::array<std::string_view, 5> kProtectionFolders{
                              [key](auto folder) { return key.starts_with(folder); });
 }
 
-/// Returns true if a listing of `prefix` includes `key`. REQUIRES: `key` starts with `prefix`.
+/// Returns true if a listing of `prefix` includes keys of the same kind as `key`.
 [[nodiscard]] constexpr bool is_listed(std::string_view key, std::string_view prefix) {
   const KeyKind& kind = kind_of(key);
   return kind.is_addressable && &kind == &kind_of(prefix);

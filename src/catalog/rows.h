@@ -160,7 +160,7 @@ struct Intent {
   Dot stored_dot;  ///< ID of the stored version after the write; counter 0 means no object
   /// The expected part sizes of an S3 client's object. The other fields are unused.
   StoredObject expected_object = {};
-  /// A cache of the key's catalog row, which cannot change until this write ends. Not persisted.
+  /// A cache of the key's catalog row, dropped if the row changes. Not persisted.
   std::optional<Entry> entry = {};
   Firmness firmness = Firmness::internal;
 };

@@ -14,6 +14,9 @@ constexpr Bytes kMaxRowSize = 2 * kKiB;
 /// A change feed page ends once the values of its system records reach this size.
 constexpr Bytes kMaxPageValues = kMiB;
 
+/// No valid write counter or feed position exceeds this value, so none can overflow.
+constexpr std::uint64_t kMaxSequenceNumber = std::uint64_t{1} << 63U;
+
 /// Returns the first key after all keys that start with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
 
@@ -85,11 +88,16 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
   if (row) {
     GODWIT_TRY(self, decode_self(*row));
   }
+  if (std::max(self.counter, self.last) > kMaxSequenceNumber)
+    return fail(Code::corrupted, "the catalog's write counter or feed position is out of range");
   CatalogTables tables(database, std::move(self));
   const auto load_intent = [&tables](const kv::Row& intent_row) -> Result<void> {
     GODWIT_TRY(Intent intent, decode_intent(intent_row.value));
     const bool is_own = intent.own && intent.own->replica == tables.self_.id;
-    if (is_own) tables.in_flight_.insert(intent.own->counter);
+    if (is_own && (intent.own->counter > tables.self_.counter ||
+                   !tables.in_flight_.insert(intent.own->counter).second)) {
+      return fail(Code::corrupted, "a pending write in the catalog has an invalid ID");
+    }
     tables.last_intent_ = intent.number;
     tables.pending_.push_back(pending_of(intent));
     tables.intents_[intent.key] = std::move(intent);
@@ -124,6 +132,7 @@ Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
                 .expected_object = std::move(expected_object),
                 .entry = std::move(old),
                 .firmness = firmness};
+  GODWIT_ASSERT(in_flight_.empty() || *in_flight_.rbegin() < dot.counter);
   in_flight_.insert(dot.counter);
   return open(changes, key, std::move(intent));
 }
@@ -135,6 +144,7 @@ void CatalogTables::begin_copy(RowBatch& changes, const std::string& key, Record
 }
 
 const Intent& CatalogTables::open(RowBatch& changes, const std::string& key, Intent intent) {
+  GODWIT_ASSERT(!intents_.contains(key));
   intent.key = key;
   intent.number = ++last_intent_;
   changes.put(intent_key(intent.number), encode(intent));
@@ -165,6 +175,7 @@ Result<void> CatalogTables::finish(RowBatch& changes, const std::string& key,
     GODWIT_CHECK(take(changes, key, intent.change));
     return set_stored(changes, key, *stored);
   }
+  GODWIT_ASSERT(intent.own->replica != self_.id || in_flight_.contains(intent.own->counter));
   if (intent.own->replica == self_.id) in_flight_.erase(intent.own->counter);
   // Mark the write ID as seen even if the write failed. No peer knows the ID, so this is safe.
   cover(*intent.own);
@@ -184,6 +195,8 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
   const auto time = versions.empty() ? std::nullopt : std::optional(versions.front().time);
   const std::uint32_t epoch = epoch_of(intent.change);
   Record next = after_write(old.record, *intent.own, time, intent.change.context, epoch);
+  // A write never lowers the epoch of the row that `begin` has read.
+  GODWIT_ASSERT(!intent.entry || !predates(next, epoch_of(old.record)));
   const auto written = std::ranges::find(next.versions, *intent.own, &Version::dot);
   if (written != next.versions.end()) {
     Content content = versions.front().content ? *versions.front().content : Content();
@@ -411,6 +424,8 @@ Result<void> CatalogTables::replace(RowBatch& changes, const std::string& key, c
 Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key, const Entry& old,
                                       const Entry& entry) {
   changes.put(record_key(key), encode(entry));
+  if (const auto intent = intents_.find(key); intent != intents_.end())
+    intent->second.entry.reset();
   const KeyKind& kind = kind_of(key);
   if (kind.has_value_in_catalog) {
     changed_records_.emplace(key);

@@ -67,12 +67,14 @@ class CatalogTables {
   [[nodiscard]] Result<void> finish(RowBatch& changes, const std::string& key,
                                     const std::optional<StoredObject>& stored);
   /// Merges `offer`, a peer's state of the key, into the local state of the key.
-  /// REQUIRES: the key has no pending write; `offer.context` has all write IDs the peer has seen.
+  /// If the key has a pending write, reconcile the key with the store after that write ends.
+  /// REQUIRES: `offer.context` has all write IDs the peer has seen.
   [[nodiscard]] Result<void> take(RowBatch& changes, const std::string& key, const Record& offer);
   /// Records the size and ETag of the key's object, without changing the key's versions.
   [[nodiscard]] Result<void> set_stored(RowBatch& changes, const std::string& key,
                                         const StoredObject& stored);
   /// Saves how far `peer`'s change feed was read. Pass its version vector only at the feed's end.
+  /// The position goes back if the peer's catalog was restored from a backup.
   void advance(ReplicaId peer, FeedPosition position, const VersionVector* clock);
   /// Records that `peer` has read this replica's feed up to `position`.
   [[nodiscard]] Result<void> set_read_by(ReplicaId peer, FeedPosition position);

@@ -66,5 +66,36 @@ TEST(CatalogTables, a_tombstone_that_is_kept_is_collected_after_later_ones) {
   EXPECT_EQ(CatalogTables::find(late, "busy").value().position, 0U);
 }
 
+TEST(CatalogTables, a_pending_write_keeps_a_version_that_was_recovered_in_the_meantime) {
+  kv::SimEngine engine{std::mt19937_64(1)};
+  const auto database = engine.open("catalog", {}).value();
+  CatalogTables tables = CatalogTables::load(*database, 1).value();
+  RowBatch changes(*database);
+  ASSERT_TRUE(tables.begin(changes, "k", HybridTime{1}, {}));
+  ASSERT_TRUE(tables.take(changes, "k", after_write({}, {2, 1}, HybridTime{2}, {})));
+  ASSERT_TRUE(tables.finish(changes, "k", StoredObject()));
+
+  EXPECT_EQ(CatalogTables::find(changes, "k").value().record.versions.size(), 2U);
+  EXPECT_EQ(tables.self().objects, 1U);
+}
+
+TEST(CatalogTables, damaged_counters_are_an_error) {
+  const auto loads = [](const ReplicaState& self, const std::vector<std::uint64_t>& pending) {
+    kv::SimEngine engine{std::mt19937_64(1)};
+    const auto database = engine.open("catalog", {}).value();
+    kv::Batch rows;
+    rows.put(kSelfKey, encode(self));
+    for (std::uint64_t i = 0; i < pending.size(); ++i)
+      rows.put(intent_key(i), encode(Intent{std::to_string(i), i, Dot{self.id, pending[i]}}));
+    EXPECT_TRUE(database->write(rows, kv::Durability::now));
+    return CatalogTables::load(*database, self.id).has_value();
+  };
+  EXPECT_TRUE(loads({.id = 1, .counter = 2}, {1, 2}));
+  EXPECT_FALSE(loads({.id = 1, .counter = 2}, {3}));
+  EXPECT_FALSE(loads({.id = 1, .counter = 2}, {2, 2}));
+  EXPECT_FALSE(loads({.id = 1, .counter = UINT64_MAX}, {}));
+  EXPECT_FALSE(loads({.id = 1, .last = UINT64_MAX}, {}));
+}
+
 }  // namespace
 }  // namespace godwit::catalog

@@ -25,6 +25,7 @@ MemberState& GroupState::edit(const std::string& store) {
 }
 
 void GroupState::promote(const std::string& store, MoveKind kind) {
+  GODWIT_ASSERT(store != primary);
   if (kind == MoveKind::failover) {
     is_forced = is_forced || !member(store).is_in_sync();
     settled_epoch = std::exchange(inherits_commits, true) ? 0 : epoch;

@@ -63,6 +63,7 @@ struct GroupState {
   /// Returns the member `store`, which is added if it is not listed. Invalidates other references.
   [[nodiscard]] MemberState& edit(const std::string& store);
   /// Begins the next epoch, with the primary `store` and without a lease.
+  /// REQUIRES: `store` is not the primary.
   void promote(const std::string& store, MoveKind kind);
   bool operator==(const GroupState&) const = default;
 };

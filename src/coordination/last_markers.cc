@@ -121,6 +121,7 @@ Task<void> LastMarkers::mark(NextMarker next) {
   if (!location) co_return std::unexpected(std::move(location).error());
   const auto found = stores_.find(store);
   if (found == stores_.end()) co_return Result<void>();  // the store was removed concurrently
+  GODWIT_ASSERT(found->second.sent == number);
   found->second.location = *std::move(location);
   std::uint64_t& confirmed = found->second.confirmed;
   confirmed = has_late_write(store) ? std::max<std::uint64_t>(confirmed, 1) : number;
@@ -184,6 +185,7 @@ Task<void> LastMarkers::save() {
                   "reopen the store; this takes a minute, and every target is then compared"));
     }
     if (!written) co_return fail(Error(written.error()).with_context("data_dir"));
+    GODWIT_ASSERT(covered > saved_);
     saved_ = covered;
   }
   co_return Result<void>();

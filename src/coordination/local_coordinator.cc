@@ -114,6 +114,9 @@ Task<void> LocalCoordinator::reload(Group& group) {
 }
 
 Task<void> LocalCoordinator::save(Group& group, GroupRecord next) {
+  GODWIT_ASSERT(locks_.held(directory_) && group.is_durable);
+  GODWIT_ASSERT(next.snapshot.revision == group.record.snapshot.revision + 1);
+  GODWIT_ASSERT(next.snapshot.state.epoch >= group.record.snapshot.state.epoch);
   auto work = [&disk = world_.disk(), path = path_of(next.group),
                text = encode_group(next)]() -> Result<void> {
     if (text.size() > kMaxGroupFileSize) {

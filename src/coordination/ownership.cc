@@ -191,6 +191,7 @@ Task<void> Ownership::claim(const Context& context, std::uint32_t shard, std::in
   GODWIT_CO_CHECK(co_await etcd_.replace(context, row));
   if (row.lease != lease_ || !has_lease() || is_leaving_) co_return Result<void>();
   free_since_.erase(shard);
+  GODWIT_ASSERT(!held_.contains(shard));
   held_[shard] = {std::make_shared<Tenure>(world_, lease_until_), world_.mono_now()};
   shards_.spawn(hold(shard));
   co_return Result<void>();

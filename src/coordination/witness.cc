@@ -176,10 +176,14 @@ class Witness final : public Coordinator {
       if (!record) co_return fail(std::move(record).error().with(outcome));
       // A put that was repeated after a lost response has failed its own condition.
       if (std::exchange(record->nonce, nonce) == nonce) co_return Result<void>();
+      const WitnessRecord before = *record;
       Result<void> edited = edit(*record);
       if (!edited && is_cached) continue;
       if (!edited) co_return fail(std::move(edited).error().with(outcome));
 
+      GODWIT_ASSERT(record->snapshot.state.epoch >= before.snapshot.state.epoch);
+      // A lease that has ended never resumes.
+      GODWIT_ASSERT(before.renewal != 0 || !record->check_holds(before.snapshot.state.lease));
       const Condition condition = record->etag.empty() ? Condition::absent : Condition::matches;
       auto written =
           co_await put(context, key_, encode_witness(group_, *record), condition, record->etag);

@@ -43,7 +43,10 @@ class Gateway {
   [[nodiscard]] Result<void> listen(http::ServerOptions options,
                                     const http::ServerFactory& make_server = http::listen);
   /// REQUIRES: `listen` has succeeded.
-  [[nodiscard]] http::Server& server() { return *server_; }
+  [[nodiscard]] http::Server& server() {
+    GODWIT_ASSERT(server_ != nullptr);
+    return *server_;
+  }
   /// Returns the buckets and access keys. Changes apply to subsequent requests.
   [[nodiscard]] Registry& registry() { return registry_; }
   [[nodiscard]] TokenService& token_service() { return token_service_; }

@@ -22,7 +22,10 @@ struct BodyReservation {
     *total += size;
   }
   BodyReservation(BodyReservation&&) = delete;
-  ~BodyReservation() { *total -= size; }
+  ~BodyReservation() {
+    GODWIT_ASSERT(*total >= size);
+    *total -= size;
+  }
 
   std::shared_ptr<Bytes> total;
   Bytes size;

@@ -101,6 +101,7 @@ Task<Receipt> CommitTracker::track(const Context& context, const Member& primary
   // If the lookup failed, the change counts as uncommitted until the next read commits it.
   if (end) recent.written = std::max(recent.written, *end);
   if (end && receipt) recent.committed = std::max(recent.committed, *end);
+  GODWIT_ASSERT(recent.in_flight > 0);
   --recent.in_flight;
   finished_.notify_all();
   co_return receipt;

@@ -367,6 +367,7 @@ Task<void> Follower::read_page(const Context& context) {
                   co_await applier_.apply_metadata_only(context, std::move(page.offers)));
   }
   if (peer != peer_.self().id || peer != feed_id_) co_return Result<void>();
+  GODWIT_CO_CHECK(queue_.check_page(page, read_position_));
   for (catalog::FeedEntry& offer : page.offers) queue_.add(std::move(offer));
   read_position_ = page.end;
   if (page.is_last) last_end_ = page.end;
@@ -422,6 +423,9 @@ Task<void> Follower::save(const Context& context) {
                                          .position = reader.second,
                                          .clock = clock,
                                          .lost_results = lost_results_};
+    // Neither the saved position nor the version vector may cover a change that is still queued.
+    GODWIT_ASSERT(queue_.empty() || progress.position < queue_.oldest());
+    GODWIT_ASSERT(queue_.empty() || clock == nullptr || pending_end_->position < queue_.oldest());
     GODWIT_CO_CHECK(co_await applier_.save_progress(progress));
     if (!is_reading()) co_return Result<void>();
     if (is_end) applied_end_ = std::exchange(pending_end_, std::nullopt)->position;
@@ -477,6 +481,7 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEn
     tried = latest->position;
     applied = co_await apply(context, *latest);
   }
+  GODWIT_ASSERT(urgent_calls_ > 0);
   --urgent_calls_;
   if (!was_replaced(applied)) co_return applied;
   // Return unavailable, because a client would take not_found to mean that no object exists.

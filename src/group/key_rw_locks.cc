@@ -23,6 +23,7 @@ void KeyRwLocks::Held::release() {
   if (locks_ == nullptr) return;
   KeyRwLocks& locks = *std::exchange(locks_, nullptr);
   const auto holders = locks.shared_.find(key_);
+  GODWIT_ASSERT(holders != locks.shared_.end());
   if (--holders->second > 0) return;
   locks.shared_.erase(holders);
   if (locks.exclusive_.held(key_)) locks.shared_released_.notify_all();

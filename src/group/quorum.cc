@@ -129,6 +129,7 @@ asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks
                             .with_context(request.store)
                             .caused_by(sent.error());
   }
+  GODWIT_ASSERT(acks->in_flight_ > 0);
   --acks->in_flight_;
   if (acks->has_quorum() || acks->in_flight_ == 0) acks->finished_.notify_all();
 }

@@ -280,6 +280,8 @@ asio::awaitable<void> renew_ids(const ReplicaSet& replicas, replica::Outdated ou
 }
 
 void ReplicaSet::set_primary(const std::string& store, std::uint32_t epoch) {
+  GODWIT_ASSERT(epoch >= roles_.epoch);
+  GODWIT_ASSERT(epoch > roles_.epoch || store == roles_.primary || !roles_.is_known);
   if (epoch != roles_.epoch) journal_.restart();
   const auto former = find(roles_.primary);
   if (former && roles_.primary != store) (*former)->replica->record_demotion();
@@ -368,7 +370,9 @@ std::vector<Follower*> ReplicaSet::followers_of(const Member& member) const {
 }
 
 Follower& ReplicaSet::follower(const Member& member, const replica::Peer& peer) {
-  return *std::ranges::find_if(all_followers_, is_follower_of(member, peer));
+  const auto found = std::ranges::find_if(all_followers_, is_follower_of(member, peer));
+  GODWIT_ASSERT(found != all_followers_.end());
+  return *found;
 }
 
 bool ReplicaSet::is_unavailable(const replica::Peer& peer) const {

@@ -20,6 +20,18 @@ constexpr MonoTime kAfterCurrent = MonoTime::max();
 
 }  // namespace
 
+Result<void> ReplicationQueue::check_page(const catalog::FeedPage& page,
+                                          catalog::FeedPosition after) const {
+  if (page.end < after && !empty())
+    return godwit::fail(Code::unavailable, "the peer's change feed has become shorter");
+  for (const catalog::FeedEntry& offer : page.offers) {
+    if (offer.position <= after || offer.position > page.end)
+      return godwit::fail(Code::corrupted, "the peer's change feed is out of order");
+    after = offer.position;
+  }
+  return {};
+}
+
 void ReplicationQueue::add(catalog::FeedEntry offer) {
   const catalog::FeedPosition since = offer.position;
   add(since, std::move(offer));
@@ -28,7 +40,8 @@ void ReplicationQueue::add(catalog::FeedEntry offer) {
 /// `since` is the position of the key's oldest unapplied change.
 void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer) {
   const auto [indexed, is_new] = positions_.try_emplace(offer.key, since);
-  const auto item = items_.try_emplace(indexed->second).first;
+  const auto [item, is_new_position] = items_.try_emplace(indexed->second);
+  GODWIT_ASSERT(is_new_position == is_new);
   if (!is_new) dequeue(item);
   if (item->second.is_active && item->second.next == 0) item->second.next = offer.position;
   item->second.offer = std::move(offer);
@@ -86,6 +99,7 @@ std::optional<ReplicationQueue::Attempt> ReplicationQueue::start(MonoTime now) {
   if (!next) return std::nullopt;
   const auto item = items_.find(*next);
   dequeue(item);
+  GODWIT_ASSERT(!item->second.is_active);
   item->second.is_active = true;
   item->second.next = 0;
   ++lane_of(item->second.offer).active;
@@ -95,13 +109,16 @@ std::optional<ReplicationQueue::Attempt> ReplicationQueue::start(MonoTime now) {
 }
 
 void ReplicationQueue::finish(const Attempt& attempt) {
+  GODWIT_ASSERT(lane_of(attempt.offer).active > 0);
   --lane_of(attempt.offer).active;
   consecutive_failures_ = 0;
   if (attempt.generation != generation_) return;
   if (!is_delete(attempt.offer)) is_store_full_ = false;
   defer(large_, kAfterCurrent, replica::version_key(attempt.offer.key, ""));
   const auto indexed = positions_.find(attempt.offer.key);
+  GODWIT_ASSERT(indexed != positions_.end());
   const auto item = items_.find(indexed->second);
+  GODWIT_ASSERT(item->second.is_active);
   dequeue(item);
   if (const auto& failure = item->second.failure) {
     --failing_;
@@ -112,11 +129,13 @@ void ReplicationQueue::finish(const Attempt& attempt) {
   catalog::FeedEntry offer = std::move(item->second.offer);
   items_.erase(item);
   positions_.erase(indexed);
+  GODWIT_ASSERT(failing_ <= items_.size() && dead_ <= failing_ && lacking_space_ <= failing_);
   // The key changed again during the attempt. Queue it at the position of the first such change.
   if (next != 0) add(next, std::move(offer));
 }
 
 void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fault, MonoTime now) {
+  GODWIT_ASSERT(lane_of(attempt.offer).active > 0);
   --lane_of(attempt.offer).active;
   // A delete that fails for another reason shows that the store is not merely full.
   if (error.code() == Code::no_space || is_delete(attempt.offer)) {
@@ -135,7 +154,9 @@ void ReplicationQueue::fail(const Attempt& attempt, const Error& error, Fault fa
     for (Lane* const lane : {&small_, &large_}) defer(*lane, kUntried, prefix);
   }
   const auto indexed = positions_.find(attempt.offer.key);
+  GODWIT_ASSERT(indexed != positions_.end());
   const auto item = items_.find(indexed->second);
+  GODWIT_ASSERT(item->second.is_active);
   dequeue(item);
   item->second.is_active = false;
   std::unique_ptr<Failure>& failure = item->second.failure;
@@ -184,6 +205,7 @@ void ReplicationQueue::retry(const std::string& key) {
   const auto item = items_.find(indexed->second);
   if (const auto& failure = item->second.failure; failure && failure->dead_since) {
     failure->dead_since.reset();
+    GODWIT_ASSERT(dead_ > 0);
     --dead_;
   }
   if (item->second.is_active) return;

@@ -71,7 +71,13 @@ class ReplicationQueue {
   [[nodiscard]] bool is_blocked_by_full_store() const {
     return is_store_full_ && items_.size() >= limits_.max_queued;
   }
+  /// Checks that the changes in `page` can follow those that were added up to position `after`.
+  /// Errors: corrupted if the page is out of order; unavailable if the feed now ends before
+  /// `after`, as after a restore of the peer's catalog, and could reuse a queued position.
+  [[nodiscard]] Result<void> check_page(const catalog::FeedPage& page,
+                                        catalog::FeedPosition after) const;
   /// Adds a peer's change. If the key is already in the queue, the new change replaces the old one.
+  /// REQUIRES: no other key is queued at the change's position.
   void add(catalog::FeedEntry offer);
 
   /// One attempt to apply a peer's change of a key (a put or a delete) to the local store.

@@ -176,5 +176,16 @@ TEST_F(ReplicationQueueTest, attempts_in_flight_are_harmless_when_the_feed_resta
   EXPECT_EQ(begin(), Keys{});
 }
 
+TEST_F(ReplicationQueueTest, a_page_that_could_reuse_a_queued_position_is_an_error) {
+  const catalog::FeedEntry change{.key = "b", .position = 6};
+  EXPECT_TRUE(queue_.check_page({.end = 4}, 5));
+  add("a", 5);
+  EXPECT_FALSE(queue_.check_page({.end = 4}, 5));
+  EXPECT_TRUE(queue_.check_page({.offers = {change}, .end = 6}, 5));
+  EXPECT_FALSE(queue_.check_page({.offers = {change}, .end = 6}, 6));
+  EXPECT_FALSE(queue_.check_page({.offers = {change}, .end = 5}, 5));
+  EXPECT_FALSE(queue_.check_page({.offers = {change, change}, .end = 6}, 5));
+}
+
 }  // namespace
 }  // namespace godwit::group

@@ -22,6 +22,7 @@ class StallWatch {
   }
   template <class T>
   void end(const Result<T>& result) {
+    GODWIT_ASSERT(pending_ > 0);
     --pending_;
     const bool is_unanswered = !result && (result.error().code() == Code::timed_out ||
                                            result.error().code() == Code::cancelled);

@@ -58,6 +58,7 @@ void StreamedPuts::announce(const std::string& key) {
 
 Task<Receipt> StreamedPuts::watch(World& world, const std::string& key, transfer::Incoming& body,
                                   Task<Receipt> put) {
+  GODWIT_ASSERT(body.body != nullptr && body.interrupt);
   WatchedBody watched(world, body);
   const auto entry = bodies_.emplace(key, &watched);
   Result<Receipt> receipt = co_await std::move(put);

@@ -45,6 +45,18 @@ std::size_t acks_wanted(const ReplicaSet& replicas, Mode mode) {
   return static_cast<std::size_t>(std::ranges::count_if(replicas.peers(), is_active));
 }
 
+/// Asserts that only the stores that the roster counts can acknowledge a write in `mode`. A
+/// primary's write that asks for another mode than the group's may also wait for other stores.
+void assert_counted(const ReplicaSet& replicas, const Member& writer, const Voters& voters,
+                    std::optional<Mode> mode) {
+  const Roster& roster = replicas.roster();
+  const bool has_own_mode = roster.keeper != nullptr && mode && mode != replicas.options().mode;
+  for (const replica::Peer* const voter : voters.targets) {
+    GODWIT_ASSERT(voter != writer.replica.get());
+    GODWIT_ASSERT(has_own_mode || roster.of(voter->name()).is_counted);
+  }
+}
+
 Task<Bytes> copied_bytes(const Member& member) { co_return member.replica->status().copied_bytes; }
 
 }  // namespace
@@ -235,6 +247,8 @@ replica::Replication WritePath::replication_of(const Member& to, const ClientWri
 /// Tries the write at the store `to`. REQUIRES: the key is locked.
 Task<replica::Written> WritePath::attempt(const Context& context, const Member& to,
                                           const ClientWrite& write) {
+  GODWIT_ASSERT(write.options.expected ? locks_.is_held_exclusively(write.key)
+                                       : locks_.is_held_shared(write.key));
   GODWIT_CO_CHECK(co_await to.catch_up->ensure_write(context, write));
   const replica::Replication replication = replication_of(to, write);
   co_return co_await relay_.apply(context, to, write, replication);
@@ -301,7 +315,9 @@ Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& w
   const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
   std::vector<std::string> earlier;
   for (bool has_degraded = false;; has_degraded = true) {
-    GODWIT_CO_TRY(Acks acks, co_await ask(context, writer, key, voters_for(writer, mode), written));
+    Voters voters = voters_for(writer, mode);
+    assert_counted(replicas_, writer, voters, mode);
+    GODWIT_CO_TRY(Acks acks, co_await ask(context, writer, key, std::move(voters), written));
     acks.has_degraded = has_degraded;
     if (acks.voters.needed == 0) acks.stores = std::move(earlier);
     const bool is_lost = replica::may_be_lost(written.stamp.dot, writer.replica->status().lost);
@@ -350,6 +366,8 @@ Task<WritePath::Acks> WritePath::ask(const Context& context, const Member& write
     acks.waited = co_await collector->wait(limited);
     acks.stores = collector->acknowledged();
   } while (!acks.waited && may_degrade && context.check() && !is_hopeless(acks));
+  for (const std::string& store : acks.stores)
+    GODWIT_ASSERT(std::ranges::count(acks.voters.targets, store, &replica::Peer::name) > 0);
   if (may_degrade && !acks.waited) acks.waited = context.check();
   acks.rejecting = collector->rejecting();
   acks.last_error = collector->last_error();

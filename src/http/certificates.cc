@@ -152,11 +152,13 @@ std::vector<CertificateInfo> parse_certificates(const std::string& pem) {
 }
 
 WallTime expiry_of_chain(const std::vector<CertificateInfo>& chain) {
+  GODWIT_ASSERT(!chain.empty());
   return std::ranges::min(chain, {}, &CertificateInfo::expires).expires;
 }
 
 WallTime expiry_of_cas(const std::vector<CertificateInfo>& cas,
                        const std::vector<CertificateInfo>& presented) {
+  GODWIT_ASSERT(!cas.empty());
   WallTime expiry = std::ranges::max(cas, {}, &CertificateInfo::expires).expires;
   for (const CertificateInfo& certificate : presented) {
     // A renewed CA may be listed next to its former certificate.

@@ -122,7 +122,10 @@ Result<std::size_t> RequestParser::put(ByteSpan bytes) {
 
 bool RequestParser::has_head() const { return impl_->is_header_done(); }
 bool RequestParser::is_done() const { return impl_->is_done(); }
-RequestHead RequestParser::take_head() { return std::move(impl_->head); }
+RequestHead RequestParser::take_head() {
+  GODWIT_ASSERT(has_head());
+  return std::move(impl_->head);
+}
 bool RequestParser::keep_alive() const { return impl_->is_1_1 && impl_->keep_alive(); }
 bool RequestParser::knows_chunks() const { return impl_->is_1_1; }
 bool RequestParser::expects_continue() const { return impl_->is_1_1 && impl_->expects; }

@@ -117,6 +117,7 @@ class Database {
   /// REQUIRES: `end` is not empty; `visit` does not use the database.
   [[nodiscard]] virtual Result<void> walk(const std::string& first, const std::string& end,
                                           const RowVisitor& visit) {
+    GODWIT_ASSERT(!end.empty());
     for (Range rest{.first = first, .end = end, .max_rows = 1}; rest.first < end;) {
       GODWIT_TRY(const std::vector<Row> rows, scan(rest));
       if (rows.empty()) break;

@@ -120,7 +120,9 @@ class RocksDatabase final : public Database {
     }
     const std::shared_lock lock(use_);
     GODWIT_CHECK(check_open());
+    const std::uint64_t sequence = db_->GetLatestSequenceNumber() + changes.Count();
     const rocksdb::Status status = write_to(*db_, changes, durability);
+    if (status.ok() && durability == Durability::now) durable_sequence_ = sequence;
     if (status.ok()) return {};
     stopped_ = true;
     // The batch may be in the write-ahead log despite the error, and reappear after a crash.
@@ -147,6 +149,7 @@ class RocksDatabase final : public Database {
 
   [[nodiscard]] Result<void> walk(const std::string& first, const std::string& end,
                                   const RowVisitor& visit) override {
+    GODWIT_ASSERT(!end.empty());
     const std::shared_lock lock(use_);
     GODWIT_CHECK(check_open());
     rocksdb::ReadOptions options;
@@ -187,16 +190,25 @@ class RocksDatabase final : public Database {
     if (db_) last_sequence_ = db_->GetLatestSequenceNumber();
     db_.reset();
     GODWIT_CHECK(cut_logs(*options_.env, directory_, last_sequence_));
-    OpenedDb again = open_db(options_, directory_, Access::write);
+    OpenedDb again = reopen(Access::write);
     if (again) {
       db_ = *std::move(again);
       stopped_ = false;
       return {};
     }
-    if (OpenedDb readable = open_db(options_, directory_, Access::read)) {
+    if (OpenedDb readable = reopen(Access::read)) {
       db_ = *std::move(readable);
     }
     return fail(std::move(again).error());
+  }
+
+  /// Opens the files again. Errors: also corrupted if the files were damaged or replaced, and lack
+  /// a write that was reported as durable.
+  [[nodiscard]] OpenedDb reopen(Access access) const {
+    GODWIT_TRY(auto db, open_db(options_, directory_, access));
+    if (db->GetLatestSequenceNumber() >= durable_sequence_) return db;
+    return fail(Error(Code::corrupted, directory_ + " has lost durable writes")
+                    .with_hint("check the disk, and restart godwit"));
   }
 
   /// Checks that the disk has room to reopen the database, which writes the memtables to an SST.
@@ -217,6 +229,7 @@ class RocksDatabase final : public Database {
   mutable std::shared_mutex use_;
   std::unique_ptr<rocksdb::DB> db_;
   std::uint64_t last_sequence_ = 0;  // last visible sequence number when writes stopped
+  std::atomic<std::uint64_t> durable_sequence_ = 0;  // writes up to here are on stable storage
   std::atomic<bool> stopped_ = false;
 };
 

@@ -363,6 +363,20 @@ TEST_F(RocksTrouble, a_full_disk_refuses_writes_until_there_is_space) {
   }
 }
 
+TEST_F(RocksTrouble, a_recovery_that_loses_a_durable_write_is_corrupted) {
+  auto database = troubled_.open(directory_, options_).value();
+  ASSERT_TRUE(database->write(one("durable", "1"), Durability::now));
+  trouble_.broken = true;
+  ASSERT_FALSE(database->write(one("failed", "2"), Durability::now));
+  trouble_.broken = false;
+  fs::remove(only(".log"));
+
+  const auto written = database->write(one("later", "3"), Durability::now);
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().code(), Code::corrupted);
+  EXPECT_FALSE(database->get("durable")) << "the row must not be reported as absent";
+}
+
 TEST_F(RocksTrouble, a_broken_disk_rejects_writes_but_serves_reads) {
   auto database = troubled_.open(directory_, options_).value();
   ASSERT_TRUE(database->write(one(key(0), value(0, 100)), Durability::now));

@@ -205,6 +205,7 @@ Task<void> commit_catalogs(node::Session& session) {
 
 Task<CloseReport> drain_and_close(node::Engine& engine, node::Session& session,
                                   std::optional<Duration> limit, std::stop_token stop) {
+  GODWIT_ASSERT(engine.is_refusing());
   const Context unlimited(session.world());
   const node::StopScope scope(limit ? unlimited.with_timeout(*limit) : unlimited, stop);
   Drain drain(engine, session);

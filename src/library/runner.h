@@ -20,6 +20,7 @@ namespace godwit::library {
 /// so also works during shutdown. REQUIRES: not called on the engine thread.
 template <class T>
 [[nodiscard]] Result<T> run_unadmitted(node::Engine& engine, Task<T> task) {
+  GODWIT_ASSERT(!engine.is_current());
   const auto fulfil = [](Task<T> work, std::promise<Result<T>> promise) -> asio::awaitable<void> {
     promise.set_value(co_await std::move(work));
   };

@@ -26,6 +26,7 @@ class CatalogOpener final : public kv::Engine {
   [[nodiscard]] Result<std::unique_ptr<kv::Database>> open(
       const std::string& directory, const kv::DatabaseOptions& /*options*/) override {
     std::unique_lock lock(mutex_);
+    GODWIT_ASSERT(homes_.contains(directory));
     const CatalogHome home = homes_.at(directory);
     lock.unlock();
     return open_catalog(home, stop_.get_token(), log_);

@@ -67,6 +67,11 @@ Result<void> Engine::refuse_calls() {
   return {};
 }
 
+bool Engine::is_refusing() const {
+  const std::lock_guard lock(mutex_);
+  return is_refusing_;
+}
+
 Task<void> Engine::wait_until_idle(const Context& context) {
   return idle_.wait_until(context, [this] {
     const std::lock_guard lock(mutex_);

@@ -85,6 +85,8 @@ class Engine {
 
   /// Makes `admit` fail from now on. Errors: precondition_failed if calls are already refused.
   [[nodiscard]] Result<void> refuse_calls();
+  /// Returns true once `refuse_calls` has been called.
+  [[nodiscard]] bool is_refusing() const;
   /// Waits until no call is in flight. Engine thread only. Errors: those of `context`.
   [[nodiscard]] Task<void> wait_until_idle(const Context& context);
 
@@ -96,7 +98,7 @@ class Engine {
   TaskGroup tasks_;
   ConditionVariable idle_;
   const std::size_t max_calls_;
-  std::mutex mutex_;  ///< guards the members below
+  mutable std::mutex mutex_;  ///< guards the members below
   std::size_t calls_ = 0;
   bool is_refusing_ = false;
 };

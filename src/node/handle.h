@@ -23,7 +23,10 @@ class Handle {
 
   explicit operator bool() const { return slot_ != nullptr; }
   /// REQUIRES: the caller holds an Engine::Permit, which keeps `close` from freeing the object.
-  T* operator->() const { return slot_->object.get(); }
+  T* operator->() const {
+    GODWIT_ASSERT(slot_->object != nullptr);
+    return slot_->object.get();
+  }
 
  private:
   struct Slot {

@@ -51,6 +51,7 @@ Result<void> Membership::change_to(const GroupConfig& config) {
 }
 
 Result<void> Membership::retire(const std::string& target) {
+  GODWIT_ASSERT(group_.with_primary != nullptr);
   GODWIT_CHECK(group_.with_primary->check_removable(target));
   begin_departure(target);
   start();

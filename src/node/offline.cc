@@ -179,6 +179,7 @@ Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::str
 }
 
 Result<void> restore_vault(const std::vector<StoreSpec>& stores, const std::string& ca_file) {
+  GODWIT_ASSERT(stores.size() >= 2);
   RealWorld world;
   const Context context(world);
   Result<void> copied;

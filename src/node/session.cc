@@ -184,6 +184,7 @@ http::Transport& Session::to_owners(http::Transport& client) {
 }
 
 Task<CloseReport> Session::close(Duration drain_for) {
+  GODWIT_ASSERT(engine_.is_refusing());
   const Context draining = Context(world()).with_timeout(drain_for);
   catalogs_.stop_waiting();
   if (hosting_.has_successor()) {

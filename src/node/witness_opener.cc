@@ -20,6 +20,7 @@ Result<std::unique_ptr<Coordinator>> open_witness(World& world, http::Transport&
 
 Task<void> probe_witness(const Context& context, const GroupConfig& config) {
   GODWIT_CO_TRY(const Plan plan, make_plan(config));
+  GODWIT_ASSERT(plan.witness.has_value());
   http::ClientOptions options;
   options.tls.ca_file = config.ca_file;
   const auto client = http::make_client(context.world(), options);

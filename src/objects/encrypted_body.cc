@@ -111,6 +111,7 @@ EncryptingBody::EncryptingBody(World& world, const coding::MasterKey& key, std::
                                transfer::Incoming plain)
     : world_(world), cipher_(key, {}), plain_(std::move(plain)) {
   // The random bytes distinguish the attempts to upload one part.
+  GODWIT_ASSERT(plain_.size.has_value());
   world.fill_secure_random(prefix_);
   prefix_[0] = static_cast<std::byte>(part >> 8);
   prefix_[1] = static_cast<std::byte>(part);

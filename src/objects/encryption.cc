@@ -158,6 +158,7 @@ Task<void> reveal(const Bucket& bucket, ListEntry& entry) {
 }
 
 Task<void> reveal(const Bucket& bucket, ObjectInfo& object) {
+  GODWIT_ASSERT(!envelope_in(object.metadata).empty());
   return reveal(bucket, std::string(envelope_in(object.metadata)), object.size, object.etag,
                 object.attributes);
 }

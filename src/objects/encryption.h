@@ -34,7 +34,7 @@ struct ObjectKey {
   coding::MasterKey key = {};
   std::string etag = {};  ///< from the opened envelope
 
-  /// Creates the key of a new object. REQUIRES: `bucket.encrypts()`.
+  /// Creates the key of a new object.
   /// Errors: unsupported without a cluster secret; those of `DataKeys::active`.
   [[nodiscard]] static Task<ObjectKey> create(const Bucket& bucket);
   /// Opens an envelope for the request of `bucket`. Errors: invalid_argument if the request has a

@@ -72,6 +72,7 @@ S3Result<void> expect_members(const json& object, std::string_view name, std::st
 
 /// Reads a member that is a string or a list of strings. REQUIRES: the member exists.
 S3Result<std::vector<std::string>> policy_strings(const json& object, const std::string& name) {
+  GODWIT_ASSERT(object.contains(name));
   const json& member = object.at(name);
   const auto is_string = [](const json& item) { return item.is_string(); };
   // Iterating over a string yields the string itself.
@@ -111,6 +112,7 @@ S3Result<void> add_principals(const json& principal, PolicyStatement& statement)
 
 /// Adds the actions that `pattern` names. REQUIRES: the effect and the principals are set.
 S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statement) {
+  GODWIT_ASSERT(!statement.principals.empty());
   GODWIT_CHECK(check_policy_pattern(pattern));
   const bool is_deny = statement.effect == PolicyEffect::deny;
   const bool is_public = !is_deny && statement.principals.contains("*");

@@ -29,6 +29,7 @@ SecretUse Registry::secret_use() {
 }
 
 Result<void> Registry::set_cluster_secret(const std::string& secrets) {
+  GODWIT_ASSERT(!secrets.empty() && !config_.cluster_secret.empty());
   if (secrets == config_.cluster_secret) return {};
   const std::uint64_t lost = count_records(secrets).unreadable -
                              count_records(secrets + "\n" + config_.cluster_secret).unreadable;

@@ -336,6 +336,7 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
                                        std::uint32_t number, transfer::Incoming body,
                                        ChecksumKind verified,
                                        std::function<void(const UploadedPart&)> on_stored) {
+  GODWIT_ASSERT(body.size.has_value());
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
   // Fail early if even this part exceeds the quota. Only the completion holds a reservation.
@@ -483,6 +484,7 @@ S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& bod
 
 S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
                            const FinalOptions& options) {
+  GODWIT_ASSERT(body.size.has_value());
   const Bucket& bucket = object.bucket;
   const UploadTable table(bucket);
   const std::string id = table.new_id();

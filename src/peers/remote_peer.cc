@@ -157,7 +157,10 @@ Task<catalog::FeedPage> RemotePeer::read_history(const Context& context, const s
 Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Fail fast, because the caller may hold the key's lock and so block writes of the key.
   if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-  co_return co_await call<catalog::FeedEntry>(context, "key", encode(KeyRequest{key}));
+  auto entry = co_await call<catalog::FeedEntry>(context, "key", encode(KeyRequest{key}));
+  if (entry && entry->key != key)
+    co_return fail(Code::corrupted, client_.url() + " returned the state of another key");
+  co_return entry;
 }
 
 Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {

@@ -48,5 +48,19 @@ TEST(RemoteNode, refusal_of_the_nodes_store_is_not_the_nodes_refusal) {
   EXPECT_FALSE(node.refuses_connections());
 }
 
+TEST(RemotePeer, the_state_of_another_key_is_an_error) {
+  SimWorld world(1);
+  const std::string returned = "a";
+  const std::string other = "b";
+  test::ScriptedTransport transport(world, [&](const test::Asked&) {
+    return test::ScriptedResponse{.body = "+" + encode(catalog::FeedEntry{.key = returned})};
+  });
+  const NodeInfo own{.store = "sgp1"};
+  RemotePeer peer(world, transport, own, {.group = "g", .name = "nyc3"});
+  const Context context(world);
+  EXPECT_TRUE(test::run_task(world, peer.read_key(context, returned)));
+  EXPECT_FALSE(test::run_task(world, peer.read_key(context, other)));
+}
+
 }  // namespace
 }  // namespace godwit::peers

@@ -285,6 +285,7 @@ Task<void> PrimaryReplica::resume_target(const Context& context, const std::stri
 }
 
 void PrimaryReplica::add_node(OtherNode& node) {
+  GODWIT_ASSERT(group_->replicas().peer(node.replica().name()) != nullptr);
   options_.nodes.push_back(&node);
   role_.add_store(node.replica().name());
   members_.set_desired(node.replica().name(), true);

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cassert>
 #include <cctype>
 
 #include "base/percent.h"
@@ -284,7 +283,7 @@ std::optional<std::string> OptionReader::text(const std::string& name) const {
 
 Result<std::string> OptionReader::choice(const std::string& name) const {
   const auto info = std::ranges::find(known_, name, &OptionInfo::name);
-  assert(info != known_.end() && !info->choices.empty());
+  GODWIT_ASSERT(info != known_.end() && !info->choices.empty());
   const std::vector<std::string>& choices = info->choices;
   const std::optional<std::string> value = text(name);
   if (!value) return choices.front();

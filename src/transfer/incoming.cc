@@ -192,6 +192,7 @@ Task<PrefetchedBody> prefetch_body(const Incoming& incoming) {
 
 Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                          PrefetchedBody& body, PutOptions options) {
+  GODWIT_ASSERT(body.rest.uploaded == nullptr);
   options.s3_etag = body.rest.s3_etag;
   options.content_etag = body.rest.etag;
   if (body.is_whole) {

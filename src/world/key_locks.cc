@@ -23,6 +23,7 @@ Task<KeyLocks::Held> KeyLocks::acquire(const Context& context, const std::string
 
 void KeyLocks::release(const std::string& key) {
   const auto found = keys_.find(key);
+  GODWIT_ASSERT(found != keys_.end());
   if (found->second.empty()) {
     keys_.erase(found);
     return;

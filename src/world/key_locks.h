@@ -25,7 +25,10 @@ class KeyLocks {
     ~Held() {
       if (locks_ != nullptr) locks_->release(key_);
     }
-    [[nodiscard]] const std::string& key() const { return key_; }
+    [[nodiscard]] const std::string& key() const {
+      GODWIT_ASSERT(locks_ != nullptr);
+      return key_;
+    }
 
    private:
     KeyLocks* locks_;

@@ -5,15 +5,16 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <cassert>
 #include <exception>
 #include <utility>
+
+#include "base/assert.h"
 
 namespace godwit {
 
 Signal::Signal(asio::any_io_executor executor) : executor_(std::move(executor)) {}
 
-Signal::~Signal() { assert(waiters_.empty()); }
+Signal::~Signal() { GODWIT_ASSERT(waiters_.empty()); }
 
 asio::awaitable<void> Signal::wait() {
   auto start = [](auto handler, Signal* signal) {
@@ -37,7 +38,7 @@ void Signal::notify_all() {
 TaskGroup::TaskGroup(asio::any_io_executor executor)
     : executor_(std::move(executor)), idle_(executor_) {}
 
-TaskGroup::~TaskGroup() { assert(running_ == 0); }
+TaskGroup::~TaskGroup() { GODWIT_ASSERT(running_ == 0); }
 
 void TaskGroup::spawn(asio::awaitable<void> work) {
   ++running_;

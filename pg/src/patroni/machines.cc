@@ -145,6 +145,7 @@ class RealMachines final : public Machines {
 asio::awaitable<postgres::Address> login_for(const Context& context, http::DnsCache& names,
                                              const std::vector<postgres::Address>& logins,
                                              const Member& member) {
+  GODWIT_ASSERT(!logins.empty());
   const std::string port = fmt::format(":{}", member.port);
   const auto named = std::ranges::find(logins, member.host + port, &postgres::Address::name);
   if (named != logins.end()) co_return *named;

@@ -287,6 +287,7 @@ Json dynamic_settings(const Plan& plan) {
 }
 
 std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine, const Passwords& passwords) {
+  GODWIT_ASSERT(machine < plan.machines.size());
   const std::string monitor = kMonitor;
   return {{.path = "/etc/default/etcd", .text = etcd_file(plan, machine)},
           {.path = "/etc/patroni/config.yml",

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/assert.h"
 #include "cli/common/format.h"
 
 namespace godwit::cli {
@@ -79,6 +80,7 @@ bool all_lines_fit(std::string_view text) {
 }  // namespace
 
 std::string wrap_line(std::string_view line, std::size_t indent) {
+  GODWIT_ASSERT(indent < kLineWidth / 2);
   const std::string next = "\n" + std::string(indent, ' ');
   return break_line(line, {.between_words = next, .within_word = next});
 }
@@ -100,6 +102,8 @@ std::string wrap_lines(std::string_view text) {
 std::string fitted_table(const std::vector<std::vector<std::string>>& rows,
                          std::size_t key_columns) {
   const std::size_t columns = rows.front().size();
+  GODWIT_ASSERT(columns > key_columns);
+  for (const auto& row : rows) GODWIT_ASSERT(row.size() == columns);
   std::string text;
   for (std::size_t begin = key_columns; begin < columns;) {
     std::size_t end = columns;

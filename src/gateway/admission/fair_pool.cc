@@ -30,6 +30,7 @@ Bytes FairPool::held_by(const std::string& key) const {
 }
 
 std::unique_ptr<FairPool::Share> FairPool::take_now(const Holder& holder, Bytes size) {
+  GODWIT_ASSERT(size > 0);
   while (!http::is_fair_share(held_by(holder.key), size, free_)) {
     if (!evict_slow_transfer(held_by(holder.key))) return nullptr;
   }

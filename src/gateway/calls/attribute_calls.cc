@@ -105,6 +105,7 @@ S3Result<std::uint32_t> requested_part(const Request& request) {
 }
 
 S3Result<ByteRange> range_of_part(const ObjectInfo& object, std::uint32_t number) {
+  GODWIT_ASSERT(number > 0);
   std::vector<Attributes::Part> parts = Attributes::decode(object.attributes).parts;
   if (parts.empty()) parts.push_back({object.size});
   if (number > parts.size()) {
@@ -137,6 +138,7 @@ void add_attribute_headers(const ObjectInfo& object, const Request& request, std
   if (number == 0 && !wants_checksum) return;
   const Attributes whole = Attributes::decode(object.attributes);
   const bool is_part = number > 0 && !whole.parts.empty();
+  GODWIT_ASSERT(!is_part || number <= whole.parts.size());
   if (is_part) response.add("x-amz-mp-parts-count", std::to_string(whole.part_count));
   if (!wants_checksum) return;
   add_checksum(response, is_part ? Attributes{whole.kind, whole.parts[number - 1].digest} : whole);

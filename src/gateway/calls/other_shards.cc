@@ -66,6 +66,7 @@ OtherShards::OtherShards(Shard own, http::Transport& transport, Registry& regist
       registry_(registry),
       group_(registry.groups().begin()->second),
       open_(std::move(open)) {
+  GODWIT_ASSERT(registry.groups().size() == 1);
   if (own_.index != 0) registry_.keys().follow(std::bind_front(&OtherShards::key_changes, this));
 }
 

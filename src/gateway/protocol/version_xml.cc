@@ -22,6 +22,7 @@ S3Result<RetentionMode> mode_in(const XmlElement& parent) {
 }  // namespace
 
 const char* mode_name(RetentionMode mode) {
+  GODWIT_ASSERT(mode != RetentionMode::none);
   return mode == RetentionMode::compliance ? "COMPLIANCE" : "GOVERNANCE";
 }
 

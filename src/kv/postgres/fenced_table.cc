@@ -96,6 +96,7 @@ Result<std::vector<Row>> FencedTable::scan(const Range& range) {
 }
 
 Result<std::vector<Row>> FencedTable::scan_folders(const Range& range, std::size_t depth) {
+  GODWIT_ASSERT(!range.end.empty());
   return select(fmt::format(kFolders, fmt::arg("table", table_), fmt::arg("depth", depth),
                             fmt::arg("limit", range.max_rows)),
                 {bytea(range.first), bytea(range.end)});

@@ -153,6 +153,7 @@ Result<std::vector<Row>> PostgresDatabase::scan(const Range& range) {
 
 Result<void> PostgresDatabase::walk(const std::string& first, const std::string& end,
                                     const RowVisitor& visit) {
+  GODWIT_ASSERT(!end.empty());
   return TableWalk(table_, first, visit).run(end);
 }
 

@@ -49,6 +49,7 @@ const char* name_of(Right right) {
 Patterns AccessKey::* patterns_of(Right right) {
   constexpr std::array kMembers{&AccessKey::read, &AccessKey::write, &AccessKey::remove,
                                 &AccessKey::list};
+  GODWIT_ASSERT(std::to_underlying(right) < kMembers.size());
   return kMembers.at(std::to_underlying(right));
 }
 

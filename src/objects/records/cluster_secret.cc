@@ -42,6 +42,7 @@ DecryptedRecord decrypt_object_secrets(const std::string& secrets, const std::st
 /// REQUIRES: `fields` contains `field`.
 ProtectedBy verify_field(const std::string& secrets, const std::string& bucket,
                          const Fields& fields, const std::string& field) {
+  GODWIT_ASSERT(fields.contains(field));
   const auto mac = fields.find(field + "_mac");
   if (mac == fields.end()) return ProtectedBy::none;
   return verify_grant(secrets, bucket, field, fields.at(field), mac->second);
@@ -74,6 +75,7 @@ std::vector<std::string> secret_ids(std::string_view secrets) {
 
 bool accept_each_other(const std::vector<std::string>& own_ids,
                        const std::vector<std::string>& other_ids) {
+  GODWIT_ASSERT(!own_ids.empty() && !other_ids.empty());
   return std::ranges::count(own_ids, other_ids.front()) > 0 &&
          std::ranges::count(other_ids, own_ids.front()) > 0;
 }

@@ -28,6 +28,7 @@ LifecyclePass::LifecyclePass(Bucket bucket, Uploads& uploads, Options options)
 }
 
 asio::awaitable<void> LifecyclePass::step() {
+  GODWIT_ASSERT(!is_done_);
   Result<void> stepped = co_await confirm_rules();
   if (stepped && !std::exchange(has_begun_, true)) {
     stepped = co_await abort_uploads();

@@ -25,6 +25,7 @@ Task<Receipt> Committer::write(const Context& context, Member& primary, group::C
   Result<Receipt> written = co_await node_.group.writes().write_to(context, order, write);
   if (is_listed) {
     Unconfirmed& state = entry->second;
+    GODWIT_ASSERT(state.writers > 0);
     // The write's row may not have reached the change feed yet.
     if (!written && written.error().outcome() != Outcome::not_applied) {
       state.failed =

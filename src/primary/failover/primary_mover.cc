@@ -205,6 +205,7 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
   if (options.automatic && role_.state().members != members) co_return members_changed();
+  GODWIT_ASSERT(is_failover || role_.blocks_writes());
   GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
   co_return report;
 }

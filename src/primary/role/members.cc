@@ -162,6 +162,7 @@ Task<void> Members::drop_all(const Context& context) {
 /// Replaces the state by `next()`, which is evaluated again if the state changes concurrently.
 /// Afterwards, no earlier change can take effect any more. REQUIRES: `changing_` is locked.
 Task<void> Members::record(const Context& context, const std::function<GroupState()>& next) {
+  GODWIT_ASSERT(changing_.held(""));
   const std::uint32_t epoch = state_.epoch;
   const auto is_uncertain = [this] { return progress_.is_in_doubt || !node_.role.is_verified(); };
   if (!is_uncertain() && next() == state_) co_return Result<void>();
@@ -172,6 +173,7 @@ Task<void> Members::record(const Context& context, const std::function<GroupStat
   const PrimaryRole::Edit edit = [&](GroupState& state) -> Result<void> {
     if (state.epoch != epoch) return fail(primary_changed());
     state = next();
+    assert_legal_step(state);
     if (revoke_read_leases(state) > Duration::zero())
       return fail(Error(Code::unavailable, "a target still holds a read lease").with(Retry::later));
     // The offer was made for the previous members.
@@ -187,6 +189,18 @@ Task<void> Members::record(const Context& context, const std::function<GroupStat
   if (changed || changed.error().outcome() != Outcome::not_applied)
     progress_.is_in_doubt = !changed;
   co_return changed;
+}
+
+/// Asserts the rules by which the in-sync set of `next` may differ from the recorded set.
+void Members::assert_legal_step(const GroupState& next) const {
+  const StoreNames recorded = in_sync(state_);
+  const StoreNames entering = without(in_sync(next), recorded);
+  const StoreNames leaving = without(recorded, in_sync(next));
+  GODWIT_ASSERT(entering.empty() || leaving.empty());
+  // A store enters as a spare, or after new commits have begun to require the store.
+  for (const std::string& store : entering)
+    GODWIT_ASSERT(recorded.size() >= wanted() || progress_.admitted.contains(store));
+  for (const std::string& store : leaving) GODWIT_ASSERT(next.member(store).is_behind());
 }
 
 // Read leases.

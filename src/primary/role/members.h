@@ -104,6 +104,7 @@ class Members final : public group::Roster::Keeper {
   void remove(GroupState& state, const StoreNames& stores) const;
   [[nodiscard]] Duration revoke_read_leases(const GroupState& next);
   [[nodiscard]] Task<void> record(const Context& context, const std::function<GroupState()>& next);
+  void assert_legal_step(const GroupState& next) const;
 
   const LocalNode& node_;
   const PrimaryLease& lease_;

@@ -317,6 +317,7 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
   void set_nodes(const std::vector<OtherNode*>& nodes) override {
+    GODWIT_ASSERT(running_.has_value());
     for (auto next = others_.begin(); next != others_.end();) {
       const auto other = next++;
       other->is_removed = std::ranges::count(nodes, other->node) == 0;
@@ -530,6 +531,7 @@ class MultiNodeLease final : public PrimaryLease {
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
       if (has_shared_coordinator_ && is_first_start(state)) node_.group.replicas().set_new_group();
       if (!wants_lease()) return {};
+      GODWIT_ASSERT(state.primary == own_.name());
       state.lease = lease;
       state.successor.clear();
       return {};
@@ -545,8 +547,10 @@ class MultiNodeLease final : public PrimaryLease {
   /// had no effect leaves this node as it was.
   Task<void> end_epoch(const Context& context, GroupState from, const std::string& to,
                        MoveOptions options) {
+    GODWIT_ASSERT(role_.is_reconfiguring());
     const std::optional<GroupState> before = std::exchange(replaced_, from);
     Result<void> moved = co_await role_.move(context, from, to, options);
+    GODWIT_ASSERT(!moved || role_.epoch() > from.epoch);
     if (!moved && moved.error().outcome() == Outcome::not_applied) replaced_ = before;
     co_return moved;
   }
@@ -766,6 +770,7 @@ class MultiNodeLease final : public PrimaryLease {
 }  // namespace
 
 std::unique_ptr<PrimaryLease> make_multi_node_lease(const LocalNode& node, const Cluster& cluster) {
+  GODWIT_ASSERT(node.group.replicas().members().size() == 1);
   return std::make_unique<MultiNodeLease>(node, cluster);
 }
 

@@ -25,6 +25,27 @@ void record_targets_as_behind(GroupState& state) {
   }
 }
 
+/// No valid epoch exceeds this value, so no epoch can overflow.
+constexpr std::uint32_t kMaxEpoch = 1U << 31U;
+
+/// Returns true if the members are sorted by name, and no name occurs twice.
+bool has_ordered_members(const GroupState& state) {
+  return std::ranges::adjacent_find(state.members, std::greater_equal(), &MemberState::name) ==
+         state.members.end();
+}
+
+/// Asserts the rules for every change that this node proposes to the coordinator.
+void assert_legal_change(const GroupState& before, const GroupState& after) {
+  if (after.epoch == before.epoch) {
+    GODWIT_ASSERT(after.primary == before.primary);
+    GODWIT_ASSERT(after.member(after.primary).standing == before.member(before.primary).standing);
+  } else {
+    GODWIT_ASSERT(after.epoch == before.epoch + 1);
+    GODWIT_ASSERT(after.lease == 0 && after.successor.empty());
+  }
+  GODWIT_ASSERT(has_ordered_members(after));
+}
+
 /// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
@@ -46,6 +67,8 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
 
 Result<void> PrimaryRole::learn(const GroupState& state) {
   if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
+  if (state.epoch > kMaxEpoch || !has_ordered_members(state))
+    return fail(Code::corrupted, "the group's state has an invalid epoch or list of members");
   if (!options_.stores.contains(state.primary)) {
     return fail(Error(Code::not_found,
                       fmt::format("the recorded primary '{}' is not in the config", state.primary))
@@ -84,6 +107,7 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     if (predates_coordinator) record_targets_as_behind(next.state);
     if (edited) edited = edit(next.state);
     if (!edited) co_return fail(std::move(edited).error().with(outcome));
+    assert_legal_change(state_, next.state);
     if (next.state == stored->state) {
       if (outcome == Outcome::unknown) has_swapped_ = true;  // only the response was lost
       co_return Result<void>();
@@ -130,6 +154,7 @@ asio::awaitable<void> PrimaryRole::sleep(const Context& context, Duration interv
 }
 
 void PrimaryRole::end_reconfiguration() {
+  GODWIT_ASSERT(is_reconfiguring_);
   is_reconfiguring_ = false;
   is_draining_ = false;
   if (std::exchange(blocks_writes_, false)) changed_.notify_all();
@@ -143,6 +168,7 @@ PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::Client
 }
 
 PrimaryRole::WriteInFlight::~WriteInFlight() {
+  GODWIT_ASSERT(role_.writes_ > 0);
   --role_.writes_;
   role_.streamed_.erase(number_);
   if (role_.blocks_writes_ && role_.writes_ == 0) role_.changed_.notify_all();
@@ -150,10 +176,12 @@ PrimaryRole::WriteInFlight::~WriteInFlight() {
 }
 
 Task<void> PrimaryRole::until_no_large_writes(const Context& context) {
+  GODWIT_ASSERT(is_reconfiguring_);
   return availability_.wait_until(context, [this] { return streamed_.empty(); });
 }
 
 Task<void> PrimaryRole::admit_large_writes(const Context& context, MonoTime latest) {
+  GODWIT_ASSERT(is_reconfiguring_);
   constexpr Duration kMinDuration = std::chrono::seconds(1);  // other nodes need a heartbeat
   const auto have_ended = [this, first_new = next_write_] {
     return streamed_.empty() || streamed_.begin()->first >= first_new;
@@ -168,6 +196,7 @@ Task<void> PrimaryRole::admit_large_writes(const Context& context, MonoTime late
 }
 
 Task<void> PrimaryRole::drain_large_writes(const Context& context, Duration patience) {
+  GODWIT_ASSERT(is_reconfiguring_);
   constexpr Duration kInterruptTimeout = std::chrono::seconds(5);
   is_draining_ = true;
   const Context patient = context.with_timeout(patience);
@@ -185,6 +214,7 @@ Task<void> PrimaryRole::drain_large_writes(const Context& context, Duration pati
 }
 
 Task<void> PrimaryRole::block_writes(const Context& context) {
+  GODWIT_ASSERT(is_reconfiguring_);
   blocks_writes_ = true;
   availability_.notify_all();
   return availability_.wait_until(context, [this] { return writes_ == 0; });

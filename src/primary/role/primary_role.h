@@ -49,7 +49,8 @@ class PrimaryRole {
   void add_store(const std::string& store) { options_.stores.insert(store); }
   void remove_store(const std::string& store) { options_.stores.erase(store); }
 
-  /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config.
+  /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config;
+  /// corrupted if `state` is malformed.
   Result<void> learn(const GroupState& state);
   /// Compares this node's group state with the coordinator's, and updates whichever is older.
   [[nodiscard]] Task<void> sync(const Context& context);
@@ -73,13 +74,17 @@ class PrimaryRole {
 
   /// Starts a switchover, a failover or a change of targets. These exclude each other, and delay
   /// new large writes. REQUIRES: `is_reconfiguring` is false.
-  void begin_reconfiguration() { is_reconfiguring_ = true; }
+  void begin_reconfiguration() {
+    GODWIT_ASSERT(!is_reconfiguring_);
+    is_reconfiguring_ = true;
+  }
   /// Ends the reconfiguration, and unblocks writes.
   void end_reconfiguration();
   [[nodiscard]] bool is_reconfiguring() const { return is_reconfiguring_; }
   [[nodiscard]] bool delays_large_writes() const { return is_reconfiguring_ && !admits_large_; }
 
-  /// Counts a local write as in flight during its lifetime. REQUIRES: writes are not blocked.
+  /// Counts a local write as in flight during its lifetime.
+  /// REQUIRES: writes are not blocked, unless the write stores a record of the outbox.
   class WriteInFlight {
    public:
     WriteInFlight(PrimaryRole& role, const group::ClientWrite& write);

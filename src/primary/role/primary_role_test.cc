@@ -44,5 +44,17 @@ TEST(PrimaryRole, is_verified_by_a_swap_whose_response_was_lost) {
   EXPECT_TRUE(role.is_verified());
 }
 
+TEST(PrimaryRole, rejects_a_malformed_state_and_ignores_an_older_state) {
+  SimWorld world{1};
+  LossyCoordinator coordinator;
+  PrimaryRole role(world, coordinator, {.group = "g", .initial_primary = "a", .stores = {"a"}});
+  EXPECT_TRUE(role.learn({.epoch = 2, .primary = "a"}));
+  EXPECT_TRUE(role.learn({.epoch = 1, .primary = "a"}));
+  EXPECT_FALSE(role.learn({.epoch = UINT32_MAX, .primary = "a"}));
+  EXPECT_FALSE(role.learn({.epoch = 3, .primary = "a", .members = {{"b"}, {"a"}}}));
+  EXPECT_FALSE(role.learn({.epoch = 3, .primary = "a", .members = {{"a"}, {"a"}}}));
+  EXPECT_EQ(role.epoch(), 2U);
+}
+
 }  // namespace
 }  // namespace godwit::primary

@@ -133,6 +133,7 @@ void RequestForwarder::renew(const RequestEnvelope& envelope) {
 }
 
 Task<void> until_permitted(const Context& context, PrimaryRole& role) {
+  GODWIT_ASSERT(context.permit() != nullptr);
   for (const WritePermit* const permit = context.permit();;) {
     if (context.world().mono_now() >= permit->deadline) {
       co_return fail(Error(Code::unavailable, "the forwarded request has expired")

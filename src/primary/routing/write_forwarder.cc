@@ -24,6 +24,7 @@ Duration time_to_start(const group::ClientWrite& write, int retries) {
 
 asio::awaitable<WriteAttempt> WriteForwarder::forward(const Context& context, OtherNode& primary,
                                                       group::ClientWrite& write, int retries) {
+  GODWIT_ASSERT(primary.replica().name() == role_.primary());
   const std::uint32_t epoch = role_.epoch();
   const Context until_expiry =
       context.with_timeout(time_to_start(write, retries)).with_deadline(latest_start(context));

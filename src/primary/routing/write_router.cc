@@ -119,6 +119,8 @@ Task<PrimaryLocation> WriteRouter::until_proxy_permits(const Context& context,
 /// Tries the write once at the local primary. A failover cancels the attempt.
 asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Member& primary,
                                                    group::ClientWrite& write, MonoTime deadline) {
+  GODWIT_ASSERT(primary.name() == role_.primary());
+  GODWIT_ASSERT(!role_.blocks_writes());
   const std::uint32_t epoch = role_.epoch();
   const WriteFence fence(node_, lease_, write, deadline);
   const CancelScope until_abandoned(context, role_.abandoned());

@@ -152,6 +152,7 @@ Task<std::string> Assembler::read_state(const Context& context, std::string key)
 }
 
 asio::awaitable<void> Assembler::update_draft(const Context& context, const Held& part) {
+  GODWIT_ASSERT(kind_of(part.key()).has_draft);
   if (!core_.store.capabilities().s3_uploads || part_number_in(part.key()) == 0) co_return;
   const bool is_present = (co_await has_object(part.key())).value_or(false);
   if (is_present && !drafts_early(core_.store)) co_return;

@@ -67,6 +67,7 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
 /// Builds the object of a system record or of a delete marker from its version.
 /// REQUIRES: the version has content.
 PushedObject record_object(const ReplicaOptions& options, const Fetcher::CopyRequest& request) {
+  GODWIT_ASSERT(request.version.content != nullptr);
   const catalog::Version& version = request.version;
   const catalog::Content& content = *version.content;
   PushedObject object{.modified = version.time.wall(), .body = content.value};

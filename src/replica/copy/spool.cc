@@ -60,6 +60,7 @@ asio::awaitable<void> Spool::append(ByteSpan bytes) {
 }
 
 Task<std::string> Spool::read_chunk(std::size_t index) const {
+  GODWIT_ASSERT(is_complete());
   const Bytes offset = index * kChunkSize;
   auto read = [file = file_, offset, size = std::min(kChunkSize, size_ - offset),
                digest = digests_.at(index)]() -> Result<std::string> {

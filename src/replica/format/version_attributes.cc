@@ -33,6 +33,7 @@ Result<AttributeRecord> AttributeRecord::decode(std::string_view value) {
 }
 
 Task<Metadata> VersionAttributes::latest(Attribute attribute, Metadata stored) const {
+  GODWIT_ASSERT(attribute == Attribute::tags || attribute == Attribute::acl);
   GODWIT_CO_TRY(const auto value, co_await read(attribute_key(attribute, key, written)));
   if (!value) co_return stored;
   GODWIT_CO_TRY(AttributeRecord record, AttributeRecord::decode(*value));

@@ -42,6 +42,7 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
                                       const std::optional<catalog::Version>& version,
                                       const transfer::Precondition& replaced,
                                       const Fetcher::Source& source) {
+  GODWIT_ASSERT(intents_.is_logged(held, version ? version->dot : kNoObject));
   const std::string& key = held.key();
   Result<StoredObject> stored;
   if (version) {

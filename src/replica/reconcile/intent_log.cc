@@ -90,6 +90,7 @@ Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held&
   const int max_sends = resend == Resend::if_in_doubt && is_remote ? kMaxSends : 1;
   GODWIT_CO_TRY(Intent intent, co_await begin_write(context, held, write));
   for (int sends = 1;; ++sends) {
+    GODWIT_ASSERT(is_logged(held, intent.stored_dot));
     auto stored = co_await send(intent);
     stored = co_await end(context, held, std::move(stored));
     if (stored) co_return Executed{std::move(intent), *std::move(stored)};
@@ -190,8 +191,14 @@ Task<void> IntentLog::begin_copy(const Held& held, const catalog::Record& offer,
   co_return Result<void>();
 }
 
+bool IntentLog::is_logged(const Held& held, const Dot& version) const {
+  const auto pending = core_.catalog.pending().find(held.key());
+  return pending != core_.catalog.pending().end() && pending->second.stored_dot == version;
+}
+
 Task<StoredObject> IntentLog::end(const Context& context, const Held& held,
                                   Result<StoredObject> response) {
+  GODWIT_ASSERT(core_.catalog.pending().contains(held.key()));
   if (response && core_.exposed.contains(held.key())) {
     const Result<void> committed = co_await commit_exposed(context, held, *response);
     if (committed) co_return response;
@@ -244,6 +251,7 @@ void IntentLog::record(const Held& held, const Result<StoredObject>& response) {
     return tables.finish(changes, key, stored);
   };
   auto on_commit = [this, key](const Result<void>& committed) {
+    GODWIT_ASSERT(committing_ > 0);
     --committing_;
     if (committed) return;
     ++lost_results_;
@@ -262,6 +270,7 @@ Task<void> IntentLog::end_removal(const Context& context, const Held& held, Resu
 }
 
 std::unexpected<Error> IntentLog::end_unsent(const Held& held, Error error) {
+  GODWIT_ASSERT(core_.catalog.pending().contains(held.key()));
   const auto unsent = fail(std::move(error).with(Outcome::not_applied));
   record(held, unsent);
   return unsent;
@@ -286,6 +295,7 @@ Task<void> IntentLog::record_applied(const Held& held, std::optional<HybridTime>
 }
 
 Stamp IntentLog::stamp(const Intent& intent, HybridTime removal_time) const {
+  GODWIT_ASSERT(intent.own.has_value());
   const auto& put = intent.change.versions;
   const std::uint32_t epoch = std::max(epoch_of(intent.change), catalog::kFirstEpoch);
   const catalog::Version removal{.dot = *intent.own, .time = removal_time, .epoch = epoch};
@@ -459,6 +469,7 @@ Task<bool> IntentLog::finish_if_known(const Context& context, const Held& held,
 /// unsafe, so that the caller must wait for the write.
 Task<bool> IntentLog::abandon(const Context& context, const Held& held,
                               const catalog::KeyState& state) {
+  GODWIT_ASSERT(state.pending && in_doubt_.contains(held.key()));
   const std::string& key = held.key();
   const bool can_arrive = core_.world.mono_now() < in_doubt_.at(key);
   if (can_arrive && !core_.exposed.has_room(key)) co_return false;

@@ -57,6 +57,9 @@ class IntentLog {
   /// object is about to be deleted if `version` is absent.
   [[nodiscard]] Task<void> begin_copy(const Held& held, const catalog::Record& offer,
                                       const std::optional<catalog::Version>& version);
+  /// Returns true if the catalog has committed the intent to store `version` (kNoObject: a delete).
+  [[nodiscard]] bool is_logged(const Held& held, const catalog::Dot& version) const;
+
   /// Records the store's response to the key's logged write, or marks the write as in doubt if the
   /// outcome is unknown. Usually returns `response` without waiting for the commit: after a crash,
   /// a HEAD reveals the outcome. A write of an exposed key succeeds only with a safety copy and a

@@ -325,6 +325,7 @@ Task<void> Reconciler::reconcile_for_read(const Context& context, const std::str
 
 Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held, Peer& peer,
                                            const catalog::FeedEntry& offer) {
+  GODWIT_ASSERT(held.key() == offer.key);
   if (trust_.is_known() && !importer_.has_unmanaged()) co_return Result<void>();
   // Look for another program's object first: if the peer's object is equal, no copy is needed.
   const ReconcileOptions options{.offer = &offer, .offered_by = &peer};

@@ -8,6 +8,7 @@ namespace godwit::replica {
 
 Task<void> SafetyCopies::save(const Context& context, const Held& held,
                               const catalog::Version& version, const std::string& etag) {
+  GODWIT_ASSERT(core_.exposed.contains(held.key()));
   const std::string& key = held.key();
   const Fetcher::CopyRequest request{key, version, *core_.exposed.safety_key(key, version.dot), {}};
   GODWIT_CO_TRY(const auto copy, co_await head_if_exists(context, core_.store, request.target_key));
@@ -27,6 +28,7 @@ Task<void> SafetyCopies::save_current(const Context& context, const Held& held,
 
 asio::awaitable<void> SafetyCopies::discard(const Context& context, const Held& held,
                                             const catalog::Dot& replaced) {
+  GODWIT_ASSERT(core_.exposed.contains(held.key()));
   const std::string copy_key = *core_.exposed.safety_key(held.key(), replaced);
   core_.report("delete a safety copy", co_await remove_one(context, core_.store, copy_key));
 }

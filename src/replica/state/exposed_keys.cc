@@ -41,6 +41,7 @@ bool ExposedKeys::has_room(const std::string& key) const {
 }
 
 void ExposedKeys::add(const std::string& key, const catalog::Dot& write, MonoTime window_end) {
+  GODWIT_ASSERT(contains(key));
   MonoTime& latest = keys_.at(key).writes[write];
   latest = std::max(latest, window_end);
 }

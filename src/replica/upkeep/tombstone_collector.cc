@@ -40,6 +40,7 @@ Task<catalog::FeedPosition> TombstoneCollector::drop(const Context& context,
 bool TombstoneCollector::has_reached_goal() const {
   const catalog::ReplicaState& self = core_.catalog.self();
   return std::ranges::all_of(core_.peer_ids(), [&](catalog::ReplicaId peer) {
+    GODWIT_ASSERT(feed_ends_.contains(peer));
     const catalog::FeedPage& page = feed_ends_.at(peer);
     return catalog::position_of(self.read_from, peer) >= page.end && self.clock.covers(page.clock);
   });

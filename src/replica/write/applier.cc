@@ -280,6 +280,7 @@ Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
 
 Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer& peer,
                                   const FeedEntry& offer, GetResult& opened) {
+  GODWIT_ASSERT(held.key() == offer.key);
   for (const catalog::Version& version : offer.record.versions) {
     // If the peer's time is too far ahead, still store its version but leave the clock unchanged.
     (void)core_.clock.observe(version.time, core_.world.wall_now());
@@ -325,6 +326,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
 /// nothing if a version would lose a conflict and the caller has not yet `archived` that version.
 Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& change,
                                            const std::optional<catalog::Version>& archived) {
+  GODWIT_ASSERT(held.key() == change.key);
   const std::string& key = held.key();
   const Record& offer = change.record;
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
@@ -384,6 +386,7 @@ Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect,
 Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
                                          const Effect& effect, Peer& peer, const FeedEntry& offer,
                                          GetResult& opened) {
+  GODWIT_ASSERT(held.key() == offer.key);
   const catalog::KeyKind& kind = kind_of(offer.key);
   const bool has_object = effect.before && effect.stored.gap == catalog::Gap::none;
   if (has_object && kind.is_user_data) {
@@ -460,6 +463,7 @@ Task<void> Applier::fetch_if_absent(const Context& context, Peer& peer, std::str
 /// Saves the current version as S3 versioning or `keep_versions` requires.
 Task<void> Applier::save_replaced(const Context& context, const Held& held, const Effect& effect,
                                   Peer& peer, const FeedEntry& offer) {
+  GODWIT_ASSERT(held.key() == offer.key);
   const catalog::Version& version = *effect.before;
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(offer.key));
   const bool has_successor_label = effect.after && !effect.after->label().empty();
@@ -518,6 +522,7 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
 /// Usually the peer has made that copy already, except after an overwrite by another program.
 Task<void> Applier::retain_replaced(const Context& context, const Held& held, const Effect& effect,
                                     Peer& peer, const FeedEntry& offer) {
+  GODWIT_ASSERT(held.key() == offer.key);
   const catalog::Version& version = *effect.before;
   const std::string copy_key = version_key(held.key(), version_id(version));
   HybridTime replaced{offer.position};

@@ -41,12 +41,9 @@ class VersionedWrite {
   /// All arguments must outlive this object. `write` is the pending change of the key itself.
   VersionedWrite(const Components& replica, const Context& context, const Held& held,
                  const ClientWrite& request, LocalWrite& write)
-      : replica_(replica),
-        context_(context),
-        held_(held),
-        request_(request),
-
-        write_(write) {}
+      : replica_(replica), context_(context), held_(held), request_(request), write_(write) {
+    GODWIT_ASSERT(held.key() == request.key);
+  }
 
   /// Saves the version that a put replaces, as S3 versioning or `keep_versions` requires, and adds
   /// the new version's label to `write`. Errors: also invalid_argument for a lock in a bucket

@@ -215,6 +215,7 @@ Result<bool> take_escape_keys(StoreSpec& spec) {
 
 std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule,
                                      LockTest test_lock) {
+  GODWIT_ASSERT(backend->capabilities().user_metadata);
   return std::make_unique<EscapingStore>(std::move(backend), std::move(rule), std::move(test_lock));
 }
 

@@ -622,6 +622,7 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
 
 Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
                              const PutOptions& options, std::uint64_t random) const {
+  GODWIT_ASSERT(may_be_link(key));
   GODWIT_TRY(OpenedFile opened, open(source.key));
   if (!source.if_match.empty() && source.if_match != opened.etag()) {
     return fail(Code::precondition_failed, "the source has a different version");

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cassert>
 #include <utility>
 
 #include "store/s3/s3_profile.h"
@@ -55,7 +54,7 @@ CredentialsProvider::CredentialsProvider(World& world, http::Transport& transpor
   files_ = {secret("access_key_file"), secret("secret_key_file"), secret("session_token_file")};
 }
 
-CredentialsProvider::~CredentialsProvider() { assert(!fetch_); }
+CredentialsProvider::~CredentialsProvider() { GODWIT_ASSERT(!fetch_); }
 
 bool CredentialsProvider::valid() const { return current_ && world_.wall_now() < expires_; }
 
