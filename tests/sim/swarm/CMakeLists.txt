@@ -6,7 +6,7 @@ godwit_use_precompiled(godwit_s3_model)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc DEPS s3_model)
 
-add_library(godwit_swarm_client STATIC client.cc story.cc subscriber.cc)
+add_library(godwit_swarm_client STATIC catalog_check.cc client.cc story.cc subscriber.cc)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 godwit_use_precompiled(godwit_swarm_client)
 
@@ -18,6 +18,7 @@ set_tests_properties(scripted_test PROPERTIES COST 2000)  # The longest test mus
 godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc script_fixture.cc
                 DEPS swarm_client)
 godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS swarm_client)
+godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
   SOURCES main.cc member_change.cc nemesis.cc plan.cc run.cc workload.cc

@@ -79,7 +79,9 @@ class Simulator:
 
         rules = set(values("violation"))
         if done.returncode != (1 if rules else 0):
-            rules.add(HANG if done.returncode == 124 else CRASH)  # 124 is the exit code of timeout
+            assertion = re.search(r"\S+ assertion failed: .*", done.stdout)
+            crash = assertion[0] if assertion else CRASH
+            rules.add(HANG if done.returncode == 124 else crash)  # 124 is the exit code of timeout
         return Run(seed, tuple(arguments), values("group")[0], tuple(filter(None, values("ingredients")[0].split(","))),
                    frozenset(rules), frozenset(mark.partition(" ")[2] for mark in values("mark")),
                    "".join(values("trace")), done.stdout if rules else "")

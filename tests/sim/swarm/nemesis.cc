@@ -9,11 +9,13 @@ namespace godwit::swarm {
 
 using namespace std::chrono_literals;
 
-Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story)
+Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story,
+                 std::function<void()> after_fault)
     : world_(world),
       plan_(plan),
       cluster_(cluster),
       story_(story),
+      after_fault_(std::move(after_fault)),
       member_change_(world, plan, cluster, story) {
   cluster.on_change([this](const std::string& store) {
     if (store != watched_store_) return;
@@ -62,11 +64,13 @@ asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
   story_.add(fmt::format("{} of {}", name_of(episode.fault), victim));
   const Dice for_successor{dice.next()};
   co_await inject(episode.fault, victim, dice);
+  after_fault_();
   if (hits_primary && plan_.has(Ingredient::repeated_failovers)) {
     co_await replace_successor(victim, episode.end, for_successor);
   }
   co_await wait_until(episode.end);
   co_await heal();
+  after_fault_();
 }
 
 /// Returns at the instant of a store's nth change, before the node can replicate that change.

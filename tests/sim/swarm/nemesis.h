@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "sim/cluster.h"
@@ -13,8 +14,10 @@ namespace godwit::swarm {
 /// Injects the faults of a plan, and meanwhile advances the operator's change of the members.
 class Nemesis {
  public:
-  /// All arguments must outlive this object.
-  Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story);
+  /// All references must outlive this object. Calls `after_fault` when a fault has begun, and again
+  /// when the fault has ended.
+  Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story,
+          std::function<void()> after_fault);
   Nemesis(Nemesis&&) = delete;
 
   /// Runs from `Plan::kStart` to `Plan::end`. Afterwards, all faults have ended and all members
@@ -45,6 +48,7 @@ class Nemesis {
   const Plan& plan_;
   sim::Cluster& cluster_;
   Story& story_;
+  std::function<void()> after_fault_;
   MemberChange member_change_;
   Duration first_fault_ = Duration::max();
   std::string watched_store_;

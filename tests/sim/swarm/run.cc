@@ -9,6 +9,7 @@
 #include "replica/format/stamp.h"
 #include "replica/format/upload_state.h"
 #include "sim/region.h"
+#include "sim/swarm/catalog_check.h"
 #include "sim/swarm/nemesis.h"
 #include "sim/swarm/subscriber.h"
 #include "sim/swarm/workload.h"
@@ -166,7 +167,21 @@ class Run {
     if (!co_await nemesis_.finish_member_change())
       violate("the change of the members never completes");
     co_await check_final_state();
+    check_invariants();
     co_await cluster_.close();
+  }
+
+  /// Checks the catalogs of all nodes, including stopped nodes. Reports each rule only once.
+  void check_invariants() {
+    Catalogs catalogs;
+    for (const Cluster::Node& node : cluster_.nodes()) catalogs.merge(node.engine.contents());
+    const bool is_changing = plan_.has(Ingredient::joining) || plan_.has(Ingredient::leaving);
+    for (const auto& [rule, details] :
+         check_catalogs(catalogs, is_changing ? MemberSet::changing : MemberSet::fixed)) {
+      if (std::ranges::count(violations_, rule, &Violation::rule) > 0) continue;
+      story_.add(rule);
+      violate(rule, details);
+    }
   }
 
   asio::awaitable<void> check_final_state() {
@@ -268,7 +283,7 @@ class Run {
   Cluster cluster_{world_, options_of(plan_, story_, subscriber_)};
   Client client_{world_, cluster_, story_};
   Workload workload_{world_, plan_, cluster_, client_};
-  Nemesis nemesis_{world_, plan_, cluster_, story_};
+  Nemesis nemesis_{world_, plan_, cluster_, story_, [this] { check_invariants(); }};
   std::vector<Violation> violations_;
 };
 

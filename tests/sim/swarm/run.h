@@ -25,7 +25,8 @@ struct Report {
 /// 2. that status is true: all stores hold the same objects, versions and system records;
 /// 3. every node serves reads and writes;
 /// 4. the reference model explains all responses, including those of the final reads (judge.h);
-/// 5. no data of a bucket with a location was ever written to the home group.
+/// 5. no data of a bucket with a location was ever written to the home group;
+/// 6. the catalogs keep their invariants, also after each fault (catalog_check.h).
 [[nodiscard]] Report run(const Plan& plan, Detail detail);
 
 }  // namespace godwit::swarm

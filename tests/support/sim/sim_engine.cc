@@ -121,6 +121,15 @@ void SimEngine::crash(Crash kind) {
   }
 }
 
+std::map<std::string, SimEngine::RowViews> SimEngine::contents() const {
+  std::map<std::string, RowViews> all;
+  for (const auto& [directory, table] : tables_) {
+    RowViews& rows = all[directory];
+    for (const auto& [key, value] : table.rows) rows.emplace_hint(rows.end(), key, value.bytes);
+  }
+  return all;
+}
+
 Result<std::unique_ptr<Database>> SimEngine::open(const std::string& directory,
                                                   const DatabaseOptions& /*options*/) {
   GODWIT_CHECK(begin(generation_, nullptr));

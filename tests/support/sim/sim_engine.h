@@ -32,6 +32,10 @@ class SimEngine final : public Engine {
   void crash(Crash kind);
   /// Starts a new simulated process, which can open the databases again.
   void restart() { down_ = false; }
+  /// Returns the rows of each database, by directory. Meets no fault and draws no random number.
+  /// The views are valid until the next write or crash.
+  using RowViews = std::map<std::string_view, std::string_view>;
+  [[nodiscard]] std::map<std::string, RowViews> contents() const;
 
   [[nodiscard]] Result<std::unique_ptr<Database>> open(const std::string& directory,
                                                        const DatabaseOptions& options) override;

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "sim/swarm/judge.h"
+#include "support/sim/sim_engine.h"
+
+namespace godwit::swarm {
+
+/// The rows of several catalogs at one instant, by directory.
+using Catalogs = std::map<std::string, kv::SimEngine::RowViews>;
+
+/// Whether stores join or leave. A replica keeps no tombstones for a store that it does not know.
+enum class MemberSet : std::uint8_t { fixed, changing };
+
+/// Checks the invariants that are too expensive for assertions:
+///
+/// 1. The change feed, the other indexes and the counts follow from the entries (catalog/rows.h).
+/// 2. The versions of an entry are sorted, and have the key's latest epoch.
+/// 3. A key has at most one intent, and the version vector covers no pending local write.
+/// 4. No replica knows a write or a feed position that its origin has forgotten.
+/// 5. If a version vector covers a write, the replica holds or has replaced the write.
+///
+/// REQUIRES: no catalog was damaged or restored from a backup.
+[[nodiscard]] std::vector<Violation> check_catalogs(const Catalogs& catalogs, MemberSet members);
+
+}  // namespace godwit::swarm
