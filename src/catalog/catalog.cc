@@ -366,7 +366,8 @@ Result<void> Catalog::execute(Batch& batch) {
   GODWIT_CHECK(database_->prefetch(batch.needed_rows));
   // A failed step may leave the tables half updated. Move them out, so an error forces a reload.
   auto tables = std::exchange(tables_, std::nullopt);
-  if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
+  const bool has_unsynced_changes = !is_synced_ || !batch.steps.empty();
+  if (!batch.reads.empty() && has_unsynced_changes) batch.durability = kv::Durability::now;
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {
     tables->set_time(HybridTime::at(world_.wall_now()));
     RowBatch changes(*database_);
@@ -375,6 +376,8 @@ Result<void> Catalog::execute(Batch& batch) {
     GODWIT_CHECK(database_->write(changes.take_batch(), batch.durability));
     is_synced_ = batch.durability == kv::Durability::now || database_->is_remote();
   }
+  // A peer must never see a state that a power loss could undo.
+  GODWIT_ASSERT(batch.reads.empty() || is_synced_);
   for (Read& read : batch.reads) GODWIT_CHECK(read(*tables));
   batch.self = tables->self();
   batch.pending = tables->take_pending();
