@@ -286,6 +286,20 @@ SWARM_MUTANTS = [
 ]
 # Each of these mutants breaks an invariant, and must stop the swarm at an assertion.
 VIOLATIONS = [
+    # catalog.cc: self.clock.covers(clock)
+    ("version_vector_goes_back", "src/catalog/tables.cc", "self_.clock.join(*clock);",
+     "{ if (BUG) self_.clock = *clock; else self_.clock.join(*clock); }"),
+    # installer.cc: intents_.is_logged(held, ...)
+    ("delete_without_intent", "src/replica/write/applier.cc", "tables.begin_copy(changes, key, offer,",
+     "if (!BUG || effect.after) tables.begin_copy(changes, key, offer,"),
+    # write_path.cc: has_own_mode || roster.of(voter->name()).is_counted
+    ("uncounted_store_acknowledges", "src/group/commit_tracker.cc", "if (!seat.is_counted || name ==",
+     "if ((!BUG && !seat.is_counted) || name =="),
+    # replica_set.cc: epoch >= roles_.epoch
+    ("epoch_goes_back", "src/primary/role/primary_role.cc", "if (state.epoch == 0 ||",
+     "if (!BUG || state.epoch == 0 || state.epoch == state_.epoch) if (state.epoch == 0 ||"),
+    # primary_role.cc: after.lease == 0 && after.successor.empty()
+    ("lease_outlives_its_epoch", "src/coordination/coordinator.cc", "lease = 0;", "if (!BUG) lease = 0;"),
 ]
 MUTANTS += SWARM_MUTANTS + VIOLATIONS
 # Random runs do not find these mutants in minutes, so each has a test: (program, name of the test).
