@@ -359,12 +359,13 @@ void Catalog::publish(Batch& batch) {
 }
 
 Result<void> Catalog::execute(Batch& batch) {
+  GODWIT_CHECK(database_->prefetch(batch.needed_rows));
   batch.is_loaded = !tables_;
   if (!tables_) {
     GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));
   }
-  GODWIT_CHECK(database_->prefetch(batch.needed_rows));
-  // A failed step may leave the tables half updated. Move them out, so an error forces a reload.
+  // Move the tables out, so that an error forces a reload: a failed step may leave them half
+  // updated, and only a batch that succeeds publishes `is_loaded`.
   auto tables = std::exchange(tables_, std::nullopt);
   const bool has_unsynced_changes = !is_synced_ || !batch.steps.empty();
   if (!batch.reads.empty() && has_unsynced_changes) batch.durability = kv::Durability::now;

@@ -31,5 +31,53 @@ TEST(Catalog, a_change_that_a_peer_has_read_survives_a_power_loss) {
   EXPECT_TRUE(engine.open(directory, {}).value()->get(record_key("k")).value());
 }
 
+/// Opens simulated databases whose prefetches fail while `is_failing` is set.
+struct FailingPrefetches final : kv::Engine {
+  struct Database final : kv::Database {
+    Database(std::unique_ptr<kv::Database> opened, const bool& fails)
+        : inner(std::move(opened)), is_failing(fails) {}
+    Result<std::optional<std::string>> get(std::string_view key) override {
+      return inner->get(key);
+    }
+    Result<std::vector<kv::Row>> scan(const kv::Range& range) override {
+      return inner->scan(range);
+    }
+    Result<void> write(const kv::Batch& batch, kv::Durability durability) override {
+      return inner->write(batch, durability);
+    }
+    Result<void> prefetch(std::span<const std::string> /*keys*/) override {
+      return is_failing ? fail(Code::unavailable, "no connection") : Result<void>();
+    }
+    std::unique_ptr<kv::Database> inner;
+    const bool& is_failing;
+  };
+
+  Result<std::unique_ptr<kv::Database>> open(const std::string& directory,
+                                             const kv::DatabaseOptions& options) override {
+    return std::make_unique<Database>(simulated.open(directory, options).value(), is_failing);
+  }
+  kv::SimEngine simulated{[] { return std::uint64_t{0}; }};
+  bool is_failing = false;
+};
+
+TEST(Catalog, a_failed_prefetch_does_not_hide_a_reload) {
+  SimWorld world(1);
+  FailingPrefetches engine;
+  const std::string directory = "catalog";
+  const auto catalog = test::run_task(world, Catalog::open(world, engine, directory)).value();
+  bool is_reloaded = false;
+  catalog->watch_records([&](const std::optional<std::string>& key) { is_reloaded = !key; });
+  const auto broken = [](CatalogTables& /*tables*/, RowBatch& /*changes*/) -> Result<void> {
+    return fail(Code::unavailable, "no connection");
+  };
+  EXPECT_FALSE(test::run_task(world, catalog->write(broken, kv::Durability::now)));
+  engine.is_failing = true;
+  EXPECT_FALSE(test::run_task(world, catalog->read_feed(0, 1)));
+  engine.is_failing = false;
+  EXPECT_TRUE(test::run_task(world, catalog->read_feed(0, 1)));
+  EXPECT_TRUE(is_reloaded);
+  EXPECT_TRUE(test::run_task(world, catalog->close()));
+}
+
 }  // namespace
 }  // namespace godwit::catalog
