@@ -219,17 +219,22 @@ void ReplicaSet::connect_members() {
   for (Member& member : all_members_) {
     if (!member.is_removed) members_.push_back(&member);
   }
+  // Removed stores get followers too, because a call in flight may pair one with a new store.
+  std::vector<replica::Peer*> sources;
+  for (Member& member : all_members_) sources.push_back(member.replica.get());
+  std::ranges::copy(options_.remote, std::back_inserter(sources));
+  for (Member& member : all_members_) {
+    for (replica::Peer* const peer : sources) {
+      if (peer == member.replica.get()) continue;
+      if (std::ranges::any_of(all_followers_, is_follower_of(member, *peer))) continue;
+      all_followers_.emplace_back(world_, member, *peer, events_, failures_, copy_time_, arbiter_);
+    }
+  }
   followers_.clear();
   for (Member* const member : members_) {
     std::vector<replica::Peer*> others = peers();
     std::erase(others, member->replica.get());
-    for (replica::Peer* const peer : others) {
-      if (std::ranges::none_of(all_followers_, is_follower_of(*member, *peer))) {
-        all_followers_.emplace_back(world_, *member, *peer, events_, failures_, copy_time_,
-                                    arbiter_);
-      }
-      followers_.push_back(&follower(*member, *peer));
-    }
+    for (replica::Peer* const peer : others) followers_.push_back(&follower(*member, *peer));
     member->replica->set_peers(std::move(others));
   }
   for (Follower& follower : all_followers_) {

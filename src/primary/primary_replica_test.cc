@@ -65,6 +65,29 @@ TEST_F(PrimaryReplicaTest, a_write_that_arrives_during_a_switchover_waits_for_th
   EXPECT_EQ(late->version.region, "nyc3");
 }
 
+TEST_F(PrimaryReplicaTest, a_read_that_outlasts_a_switchover_does_not_fetch_from_its_own_store) {
+  open();
+  // This takeover never runs, so it stays at the first instant after a switchover to nyc3.
+  PrimaryRole role(world_, *coordinator_, {.group = "g", .stores = {"nyc3"}});
+  ASSERT_TRUE(role.learn({.epoch = 2, .primary = "nyc3"}));
+  FailureDetector detector(world_, options_.failover, role.availability());
+  const LocalNode node{world_,   stores(),          role,
+                       detector, options_.failover, options_.on_catalog_failure};
+  const auto lease = make_single_node_lease(node);
+  Takeover takeover(world_, stores().replicas(), role, *lease);
+  EXPECT_TRUE(run(takeover.ensure_key(context_, *stores().replicas().find("sgp1").value(), "k")));
+}
+
+TEST_F(PrimaryReplicaTest, a_call_in_flight_can_pair_a_removed_store_with_a_new_store) {
+  open();
+  ReplicaSet& replicas = stores().replicas();
+  const Member& removed = *replicas.find("nyc3").value();
+  ASSERT_TRUE(run(group_->remove_target(context_, "nyc3")));
+  ASSERT_TRUE(run(group_->add_target(context_, store_of("ams3"), {})));
+  Follower& follower = replicas.follower(removed, *replicas.peer("ams3"));
+  EXPECT_FALSE(run(follower.replicate_key(context_, "k"))) << "the follower is retired";
+}
+
 TEST_F(PrimaryReplicaTest, a_switchover_to_a_store_that_does_not_catch_up_changes_nothing) {
   open();
   outages_["nyc3"] = Outage::fails_bad;

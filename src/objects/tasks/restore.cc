@@ -58,6 +58,7 @@ Result<void> check_restore(const RestoreOptions& options, std::optional<WallTime
 /// another program overwrote a version in the local store, only a peer can have retained it.
 Task<void> until_exchanged(const Context& context, group::Group& stores, replica::Peer& peer) {
   const Member& home = stores.replicas().home();
+  if (&peer == home.replica.get()) co_return Result<void>();  // `peer` has just become the primary
   const catalog::FeedPosition own_end = home.replica->self().last;
   while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
     GODWIT_CO_CHECK(

@@ -53,6 +53,7 @@ Task<bool> InheritedVersions::is_contested(const Member& primary, const std::str
   if (state.stored.gap != catalog::Gap::none) co_return false;
   ReplicaSet& replicas = node_.group.replicas();
   for (const replica::Peer* const peer : unqueried) {
+    if (peer == primary.replica.get()) continue;  // `primary` was replaced during the call
     if (const auto member = replicas.find(peer->name())) {
       // The catalog of a local store is readable even if the store is lost.
       GODWIT_CO_TRY(const catalog::Record theirs,

@@ -38,7 +38,8 @@ bool has_ordered_members(const GroupState& state) {
 void assert_legal_change(const GroupState& before, const GroupState& after) {
   if (after.epoch == before.epoch) {
     GODWIT_ASSERT(after.primary == before.primary);
-    GODWIT_ASSERT(after.member(after.primary).standing == before.member(before.primary).standing);
+    GODWIT_ASSERT(after.member(after.primary).is_in_sync() ||
+                  !before.member(before.primary).is_in_sync());
   } else {
     GODWIT_ASSERT(after.epoch == before.epoch + 1);
     GODWIT_ASSERT(after.lease == 0 && after.successor.empty());

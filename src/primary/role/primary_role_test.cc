@@ -56,5 +56,18 @@ TEST(PrimaryRole, rejects_a_malformed_state_and_ignores_an_older_state) {
   EXPECT_EQ(role.epoch(), 2U);
 }
 
+TEST(PrimaryRole, a_primary_that_a_received_state_omits_may_become_in_sync) {
+  SimWorld world{1};
+  const Context context{world};
+  LossyCoordinator coordinator;
+  PrimaryRole role(world, coordinator, {.group = "g", .initial_primary = "a", .stores = {"a"}});
+  ASSERT_TRUE(role.learn({.epoch = 2, .primary = "a"}));
+  const PrimaryRole::Edit admit = [](GroupState& state) -> Result<void> {
+    state.edit("a").standing = Standing::in_sync;
+    return {};
+  };
+  EXPECT_TRUE(test::run_task(world, role.change(context, admit)));
+}
+
 }  // namespace
 }  // namespace godwit::primary

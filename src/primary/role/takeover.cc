@@ -138,6 +138,7 @@ void Takeover::record_return(const replica::Peer& former) {
 Task<void> Takeover::until_copied(const Context& context, const Member& primary,
                                   const std::string& prefix) {
   const auto is_awaited = [&](const Source& source) {
+    if (source.member == &primary) return false;  // `primary` was replaced during the call
     if (!is_queried(source) || source.peer->self().is_paused) return false;
     // Without G1, the writes in a failed store stay hidden like those of a former primary.
     if (acknowledges_alone() && !source.is_back && replicas_.is_unavailable(*source.peer))
@@ -207,6 +208,7 @@ Task<void> Takeover::reconcile_if_renewed(const Context& context, const Member& 
 Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
                                                         const Member& primary, const Source& source,
                                                         const std::string& key) const {
+  if (source.member == &primary) co_return std::nullopt;  // `primary` was replaced during the call
   GODWIT_CO_CHECK(co_await reconcile_if_renewed(context, primary, source, key));
   while (is_queried(source)) {
     const MonoTime begun = world_.mono_now();
