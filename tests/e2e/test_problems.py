@@ -3,6 +3,7 @@ import json
 import re
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
+from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.wait import eventually
 
 TOKEN = "the-token-of-the-operator"
@@ -93,3 +94,16 @@ def test_repeated_warnings_are_counted_but_records_are_all_written(daemon):
     assert [json.loads(line)["status"] for line in path.read_text().splitlines()].count(401) == 30
     counts = re.findall(r'suppressed line="authentication failed".* count=(\d+)', log)
     assert counts and log.count("warning authentication failed") + sum(map(int, counts)) == 30
+
+
+def test_events_about_single_objects_do_not_flood_the_log(daemon):
+    with FakeS3() as s3:
+        s3.rules.append(lambda request: request.body == b"unwanted" and refuse(400, "InvalidArgument"))
+        text = daemon.configure(stores={"a": daemon.home / "a", "b": s3.url()}).config_path.read_text()
+        daemon.write_config(text.replace('store = "b"', 'store = "b", max_retry_attempts = 1'))
+        daemon.start(env=CREDENTIALS).wait_settled()
+        for number in range(30):
+            daemon.put(f"k{number}", b"unwanted")
+        eventually(lambda: daemon.status()["targets"][0]["dead_letters"] == 30)
+        assert daemon.stop() == 0
+    assert "line=write_failed about=b" in daemon.log()

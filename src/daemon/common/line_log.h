@@ -35,7 +35,7 @@ class LineLog final : public LogSink {
   /// Like `write`, but adds a `group` field unless `group` is empty.
   void line(LogLevel level, std::string_view message, std::string_view group,
             std::initializer_list<LogField> fields);
-  /// Like `line`, but never suppressed. Use this for events and for the actions of operators.
+  /// Like `line`, but never suppressed. Use this for rare events and the actions of operators.
   void record(LogLevel level, std::string_view message, std::string_view group,
               std::initializer_list<LogField> fields);
   /// Reports suppressed lines even if no further line is written. Call this periodically.

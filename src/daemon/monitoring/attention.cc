@@ -149,21 +149,27 @@ std::optional<Attention> recent_error(const ProblemSubject& at, const TargetStat
   return describe(Problem::warning, at, target.last_error);
 }
 
-/// Returns only the first problem of a target, because the others usually follow from it.
-std::optional<Attention> worst_problem(const TargetStatus& target, const GroupStatus& status,
+/// Returns the problems of a target, except those that usually follow from another one.
+std::vector<Attention> target_problems(const TargetStatus& target, const GroupStatus& status,
                                        const GroupConfig& config) {
   const ProblemSubject at{config.name, target.name};
   auto found = delivery_problem(at, target);
-  if (!found) found = sync_problem(at, target);
-  if (!found) found = comparison_problem(at, target, status);
-  if (!found) found = threshold_problem(at, target, config);
-  if (!found) found = standing_problem(at, target);
-  if (!found) found = recent_error(at, target);
   if (found && found->is(Problem::away) && !status.primary.empty()) {
     found->remedy.push_back(
         {"if the store is lost", command_for(config, "targets replace " + target.name)});
   }
-  return found;
+  if (!found) found = sync_problem(at, target);
+  if (found) return {*std::move(found)};
+
+  // Differences last until an operator repairs them, and must not hide a later delay.
+  std::vector<Attention> problems;
+  if (auto differences = comparison_problem(at, target, status))
+    problems.push_back(*std::move(differences));
+  found = threshold_problem(at, target, config);
+  if (!found) found = standing_problem(at, target);
+  if (!found && problems.empty()) found = recent_error(at, target);
+  if (found) problems.push_back(*std::move(found));
+  return problems;
 }
 
 // The remedies that depend on the cause of an outage. Each function returns nullopt if its cause
@@ -398,8 +404,7 @@ std::vector<Attention> attention_of(const GroupStatus& status, const GroupConfig
   std::vector<Attention> problems = group_problems(status, config, last_scan_error);
   std::ranges::move(review_problems(status, config), std::back_inserter(problems));
   for (const TargetStatus& target : status.targets) {
-    if (auto problem = worst_problem(target, status, config))
-      problems.push_back(*std::move(problem));
+    std::ranges::move(target_problems(target, status, config), std::back_inserter(problems));
   }
   std::ranges::move(latent_problems(status, config), std::back_inserter(problems));
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));

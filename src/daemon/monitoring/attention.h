@@ -11,7 +11,7 @@
 // Human-readable descriptions of a group's status, shared by the API, the CLI and the console.
 namespace godwit::daemon {
 
-/// Returns the problems of the group and its primary, then the worst problem of each target. An
+/// Returns the problems of the group and its primary, then the problems of each target. An
 /// empty result means healthy. `last_scan_error` comes from `ChangeDetector::last_scan_error`.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const GroupConfig& config,

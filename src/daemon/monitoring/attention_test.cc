@@ -117,6 +117,16 @@ TEST(Attention, reports_a_lost_quorum) {
   EXPECT_EQ(lines_of(status)[0], "no_quorum||1 of 3 stores available: a write needs 2, a read 2");
 }
 
+TEST(Attention, extra_objects_do_not_hide_that_a_target_is_behind) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
+  status.targets = {target("b")};
+  status.targets[0].last_comparison = LastComparison{.extra = 5};
+  status.targets[0].standing = Standing::behind;
+  const std::vector<Attention> problems = attention_of(status, group_config());
+  EXPECT_EQ(problems.front().kind, "extra");
+  EXPECT_EQ(problems.back().kind, "behind");
+}
+
 TEST(Attention, suggests_keeping_extra_objects_before_removing_them) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};

@@ -85,11 +85,13 @@ Task<Observation> ServedGroup::observe(const NodeState& node) const {
 void log_event(LineLog& log, const std::string& group, const Event& event) {
   const LogLevel level = level_of(event.type);
   if (!log.wants(level)) return;
-  log.record(level, to_string(event.type), group,
-             {{"problem", event.problem},
-              {"target", event.target},
-              {"key", event.key},
-              {"what", event.message}});
+  const std::initializer_list<LogField> fields{{"problem", event.problem},
+                                               LogField::subject("target", event.target),
+                                               {"key", event.key},
+                                               {"what", event.message}};
+  if (event.key.empty()) return log.record(level, to_string(event.type), group, fields);
+  // One fault can cause an event for every object.
+  log.line(level, to_string(event.type), group, fields);
 }
 
 asio::awaitable<void> Groups::open_group(ServedGroup& group) {
