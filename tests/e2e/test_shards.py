@@ -1,5 +1,6 @@
 """Shards, and regions of several nodes (docs/guides/scaling.md)."""
 import contextlib
+import http.client
 import json
 import shutil
 import signal
@@ -296,8 +297,21 @@ class TestSeveralNodes:
         group.wait_settled()
         with socket.create_connection(("127.0.0.1", group.owners()[1].peer_port)) as connection:
             connection.sendall(delayed[0])
-            assert b" 421" in connection.recv(100)
+            with http.client.HTTPResponse(connection) as response:
+                response.begin()
+                assert response.status == 421
+                assert b"permit" not in response.read()  # An extension would delay a proxy's retry.
         assert read(proxy.s3(), bucket) == b"later"
+
+    def test_the_problems_of_a_silent_shard_do_not_end(self, make_group):
+        group = make_group(shards=1, others=()).start()
+        group.create_buckets()
+        (owner,) = group.owners()
+        (other,) = set(group.fra) - {owner}
+        eventually(lambda: "problem_began group=g problem=one_copy" in other.log())
+        group.etcd.kill()
+        eventually(lambda: "problem=shard_away" in other.log().partition("problem=one_copy")[2])
+        assert "problem_ended group=g problem=one_copy" not in other.log()
 
     def test_a_write_that_is_delayed_in_a_broken_tunnel_never_overtakes(self, make_group):
         region = TrappedRegion(make_group(shards=1, others=()))
@@ -324,10 +338,11 @@ class TestSeveralNodes:
         region = TrappedRegion(make_group(shards=1, others=()))
         delete = lambda: region.s3.delete_object(Bucket=region.bucket, Key="k")
         with (region.stalled_upload("buffered", noise(1 << 20)),
-              region.stalled_upload("streamed", noise(9 << 20)),
-              region.held_tunnel(b"DELETE /.tunnel", delete) as (request, result)):
-            request.disconnect_sender()
-            assert result.exception()  # A permit that was issued after theirs has now expired.
+              region.stalled_upload("streamed", noise(9 << 20))):
+            for _ in range(2):  # The expiry of two later permits also outlasts an extension.
+                with region.held_tunnel(b"DELETE /.tunnel", delete) as (request, result):
+                    request.disconnect_sender()
+                    assert result.exception()
 
     def test_a_write_that_is_delayed_at_the_owner_never_overtakes(self, make_group):
         region = TrappedRegion(make_group(shards=1, others=()))

@@ -176,13 +176,19 @@ asio::awaitable<void> Front::track_problems() {
   const ShardedGroup group{*this, config_, addresses_, local_, tunnels_};
   const std::string name = config_.groups.front().name;
   ProblemTracker tracker;
+  std::vector<ShardStatus> last_known;
   while (co_await context.sleep(until_next(world_, History::kInterval))) {
     const MonoTime now = world_.mono_now();
     ShardsObservation seen = co_await observe_shards(context, group);
     if (!context.check()) break;
     const auto first_served = static_cast<std::uint32_t>(
         std::ranges::find_if(seen.shards, &ShardStatus::is_served) - seen.shards.begin());
-    const Json status = merge_status(name, std::move(seen.shards), seen.problems);
+    // The problems of a shard do not end because the shard is silent.
+    for (std::size_t shard = 0; shard < last_known.size(); ++shard) {
+      if (!seen.shards[shard].is_served()) seen.shards[shard] = std::move(last_known[shard]);
+    }
+    last_known = std::move(seen.shards);
+    const Json status = merge_status(name, last_known, seen.problems);
     for (const Event& event : tracker.update(problems_in(status), now)) {
       if (!local_.emit(first_served, event)) log_event(log_, name, event);
     }

@@ -110,6 +110,11 @@ std::string LocalShards::why_closed(std::uint32_t index) const {
   return fmt::format("{} cannot open the shard: {}", addresses_.node, failure->second.to_string());
 }
 
+bool LocalShards::is_open(std::uint32_t index) const {
+  const auto shard = running_.find(index);
+  return shard != running_.end() && shard->second.is_open;
+}
+
 std::vector<std::uint32_t> LocalShards::open_shards() const {
   std::vector<std::uint32_t> indexes;
   for (const auto& [index, shard] : running_) {
@@ -119,9 +124,8 @@ std::vector<std::uint32_t> LocalShards::open_shards() const {
 }
 
 bool LocalShards::emit(std::uint32_t index, const Event& event) {
-  const auto shard = running_.find(index);
-  if (shard == running_.end() || !shard->second.is_open) return false;
-  shard->second.service->emit(config_.groups.front().name, event);
+  if (!is_open(index)) return false;
+  running_.at(index).service->emit(config_.groups.front().name, event);
   return true;
 }
 

@@ -33,6 +33,7 @@ class LocalShards {
                                             http::Exchange& exchange);
   /// Explains why `serve` has returned false.
   [[nodiscard]] std::string why_closed(std::uint32_t index) const;
+  [[nodiscard]] bool is_open(std::uint32_t index) const;
   /// Returns the indexes of the shards that are open.
   [[nodiscard]] std::vector<std::uint32_t> open_shards() const;
   /// Adds an event to those of a shard. Returns false unless this node serves the shard.

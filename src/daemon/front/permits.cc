@@ -10,6 +10,10 @@
 namespace godwit::daemon {
 namespace {
 
+/// A client whose owner dies waits this long, which should barely exceed the time of a takeover.
+constexpr Duration kFirstPermitPeriod = std::chrono::seconds(4);
+static_assert(less_drift(kFirstPermitPeriod) > kTimeToLock, "every write would need an extension");
+
 /// Returns a period on the proxy's clock that leaves the owner at least the time `needed`.
 constexpr Duration permit_period(Duration needed) {
   constexpr Duration kTimeInTransit = std::chrono::milliseconds(1500);
@@ -31,7 +35,7 @@ PermitIssuer::Grant::Grant(PermitIssuer& issuer, const std::string& owner)
     : issuer_(issuer),
       owner_clock_(issuer.clocks_[owner]),
       id_(issuer.world_.random() | 1U),
-      first_expiry_(issuer.world_.mono_now() + permit_period(kTimeToLock)) {
+      first_expiry_(issuer.world_.mono_now() + kFirstPermitPeriod) {
   issuer_.grants_.emplace(id_, this);
 }
 

@@ -13,9 +13,9 @@
 /// the client's connection, promises to report no failure before a deadline on the owner's clock.
 /// The owner starts writes only before that deadline, and asks if it needs more time:
 ///
-///   t=0  The proxy sends k=old with a permit until t=5. The network holds the request.
+///   t=0  The proxy sends k=old with a permit until t=4. The network holds the request.
 ///   t=1  The connection is reset. The proxy grants no more extensions.
-///   t=5  The proxy reports the failure. The client writes k=new, which is acknowledged.
+///   t=4  The proxy reports the failure. The client writes k=new, which is acknowledged.
 ///   t=9  The owner receives k=old and asks for an extension, which the proxy refuses.
 ///
 /// Each request for an extension tells the proxy the owner's clock. A proxy without a recent

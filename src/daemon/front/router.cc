@@ -193,10 +193,14 @@ asio::awaitable<void> Router::deliver_to_shard(http::Exchange& link, const Tunne
         std::bind_front(&TunnelClient::ask_proxy, &tunnels_, request.permit.proxy_url));
   }
   TunnelExchange exchange(front_.world(), link, request, permit, logins_);
-  const bool may_start = request.has_body() || co_await exchange.confirm();
-  const bool is_current = std::cmp_equal(request.claim, addresses_.owner_of(request.shard).claim);
+  const auto is_owner = [&] {
+    return local_.is_open(request.shard) &&
+           std::cmp_equal(request.claim, addresses_.owner_of(request.shard).claim);
+  };
+  // Refuse before asking for an extension, whose end the proxy would await before it tries again.
+  const bool may_start = is_owner() && (request.has_body() || co_await exchange.confirm());
   const bool is_served =
-      may_start && is_current && co_await local_.serve(request.door, request.shard, exchange);
+      may_start && is_owner() && co_await local_.serve(request.door, request.shard, exchange);
   if (link.has_responded()) co_return;
   if (is_served && !permit) co_return co_await respond_if_silent(front_, request.door, link);
 
