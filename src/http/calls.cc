@@ -195,6 +195,7 @@ asio::awaitable<void> serve_call(World& world, Exchange& exchange, Task<std::str
 }
 
 asio::awaitable<void> refuse_call(Exchange& exchange, unsigned status) {
+  GODWIT_ASSERT(!exchange.has_responded());
   return respond(exchange, status, "");
 }
 

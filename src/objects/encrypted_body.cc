@@ -110,8 +110,8 @@ Bytes encrypted_size(Bytes size) {
 EncryptingBody::EncryptingBody(World& world, const coding::MasterKey& key, std::uint32_t part,
                                transfer::Incoming plain)
     : world_(world), cipher_(key, {}), plain_(std::move(plain)) {
-  // The random bytes distinguish the attempts to upload one part.
   GODWIT_ASSERT(plain_.size.has_value());
+  // The random bytes distinguish the attempts to upload one part.
   world.fill_secure_random(prefix_);
   prefix_[0] = static_cast<std::byte>(part >> 8);
   prefix_[1] = static_cast<std::byte>(part);
@@ -155,6 +155,7 @@ void EncryptingBody::encrypt(ByteSpan bytes) {
 
 EncryptedRange locate_encrypted(ByteRange range, Bytes size,
                                 std::span<const transfer::Attributes::Part> parts) {
+  GODWIT_ASSERT(range.offset <= size && range.size <= size - range.offset);
   const Bytes end = range.offset + range.size;
   EncryptedRange found{.stored = ByteRange(), .size = range.size, .ends_with_source = true};
   Bytes plain = 0;

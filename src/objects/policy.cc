@@ -146,6 +146,7 @@ S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statemen
 /// An empty `bucket` admits all buckets. REQUIRES: the actions are set.
 S3Result<void> add_resources(const std::vector<std::string>& arns, const std::string& bucket,
                              PolicyStatement& statement) {
+  GODWIT_ASSERT(!statement.actions.empty());
   bool has_bucket = false;
   bool has_objects = false;
   for (const std::string& arn : arns) {

@@ -197,6 +197,8 @@ S3Result<Attributes> combine_parts(const UploadRecord& record, std::span<const U
   if (request.is_composite.value_or(object.is_composite) != object.is_composite) {
     return refuse(kBadDigest, "the upload was created with another x-amz-checksum-type");
   }
+  if (!object.is_composite && !is_crc(object.kind))
+    return refuse(kInvalidRequest, "only a CRC can have the checksum type FULL_OBJECT");
   object.digest = object.is_composite ? composite_digest(object.kind, object.parts)
                                       : combined_crc(object.kind, object.parts);
   if (expected.kind == ChecksumKind::none) return object;

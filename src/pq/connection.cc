@@ -190,6 +190,7 @@ Result<Connection::Stage> Connection::advance() {
 }
 
 Result<QueryResult> Connection::finish() {
+  GODWIT_ASSERT(stage_ == Stage::done);
   QueryResult result = std::move(last_);
   if (const char* const state = ::PQresultErrorField(result.get(), PG_DIAG_SQLSTATE)) {
     is_read_only_ = std::string_view(state) == "25006";

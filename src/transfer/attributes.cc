@@ -212,6 +212,7 @@ std::string composite_digest(ChecksumKind kind, std::span<const Attributes::Part
 
 // crc(A + B) = crc(A) * x^(8 * |B|) + crc(B), because the initial and final inversions cancel out.
 std::string combined_crc(ChecksumKind kind, std::span<const Attributes::Part> parts) {
+  GODWIT_ASSERT(is_crc(kind));
   CrcRing ring{0xedb88320, 4};
   if (kind == ChecksumKind::crc32c) ring = {0x82f63b78, 4};
   if (kind == ChecksumKind::crc64nvme) ring = {0x9a6c9329ac4bc9b5, 8};
