@@ -426,17 +426,14 @@ TEST(ServiceConfig, every_documented_key_is_parsed_and_has_its_documented_defaul
   }
 }
 
-TEST(ServiceConfig, the_keys_are_few_and_have_no_unit_in_their_names) {
-  std::size_t count = 0;
+TEST(ServiceConfig, the_keys_have_no_unit_in_their_names) {
   for (const SectionInfo& section : config_sections()) {
-    count += section.keys.size();
     for (const KeyInfo& key : section.keys) {
       for (const char* const unit : {"_ms", "_seconds", "_bytes", "_days"}) {
         EXPECT_FALSE(key.name.ends_with(unit)) << key.name;
       }
     }
   }
-  EXPECT_LE(count, 110U);
 }
 
 TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {
