@@ -5,10 +5,10 @@
 namespace godwit::cli {
 
 ServiceJson json_of_error(const Error& error) {
-  return {{"code", to_string(error.code())},    {"outcome", to_string(error.outcome())},
-          {"store", error.where().store},       {"operation", error.where().operation},
-          {"message", error.message()},         {"hint", error.hint()},
-          {"reason", to_string(error.reason())}};
+  return {{"code", to_string(error.code())},     {"outcome", to_string(error.outcome())},
+          {"store", error.where().store},        {"operation", error.where().operation},
+          {"message", error.message()},          {"hint", error.hint()},
+          {"reason", to_string(error.reason())}, {"retry", error.retry() == Retry::later}};
 }
 
 void Printer::line(const std::string& text) {
