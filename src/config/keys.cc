@@ -494,7 +494,7 @@ Keys<StoreConfig> target_keys() {
   using T = StoreConfig;
   return {key("store", GODWIT_FIELD(name), "required; the name of a store in `[stores]`"),
           key("priority", GODWIT_FIELD(priority),
-              "order in which targets are chosen as the new primary in a failover, lowest first"),
+              "decides between equally up-to-date targets in a failover; the lowest value wins"),
           key("is_read_replica", GODWIT_FIELD(is_read_replica),
               "never promoted, and not counted for `min_sync_replicas`; the only key of a target "
               "that cannot be reloaded"),
@@ -505,7 +505,7 @@ Keys<StoreConfig> target_keys() {
               "dead letter; the delay then doubles from a minute up to a day"),
           key("retry_delay", GODWIT_FIELD(retry_delay),
               "delay before the first retry of a failed copy; doubles with each attempt, up to the "
-              "maximum of a minute"),
+              "maximum of a minute; does not apply while the whole store is down"),
           key("workers", GODWIT_FIELD(workers),
               "limit for the adaptive number of concurrent copies, 1 to 768"),
           key("bandwidth", GODWIT_FIELD(bandwidth),
