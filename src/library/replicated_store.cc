@@ -67,8 +67,9 @@ Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const Replication
 }
 
 ReplicatedStore::~ReplicatedStore() {
+  GODWIT_ASSERT(!impl_->engine.is_current());
   const auto thrown = node::thrown_by([this] {
-    if (impl_->engine.is_current() || !impl_->engine.refuse_calls()) return;
+    if (!impl_->engine.refuse_calls()) return;
     const auto left = impl_->close(std::nullopt, {});
     if (left && left->drained) return;
     const std::string problem =

@@ -6,6 +6,7 @@
 #include <boost/asio/post.hpp>
 #include <future>
 
+#include "base/assert.h"
 #include "node/thrown_by.h"
 
 namespace godwit::node {
@@ -30,6 +31,7 @@ Engine::Engine(std::size_t max_calls, std::shared_ptr<EventLoop> loop)
       max_calls_(max_calls) {}
 
 Engine::~Engine() {
+  GODWIT_ASSERT(!is_current());
   (void)thrown_by([this] {
     std::promise<void> promise;
     const std::future<void> joined = promise.get_future();
