@@ -43,6 +43,8 @@ enum class Reason : std::uint8_t {
   wrong_endpoint,       ///< Another region or endpoint serves the store's bucket.
   checksum_required,    ///< The store requires a checksum with this request.
   path_conflict,        ///< A file or a directory is in the way of the key's path.
+  server_error,         ///< The store has answered with HTTP 500.
+  hole,                 ///< The object exists, but no reachable store can supply its data.
 };
 
 /// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.

@@ -86,6 +86,7 @@ Reason reason_of(const ErrorResponse& failure) {
   if (failure.code == "NoSuchBucket") return Reason::no_such_bucket;
   if (failure.code == "AccessDenied") return Reason::access_denied;
   if (failure.code == "PermanentRedirect") return Reason::wrong_endpoint;
+  if (failure.status == 500) return Reason::server_error;
   // Services share no code for a missing checksum, but their messages name the header.
   const bool is_wrong_checksum = failure.code == "BadDigest" || failure.code == "InvalidDigest";
   if (!is_wrong_checksum && lower(failure.message).contains("content-md5"))
