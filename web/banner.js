@@ -66,6 +66,6 @@ function riskOf(group, move, down) {
   if (lost.size > 1) return `writes that only ${listOf(lost)} hold are at risk until they return`;
   if (move.at_risk === 0) return 'none at risk';
   if (move.at_risk > 0) return `${plural(move.at_risk, 'write is', 'writes are')} ${until}`;
-  if (group.mode !== 'async' && !group.may_degrade) return `no ${group.mode} write is at risk`;
+  if (!move.may_lack_commits) return `no ${group.mode} write is at risk`;
   return `writes that had not left ${move.from} are ${until}`;
 }

@@ -137,6 +137,8 @@ struct LastMove {
   /// The number of writes that only `from` held at that time. Absent if unknown to this node.
   std::optional<std::uint64_t> at_risk = {};
   bool is_fenced = false;  ///< `from` has not yet rejoined and handed over those writes
+  /// False if the primary is known to hold every write that was acknowledged in the group's mode.
+  bool may_lack_commits = true;
 };
 
 /// Background work on a store that keeps failing, such as the expiry of older versions.

@@ -37,8 +37,8 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: the primary was replaced"
           action: >-
-            `godwit status --events --group {{ $labels.group }}` lists the writes at risk. Once the old primary
-            is back and has caught up, run `godwit switchover --back --group {{ $labels.group }}`.
+            `godwit failover --history --group {{ $labels.group }}` shows whether any write is missing.
+            Find out why the old primary failed.
       - alert: GodwitLag
         expr: godwit_lag_seconds > 300
         for: 1m

@@ -74,7 +74,8 @@ PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .stored_dot = intent.stored_dot,
                        .change = intent.change,
-                       .expected_object = intent.expected_object};
+                       .expected_object = intent.expected_object,
+                       .firmness = intent.firmness};
   if (intent.own) pending.change.context.raise(*intent.own);
   return pending;
 }

@@ -34,6 +34,7 @@ struct PendingWrite {
   std::optional<Dot> stored_dot;
   Record change = {};                 ///< merged into the key's catalog state if the write succeeds
   StoredObject expected_object = {};  ///< the part sizes of the object
+  Firmness firmness = Firmness::internal;
 };
 
 /// The state and the transitions of a replica's catalog: the class `Node` of tests/model/catalog.py

@@ -28,6 +28,11 @@ void GroupState::promote(const std::string& store, MoveKind kind) {
   GODWIT_ASSERT(store != primary);
   if (kind == MoveKind::failover) {
     is_forced = is_forced || !member(store).is_in_sync();
+    const auto is_third_holder = [&](const MemberState& other) {
+      return other.is_in_sync() && other.name != primary && other.name != store;
+    };
+    may_lack_commits = may_lack_commits || is_forced || inherits_commits ||
+                       std::ranges::any_of(members, is_third_holder);
     settled_epoch = std::exchange(inherits_commits, true) ? 0 : epoch;
     edit(primary).standing = Standing::behind;
     edit(primary).is_deposed = true;

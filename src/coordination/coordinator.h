@@ -56,6 +56,9 @@ struct GroupState {
   bool inherits_commits = false;
   /// The last failover did not need the former primary for the commits of epochs before this one.
   std::uint32_t settled_epoch = 0;
+  /// Set from a failover until the primary is known to hold every write that a target has
+  /// acknowledged. Afterwards, a tentative write that only a former primary holds has failed.
+  bool may_lack_commits = false;
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.

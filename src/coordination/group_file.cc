@@ -15,7 +15,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr TextKind kKind{.name = "godwit-group", .format = 6};
+constexpr TextKind kKind{.name = "godwit-group", .format = 7};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
@@ -43,6 +43,7 @@ Json to_json(const GroupState& state) {
           {"successor", state.successor},
           {"inherits_commits", state.inherits_commits},
           {"settled_epoch", state.settled_epoch},
+          {"may_lack_commits", state.may_lack_commits},
           {"is_forced", state.is_forced}};
 }
 
@@ -69,6 +70,7 @@ GroupState to_state(const Json& json) {
   json.at("successor").get_to(state.successor);
   json.at("inherits_commits").get_to(state.inherits_commits);
   json.at("settled_epoch").get_to(state.settled_epoch);
+  json.at("may_lack_commits").get_to(state.may_lack_commits);
   json.at("is_forced").get_to(state.is_forced);
   return state;
 }

@@ -24,7 +24,8 @@ GroupRecord full_record() {
       .successor = "fra1",
       .is_forced = true,
       .inherits_commits = true,
-      .settled_epoch = 3};
+      .settled_epoch = 3,
+      .may_lack_commits = true};
   return record;
 }
 
@@ -50,7 +51,7 @@ TEST(GroupFile, is_rejected_when_truncated_or_corrupted) {
 }
 
 TEST(GroupFile, another_format_is_reported_before_the_checksum_is_checked) {
-  const auto newer = decode_group("godwit-group 7 whatever comes here\n");
+  const auto newer = decode_group("godwit-group 99 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);
   EXPECT_NE(newer.error().message().find("format 7"), std::string::npos);

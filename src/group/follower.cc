@@ -497,7 +497,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   }
   const auto transfer_time = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
   const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
-  const bool needs_verdict = arbiter_ && applier_.is_inherited(offer);
+  const bool needs_verdict = arbiter_ && applier_.needs_verdict(offer);
   auto applying = needs_verdict ? arbiter_(bounded, member_, peer_, offer)
                                 : applier_.apply(bounded, peer_, offer, history);
   const auto applied = co_await std::move(applying);

@@ -11,7 +11,7 @@
 
 namespace godwit::group {
 
-/// Accepts or rolls back `offer`, a change of an earlier epoch at `peer`, and applies the result at
+/// Accepts or rolls back `offer`, a change of another epoch at `peer`, and applies the result at
 /// `primary`. Implemented in primary/commit/rollback.h.
 using Arbiter = std::function<Task<replica::Applied>(
     const Context&, Member& primary, replica::Peer& peer, const catalog::FeedEntry& offer)>;

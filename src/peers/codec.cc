@@ -69,7 +69,7 @@ GODWIT_MAP(MemberState, MemberState,
            (name, standing, is_leaving, is_paused, is_former, is_deposed));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits, settled_epoch));
+            is_forced, inherits_commits, settled_epoch, may_lack_commits));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,

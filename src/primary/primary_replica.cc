@@ -92,6 +92,7 @@ PrimaryRole::Options PrimaryReplica::role_options() {
 void PrimaryReplica::apply_state(const GroupState& state) {
   ReplicaSet& replicas = group_->replicas();
   replicas.set_primary(state.primary, state.epoch);
+  replicas.set_may_lack_commits(state.may_lack_commits);
   members_.publish();
   apply_pauses(state, replicas, options_.nodes);
   for (Member* const member : replicas.members()) {

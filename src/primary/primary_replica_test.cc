@@ -172,6 +172,24 @@ TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_recovers_th
   EXPECT_TRUE(has_happened(EventType::conflict_detected)) << "the loser is kept";
 }
 
+TEST_F(PrimaryReplicaTest, an_async_write_in_a_semi_sync_group_is_at_risk_and_needs_review) {
+  mode_ = Mode::semi_sync;
+  options_.failover.automatic = false;
+  open();
+  outages_["nyc3"] = Outage::refuses;
+  outages_["fra1"] = Outage::refuses;
+  ASSERT_TRUE(put("k", "1", {.mode = Mode::async}));
+  only_fails("sgp1");
+  const auto report = move({.kind = MoveKind::failover, .to = "nyc3"});
+  ASSERT_TRUE(report) << report.error().to_string();
+  EXPECT_THAT(keys_of(*report), ElementsAre("k"));
+  ASSERT_TRUE(put("k", "2"));
+  wait(5s);
+  only_fails("");
+  wait(20s);
+  EXPECT_EQ(group_->status().conflicts, 1U);
+}
+
 TEST_F(PrimaryReplicaTest, a_failover_counts_a_large_backlog_instead_of_checking_each_key) {
   constexpr std::size_t kBacklog = 5001;
   names_ = {"sgp1", "nyc3"};

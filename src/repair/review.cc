@@ -64,6 +64,8 @@ bool is_unmanaged(const replica::Archived& archived) { return archived.version.t
 
 std::string reason_of(const replica::Archived& archived, const replica::Roles& roles) {
   if (replica::is_damaged(archived.name)) return "damaged, and replaced by a good copy";
+  if (replica::is_unacknowledged(archived.name))
+    return "rolled back after a failover; never acknowledged, so no action is needed";
   if (replica::is_resolved(archived.name)) return "replaced by a restore or a repair";
   if (catalog::is_protection(archived.key)) {
     return "a forced failover hid this change of an access key, a bucket or a lock, and a later "
@@ -71,8 +73,7 @@ std::string reason_of(const replica::Archived& archived, const replica::Roles& r
   }
   if (is_unmanaged(archived)) return "written externally, then replaced by the group's version";
   if (archived.version.epoch > 0 && archived.version.epoch < roles.epoch) {
-    return "rolled back after a failover: the request failed, or its key or bucket has changed "
-           "since";
+    return "rolled back after a failover, but may have been acknowledged";
   }
   return "superseded by another version";
 }

@@ -245,12 +245,15 @@ def test_banner_never_understates_the_risk(page, daemon):
     group = daemon.configure().start().wait_settled().status()
     former, other = group["targets"]
     former["health"] = "unhealthy"
-    move = {"kind": "failover", "from": "b", "at": group["at"], "fenced": True, "at_risk": None}
+    move = {"kind": "failover", "from": "b", "at": group["at"], "fenced": True, "at_risk": None,
+            "may_lack_commits": True}
     unknown = "Writes continue; writes that had not left b are at risk until b returns."
     page.visit()
     for changes, text in [
         ({}, unknown),
-        ({"mode": "sync", "may_degrade": True}, unknown),
+        ({"mode": "sync"}, unknown),
+        ({"mode": "sync", "may_degrade": True, "last_move": {**move, "may_lack_commits": False}},
+         "Writes continue; no sync write is at risk."),
         ({"last_move": {**move, "at_risk": 2}},
          "Writes continue; 2 writes are at risk until b returns."),
         ({"last_move": {**move, "at_risk": 0}, "targets": [former, {**other, "health": "unhealthy"}]},

@@ -34,7 +34,7 @@ def test_a_write_that_the_primary_loses_is_pushed_or_fails(regions):
 
 
 @pytest.mark.quick
-def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(regions):
+def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_at_risk(regions):
     for region in reversed(REGIONS):
         regions.launch(region, lambda config: (
             config.replace("file://", "rocksdb://") if region == "sgp1"
@@ -45,12 +45,11 @@ def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_called_safe(r
     status, body = regions.request("sgp1", "PUT", f"/objects/{key}", b"precious")
     assert status != 200 and b"exceeds 255 bytes" in body, body
 
-    def keys_at_risk():
-        plan = json.loads(regions.cli("sgp1", "failover", "nyc3", "--json"))
-        return [write["key"] for write in plan["at_risk"]]
+    def is_nothing_at_risk():
+        return json.loads(regions.cli("sgp1", "failover", "nyc3", "--json"))["at_risk"] == []
 
     # The command prints an error until a heartbeat has reported nyc3's store.
-    assert eventually(keys_at_risk, ignoring=(KeyError, ValueError)) == [key]
+    eventually(is_nothing_at_risk, ignoring=(KeyError, ValueError))
 
     def targets_with_dead_letters():
         status = json.loads(regions.request("sgp1", "GET", "")[1])

@@ -97,6 +97,8 @@ Shape shape_of(const LastMove& move) {
            {"from", move.from, "the former primary"},
            {"at", move.at},
            {"fenced", move.is_fenced, "`from` has not rejoined since the failover"},
+           {"may_lack_commits", move.may_lack_commits,
+            "false: the primary holds every write that was acknowledged in the group's mode"},
            {"at_risk", or_null(move.at_risk), "writes that only `from` held; null if unknown"}}};
 }
 

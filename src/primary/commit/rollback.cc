@@ -129,6 +129,11 @@ Task<bool> hides_newest_version(const Context& context, const Member& primary,
 Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
                                        replica::Peer& former, const catalog::FeedEntry& offer) {
   replica::Applier& applier = primary.replica->applier();
+  if (epoch_of(offer.record) > node_.role.epoch()) {
+    // This primary has been replaced. The new state tells whether its leftovers need a review.
+    co_await lease_.refresh(context, former.name());
+    co_return co_await applier.apply(context, former, offer);
+  }
   // A primary that is still being filled, or has lost its catalog, has no state to return to.
   if (primary.lacks_keys || primary.replica->readiness().is_rebuilding) {
     GODWIT_CO_TRY(auto rows, co_await related_rows(context, primary, former, offer));
@@ -271,12 +276,11 @@ Task<replica::Applied> Rollback::apply_all(const Context& context, Member& prima
                                            replica::Peer& former,
                                            std::vector<catalog::FeedEntry> rows) {
   replica::Applied applied;
-  for (catalog::FeedEntry& row : rows) {
+  for (const catalog::FeedEntry& row : rows) {
     if (primary.replica->is_target() || node_.role.blocks_writes())
       co_return fail(primary_changed());
-    row.own.reset();
     GODWIT_CO_TRY(applied, co_await primary.replica->applier().apply(context, former, row,
-                                                                     replica::KeyHistory::applied));
+                                                                     replica::KeyHistory::judged));
   }
   co_return applied;
 }

@@ -28,7 +28,7 @@ namespace godwit::primary {
 class Rollback {
  public:
   /// All arguments must outlive this object.
-  Rollback(const LocalNode& node, const PrimaryLease& lease, Takeover& takeover, Executor& executor)
+  Rollback(const LocalNode& node, PrimaryLease& lease, Takeover& takeover, Executor& executor)
       : node_(node), lease_(lease), takeover_(takeover), executor_(executor) {}
 
   /// Implements group::Arbiter. Decides about a key and its history together.
@@ -73,7 +73,7 @@ class Rollback {
                                  replica::Operation operation, catalog::Firmness firmness);
 
   const LocalNode& node_;
-  const PrimaryLease& lease_;
+  PrimaryLease& lease_;
   Takeover& takeover_;
   Executor& executor_;
   std::set<std::string> unsettled_;  ///< the keys whose history has gained a version in `judge`

@@ -20,7 +20,7 @@ constexpr Duration kTargetGracePeriod = std::chrono::seconds(5);
 constexpr Duration kOverloadMemory = std::chrono::seconds(3);
 
 /// Describes a role change for operators, including the writes that may be lost.
-std::string describe_move(const MoveReport& move) {
+std::string describe_move(const MoveReport& move, const GroupState& state, Mode mode) {
   constexpr std::size_t kMaxNamedKeys = 20;
   const std::size_t count = move.at_risk.size();
   if (move.sync) {
@@ -28,6 +28,10 @@ std::string describe_move(const MoveReport& move) {
                        move.to, move.lacking);
   }
   if (count == 0 && move.exact) return "from " + move.from;
+  // An automatic failover has checked that it reaches enough targets.
+  const bool has_commits = move.automatic ? !state.is_forced : !state.may_lack_commits;
+  if (count == 0 && mode != Mode::async && has_commits)
+    return fmt::format("from {}, with every acknowledged {} write", move.from, to_string(mode));
   if (count == 0) {
     return fmt::format(
         "from {}; writes that no target acknowledged are at risk until the old primary returns",
@@ -91,10 +95,12 @@ void PrimaryMonitor::record_move(const MoveReport& move) {
   if (before.failovers != monitored_.failovers) {
     last_move_ = LastMove{MoveKind::failover, before.primary, monitored_.failovers.last};
     if (move.exact && move.to == monitored_.primary) last_move_->at_risk = move.at_risk.size();
-    ++failovers_;
+    // A returning node must not raise the alert for an old failover once more.
+    if (move.to == monitored_.primary || monitored_.failovers.last >= started_) ++failovers_;
     emit(EventType::failover_triggered, before.primary, "to " + monitored_.primary);
   }
-  emit(EventType::primary_moved, monitored_.primary, describe_move(move));
+  emit(EventType::primary_moved, monitored_.primary,
+       describe_move(move, monitored_, node_.group.options().mode));
 }
 
 void PrimaryMonitor::record_put(const Member& primary, const Result<Receipt>& result) {
@@ -142,8 +148,11 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   if (!last_move_ && status.last_failover && former != members.end()) {
     status.last_move = LastMove{MoveKind::failover, former->name, last_failover};
   }
-  if (status.last_move)
+  if (status.last_move) {
     status.last_move->is_fenced = role_.state().member(status.last_move->from).is_former;
+    status.last_move->may_lack_commits =
+        node_.group.options().mode == Mode::async || role_.state().may_lack_commits;
+  }
   status.failover_is_paused = role_.state().failover_is_paused;
   if (const auto error = lease_.coordinator_error()) status.coordinator_error = error->to_string();
 }

@@ -55,6 +55,7 @@ class PrimaryMonitor {
   MonoTime blocked_since_{};
   MonoTime overloaded_until_ = MonoTime::min();  ///< shortly after the last throttled put
   group::HealthTracker coordinator_health_;
+  const WallTime started_ = node_.world.wall_now();
   std::uint64_t failovers_ = 0;
 };
 

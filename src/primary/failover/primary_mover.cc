@@ -119,6 +119,30 @@ asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
   co_return entry && entry->stored.gap == catalog::Gap::none && !is_news(record, entry->record);
 }
 
+/// Returns true if `store` lacks only tentative writes of `key`, which need a target to succeed.
+asio::awaitable<bool> lacks_only_tentative(const Context& context, replica::Replica& primary,
+                                           replica::Peer& store, const std::string& key) {
+  const auto& pending = primary.status().pending;
+  const auto write = pending.find(key);
+  if (write != pending.end() && write->second.firmness != catalog::Firmness::tentative)
+    co_return false;
+  const auto own = co_await primary.read_key(context, key);
+  const auto theirs = co_await store.read_key(context, key);
+  if (!own || !theirs || theirs->stored.gap != catalog::Gap::none) co_return false;
+  if (!is_news(own->record, theirs->record)) co_return true;
+  co_return own->own && own->own->is_tentative() && theirs->record.context.covers(own->own->base);
+}
+
+/// Returns true if `to` and the reachable targets hold every tentative write that has succeeded.
+bool are_commits_reachable(const GroupState& state, const std::string& to,
+                           const StoreNames& unreachable) {
+  const auto is_in_sync = [&](const std::string& store) {
+    return state.member(store).is_in_sync();
+  };
+  return !state.may_lack_commits && !state.inherits_commits && is_in_sync(to) &&
+         std::ranges::none_of(unreachable, is_in_sync);
+}
+
 }  // namespace
 
 Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& options) {
@@ -403,6 +427,8 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
     return peer == &primary || peer == &to || unreachable.contains(peer->name());
   });
   const Context limited = context.with_deadline(lease_.query_deadline());
+  const bool has_commits = replicas_.options().mode != Mode::async && !report.sync &&
+                           are_commits_reachable(role_.state(), to.name(), unreachable);
   for (const auto& [key, changed] : unread) {
     if (!catalog::kind_of(key).is_user_data) continue;
     GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
@@ -413,6 +439,10 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
       if (!is_safe) is_safe = co_await has_applied(limited, *other, key, record);
     }
     if (is_safe) continue;
+    if (has_commits && co_await lacks_only_tentative(limited, primary, to, key)) {
+      --report.lacking;  // the request has not succeeded, so nothing is missing
+      continue;
+    }
     const auto* const last = chosen(ConflictPolicy::last_write_wins, record.versions);
     const catalog::Version removal{.dot = {}, .time = changed};
     const catalog::Version& version = last == nullptr ? removal : *last;

@@ -304,6 +304,21 @@ bool Members::is_merged(const std::string& store) const {
   return std::ranges::count(takeover_.unmerged(), store, &replica::Peer::name) == 0;
 }
 
+/// Returns the next value of GroupState::may_lack_commits.
+bool Members::may_lack_commits() const {
+  const auto is_expected_back = [this](const MemberState& member) {
+    return member.is_deposed && desired_.contains(member.name);
+  };
+  // The removal of a former primary proves nothing about its writes.
+  if (std::ranges::none_of(state_.members, is_expected_back)) return state_.may_lack_commits;
+  const Member* const primary = local_primary();
+  if (primary == nullptr || primary->lacks_keys || takeover_.is_forced()) return true;
+  const auto is_former = [this](const replica::Peer* peer) {
+    return state_.member(peer->name()).is_former;
+  };
+  return state_.may_lack_commits && !std::ranges::all_of(takeover_.unmerged(), is_former);
+}
+
 /// Returns true if `store` is complete and lags little, and all in-sync nodes know the store.
 bool Members::has_caught_up(const std::string& store) const {
   const auto goal = progress_.catching_up.find(store);
@@ -439,6 +454,7 @@ void Members::admit(const Member& primary) {
 GroupState Members::next_state() const {
   GroupState state = state_;
   state.is_forced = !takeover_.unmerged().empty() && takeover_.is_forced();
+  state.may_lack_commits = may_lack_commits();
   if (do_enough_hold(in_sync(state), progress_.inherited)) state.inherits_commits = false;
   for (const std::string& store : desired_) std::ignore = state.edit(store);
   for (MemberState& member : state.members) {

@@ -97,6 +97,7 @@ class Members final : public group::Roster::Keeper {
   [[nodiscard]] std::vector<std::string> candidates() const;
   [[nodiscard]] bool has_caught_up(const std::string& store) const;
   [[nodiscard]] bool is_merged(const std::string& store) const;
+  [[nodiscard]] bool may_lack_commits() const;
   [[nodiscard]] StoreNames unwanted() const;
 
   [[nodiscard]] GroupState next_state() const;

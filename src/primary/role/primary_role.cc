@@ -51,7 +51,7 @@ void assert_legal_change(const GroupState& before, const GroupState& after) {
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
                   state.members, state.failovers.last, state.successor, state.is_forced,
-                  state.inherits_commits);
+                  state.inherits_commits, state.may_lack_commits);
 }
 
 }  // namespace

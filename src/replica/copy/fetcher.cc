@@ -210,6 +210,9 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
   if (!is_for_archive) archives.insert(archives.begin(), &self_);
   const std::string archived = archive_key(request.version.dot, request.key);
   for (Peer* const replica : archives) sources.all.push_back({replica, {.key = archived}});
+  if (request.version.epoch >= core_.roles.epoch) co_return sources;
+  const std::string rolled_back = unacknowledged_key(request.version.dot, request.key);
+  for (Peer* const replica : archives) sources.all.push_back({replica, {.key = rolled_back}});
   co_return sources;
 }
 
@@ -441,8 +444,7 @@ Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
 }
 
 Task<void> Fetcher::archive_version(const Context& context, const std::string& key,
-                                    const catalog::Version& loser) {
-  const std::string entry_key = archive_key(loser.dot, key);
+                                    const catalog::Version& loser, std::string entry_key) {
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, entry_key));
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   if (stamp && stamp->dot == loser.dot) co_return Result<void>();

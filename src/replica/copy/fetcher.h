@@ -92,9 +92,9 @@ class Fetcher {
                                                      const std::string& etag,
                                                      const ObjectInfo* known = nullptr);
   /// Copies `loser`, the losing version of a conflict, from any replica to the local conflict
-  /// archive. Succeeds without a copy if no replica holds the version.
+  /// archive, as `entry_key`. Succeeds without a copy if no replica holds the version.
   [[nodiscard]] Task<void> archive_version(const Context& context, const std::string& key,
-                                           const catalog::Version& loser);
+                                           const catalog::Version& loser, std::string entry_key);
   /// Copies `object`, an object of this replica's store, to the key `archived` (see `archive_key`).
   [[nodiscard]] Task<void> archive_object(const Context& context, const ObjectInfo& object,
                                           std::string archived);

@@ -59,8 +59,8 @@ Task<ReadResult> read_unmerged(const Context& context, Store& store, const std::
 Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& context,
                                                             const std::string& key,
                                                             const catalog::Version& loser) {
-  GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, key, loser));
   const std::string entry = archive_key(loser.dot, key);
+  GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, key, loser, entry));
   const GetOptions complete;
   auto found = co_await core_.store.get(context, entry, complete);
   if (is_not_found(found)) co_return std::nullopt;

@@ -68,7 +68,8 @@ Task<void> Importer::import_as_conflict(const Context& context, const Held& held
   const HybridTime time = HybridTime::at(object.modified);
   if (core_.options.policy == ConflictPolicy::first_write_wins) {
     // The object would lose the conflict, so archive the previous version here and replace it.
-    GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, held.key(), previous));
+    const std::string archived = archive_key(previous.dot, held.key());
+    GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, held.key(), previous, archived));
     co_return co_await import_write(held, object, time);
   }
   const StoredObject stored{object.size, object.etag};

@@ -14,6 +14,7 @@ namespace {
 constexpr std::string_view kFolder = ".godwit/conflicts/";
 constexpr std::string_view kResolved = "-resolved";
 constexpr std::string_view kDamaged = "-damaged-resolved";
+constexpr std::string_view kUnacknowledged = "-failed-resolved";
 /// The user metadata key that holds the full key of an entry whose name was truncated.
 constexpr const char* kKeyMetadata = "godwit-key";
 
@@ -65,6 +66,14 @@ bool is_damaged(std::string_view name) {
   return name.substr(0, name.find('/')).ends_with(kDamaged);
 }
 
+std::string unacknowledged_key(const catalog::Dot& dot, const std::string& key) {
+  return copy_key(kFolder, dot, key, kUnacknowledged);
+}
+
+bool is_unacknowledged(std::string_view name) {
+  return name.substr(0, name.find('/')).ends_with(kUnacknowledged);
+}
+
 std::string copy_key(std::string_view folder, const catalog::Dot& dot, const std::string& key,
                      std::string_view suffix) {
   std::string name = fmt::format("{}{}.{}{}/{}", folder, dot.replica, dot.counter, suffix, key);
@@ -103,12 +112,18 @@ Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
 }
 
 Task<std::vector<std::string>> archived_names(const Context& context, Store& store) {
+  constexpr std::size_t kMaxNames = 1000;
   const auto listing = store.list({.prefix = std::string(kFolder)});
-  GODWIT_CO_TRY(const auto page, co_await listing->next(context));
   std::vector<std::string> names;
-  for (const ListEntry& entry : page) names.push_back(entry.key.substr(kFolder.size()));
-  std::erase_if(names, is_resolved);
-  co_return names;
+  while (true) {
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    if (page.empty()) co_return names;
+    for (const ListEntry& entry : page) {
+      std::string name = entry.key.substr(kFolder.size());
+      if (!is_resolved(name)) names.push_back(std::move(name));
+      if (names.size() == kMaxNames) co_return names;
+    }
+  }
 }
 
 Task<ReadResult> open_archived(const Context& context, Store& store, const std::string& name) {

@@ -28,6 +28,9 @@ struct Archived {
 /// Like `resolved_key`, for an object that contradicted its checksum.
 [[nodiscard]] std::string damaged_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_damaged(std::string_view name);
+/// Like `resolved_key`, for the body of a request that was never acknowledged.
+[[nodiscard]] std::string unacknowledged_key(const catalog::Dot& dot, const std::string& key);
+[[nodiscard]] bool is_unacknowledged(std::string_view name);
 
 /// Returns the store key "`folder`WRITE_ID`suffix`/`key`" for a copy of version `dot`, truncated to
 /// the maximum key length. Archive entries and safety copies are named in this way.
@@ -43,7 +46,8 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 [[nodiscard]] Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
                                                        const std::string& start_after,
                                                        std::size_t limit);
-/// Returns the names of unreviewed conflicts on the archive's first listing page. Cost: one LIST.
+/// Returns the names of the first 1000 unreviewed conflicts. Cost: a listing up to the last of
+/// them.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
 /// Opens the entry `name` for reading. The result has the object's original key, and the metadata
 /// that the user wrote. Errors: not_found.

@@ -50,7 +50,8 @@ struct Roles {
   bool has_primary = false;  ///< false: all stores accept writes
   std::string primary = {};  ///< empty if not known yet
   std::uint32_t epoch = catalog::kFirstEpoch;
-  bool is_known = false;  ///< `primary` and `epoch` come from the group state
+  bool is_known = false;         ///< `primary` and `epoch` come from the group state
+  bool may_lack_commits = true;  ///< see GroupState
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.

@@ -6,6 +6,7 @@
 
 #include "replica/format/upload_state.h"
 #include "replica/format/version_attributes.h"
+#include "replica/state/archive.h"
 
 namespace godwit::replica {
 namespace {
@@ -13,6 +14,15 @@ namespace {
 /// Returns true if `peer` wrote `offer` as the primary of an epoch that has ended.
 bool is_from_former_primary(const Roles& roles, const Peer& peer, const catalog::FeedEntry& offer) {
   return offer.own && predates(offer.record, roles.epoch) && peer.name() != roles.primary;
+}
+
+/// Returns true if no client was told that `loser` was written: its acknowledgement needed a
+/// target, and a later primary that holds all such writes has not seen it. `own` is the mark of the
+/// row that holds `loser`. In an `async` group, a tentative write can repeat an acknowledged body.
+bool was_never_acknowledged(const ReplicaCore& core, const catalog::Version& loser,
+                            const std::optional<catalog::OwnWrite>& own) {
+  if (core.options.mode == Mode::async || core.roles.may_lack_commits) return false;
+  return own && own->id == loser.dot && own->is_tentative() && loser.epoch < core.roles.epoch;
 }
 
 /// Returns true if `before` has a record of a lock or of an imported label, and both versions are
@@ -171,7 +181,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
 Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer,
                              KeyHistory history) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
-  if (offer.own) GODWIT_CO_CHECK(co_await check_admitted(context, peer, offer));
+  if (offer.own && history != KeyHistory::judged)
+    GODWIT_CO_CHECK(co_await check_admitted(context, peer, offer));
   if (history == KeyHistory::to_fetch)
     GODWIT_CO_CHECK(co_await fetch_history(context, peer, offer));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
@@ -275,7 +286,19 @@ Task<std::vector<FeedEntry>> Applier::missing_history(const Context& context, Pe
 Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
   const auto version = core_.winner(offer.record.versions);
   if (!version) co_return Result<void>();
-  co_return co_await fetcher_.archive_version(context, offer.key, *version);
+  GODWIT_CO_CHECK(co_await archive_loser(context, offer.key, *version, offer.own));
+  co_return Result<void>();
+}
+
+/// Archives `loser`, whose row has the mark `own`. Returns true if an operator must review it.
+Task<bool> Applier::archive_loser(const Context& context, const std::string& key,
+                                  const catalog::Version& loser,
+                                  std::optional<catalog::OwnWrite> own) {
+  const bool needs_review = !was_never_acknowledged(core_, loser, own);
+  const std::string entry =
+      needs_review ? archive_key(loser.dot, key) : unacknowledged_key(loser.dot, key);
+  GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, key, loser, entry));
+  co_return needs_review;
 }
 
 Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer& peer,
@@ -294,9 +317,11 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     if (effect.loser && effect.loser != archived) {
       GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
       if (is_adopted) co_return applied;
-      GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, offer.key, *effect.loser));
+      const auto& own = effect.loser == effect.before ? effect.own : offer.own;
+      GODWIT_CO_TRY(const bool needs_review,
+                    co_await archive_loser(context, offer.key, *effect.loser, own));
       archived = effect.loser;
-      applied.has_lost = applied.has_lost || (!effect.is_peer_loser && !core_.options.merger);
+      if (needs_review && !effect.is_peer_loser && !core_.options.merger) applied.has_lost = true;
       continue;
     }
     if (effect.before == effect.after) co_return applied;

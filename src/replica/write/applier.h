@@ -7,7 +7,11 @@
 namespace godwit::replica {
 
 /// Whether the caller has already applied the history that belongs to a key's change.
-enum class KeyHistory : std::uint8_t { to_fetch, applied };
+enum class KeyHistory : std::uint8_t {
+  to_fetch,
+  applied,
+  judged  ///< applied by the primary, which has decided about the key and its history together
+};
 
 /// Applies peers' changes (offers) to this replica, and records the progress in each change feed.
 class Applier {
@@ -40,13 +44,14 @@ class Applier {
       std::optional<catalog::FeedPage> page = {});
 
   /// Returns true if `offer` is a write of a former primary that this replica has not seen. Only
-  /// the primary decides about such a write (primary/commit/rollback.h), and applies it without
-  /// `offer.own`.
+  /// the primary decides about such a write (primary/commit/rollback.h), and applies it as
+  /// KeyHistory::judged.
   [[nodiscard]] Task<bool> is_leftover(const Peer& peer, const catalog::FeedEntry& offer) const;
 
-  /// Returns true if this replica is the primary, and `offer` is a change of an earlier epoch.
-  [[nodiscard]] bool is_inherited(const catalog::FeedEntry& offer) const {
-    return !core_.is_target() && predates(offer.record, core_.roles.epoch);
+  /// Returns true if this replica is the primary, and `offer` is a change of another epoch.
+  [[nodiscard]] bool needs_verdict(const catalog::FeedEntry& offer) const {
+    const std::uint32_t epoch = core_.roles.epoch;
+    return !core_.is_target() && (predates(offer.record, epoch) || epoch_of(offer.record) > epoch);
   }
 
   /// Copies the version in `offer` to the conflict archive.
@@ -96,6 +101,9 @@ class Applier {
                                           const catalog::FeedEntry& offer);
   [[nodiscard]] Task<void> fetch_history(const Context& context, Peer& peer,
                                          const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<bool> archive_loser(const Context& context, const std::string& key,
+                                         const catalog::Version& loser,
+                                         std::optional<catalog::OwnWrite> own);
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
                                          const catalog::FeedEntry& offer, GetResult& opened);
   [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::FeedEntry& change,

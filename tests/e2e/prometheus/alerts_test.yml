@@ -102,7 +102,7 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: the primary was replaced"
-              action: "`godwit status --events --group g` lists the writes at risk. Once the old primary is back and has caught up, run `godwit switchover --back --group g`."
+              action: "`godwit failover --history --group g` shows whether any write is missing. Find out why the old primary failed."
       - {eval_time: 40m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 20m
         alertname: GodwitWritesInDoubt
