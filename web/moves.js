@@ -9,8 +9,8 @@ const kMaxListedKeys = 20;
 const kVerbs = {switchover: 'Switch over', failover: 'Fail over', failback: 'Fail back'};
 
 export function MoveButtons({group}) {
-  const hasMoved = group.primary !== group.configured_primary;
-  return Object.entries(kVerbs).filter(([kind]) => hasMoved || kind !== 'failback')
+  const canReturn = group.targets.some(({name, leaving}) => name === group.configured_primary && !leaving);
+  return Object.entries(kVerbs).filter(([kind]) => canReturn || kind !== 'failback')
       .map(([kind, verb]) => html`<${Button} action=${() => move(group, kind)}>${verb}<//>`);
 }
 

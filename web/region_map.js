@@ -66,6 +66,7 @@ function Primary({group}) {
         ['Epoch', group.epoch],
         !group.automatic_failover && ['Automatic failover', 'off'],
         group.primary !== group.configured_primary && ['Configured primary', group.configured_primary],
+        group.failback && ['Failback', `after ${duration(group.failback.wait_ms)} in sync`],
         group.keep_versions_ms > 0 && ['Versions kept', duration(group.keep_versions_ms)],
         group.in_doubt > 0 && ['In doubt', plural(group.in_doubt, 'write')],
       ]}/>

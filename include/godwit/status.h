@@ -141,6 +141,13 @@ struct LastMove {
   bool may_lack_commits = true;
 };
 
+/// An automatic return to the configured primary that has yet to happen.
+struct PendingFailback {
+  Duration wait{};  ///< how long that store must be in sync without interruption
+  /// Why the failback has not happened after that time. Known only to the primary's node.
+  std::string obstacle = {};
+};
+
 /// Background work on a store that keeps failing, such as the expiry of older versions.
 struct BackgroundFailure {
   std::string store;  ///< empty if the work concerns the whole group
@@ -198,6 +205,7 @@ struct GroupStatus {
   std::vector<EtcdMember> etcd_members;  ///< empty without etcd
   /// A node that started after the move reports only a failover whose old primary has not rejoined.
   std::optional<LastMove> last_move;
+  std::optional<PendingFailback> failback;
   /// This node, followed by the other nodes that have responded since this node started.
   std::vector<NodeVersion> nodes;
   /// Present while the primary itself lacks objects: it was promoted too early, or was emptied.

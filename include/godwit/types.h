@@ -122,9 +122,15 @@ struct AlertLimits {
   std::uint64_t queue = 10'000;  ///< writes queued for one target
 };
 
-/// Settings for automatic failover.
+/// How the role returns to the configured primary after a failover.
+enum class Failback : std::uint8_t {
+  manual,    ///< by a switchover that an operator starts
+  automatic  ///< once that store has been in sync for `FailoverConfig::cooldown`
+};
+
+/// Settings for automatic failover and failback.
 struct FailoverConfig {
-  bool automatic = true;  ///< false: only `ReplicatedStore::move_primary` changes the primary
+  bool automatic = true;  ///< false: only `ReplicatedStore::move_primary` replaces a lost primary
   /// Interval between health checks of the primary. A quarter of this interval is used while the
   /// primary is receiving writes, and after a failed check.
   Duration check_interval = std::chrono::seconds(1);
@@ -139,6 +145,7 @@ struct FailoverConfig {
   /// A target is promoted automatically only if the oldest change that it lacks was made at most
   /// this long before the primary's last change.
   Duration max_lag = std::chrono::seconds(60);
+  Failback failback = Failback::manual;
 };
 
 /// How to treat external changes: writes and deletes that other programs make directly at a
@@ -220,8 +227,10 @@ struct MoveOptions {
   MoveKind kind = MoveKind::switchover;
   std::string to;        ///< the target to promote; empty: the best candidate
   bool dry_run = false;  ///< report the result without changing anything
-  /// True if godwit itself starts the failover, which then aborts if too few other stores respond.
+  /// True for godwit's own failovers and failbacks, which abort if too few other stores respond.
   bool automatic = false;
+  /// True for the switchover of a stopping node, which an automatic failback may reverse.
+  bool is_temporary = false;
   /// How long a switchover waits for the new primary to nearly catch up. The same timeout applies
   /// again to the final catch-up, during which writes block.
   Duration patience = std::chrono::seconds(30);

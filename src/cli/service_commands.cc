@@ -164,7 +164,7 @@ Task<int> run_move(Session& session, const ServiceArguments& a) {
   const auto is_there = [&](const ServiceJson& shard) {
     return text_of(shard, "primary") == wanted;
   };
-  if (a.action == "switchover" && wanted == primary &&
+  if (a.action == "switchover" && wanted == primary && !before.contains("failback") &&
       std::ranges::all_of(list_of(before, "shards"), is_there) &&
       text_of(before, "primary_health") == "healthy" && !primary.empty()) {
     print_result(session, {{"from", primary}, {"to", primary}},

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/duration.h"
 #include "cli/common/json_fields.h"
 #include "cli/common/layout.h"
 #include "cli/output.h"
@@ -50,6 +51,15 @@ std::string sync_text_of(const ServiceJson& owner) {
 std::string failover_text(const ServiceJson& group) {
   const std::string when = text_of(group, "last_failover");
   return when.empty() ? "" : fmt::format("  last failover: {}\n", when);
+}
+
+/// Describes a pending automatic failback. Returns "" if there is none.
+std::string failback_text(const ServiceJson& group) {
+  if (!group.contains("failback")) return "";
+  const std::chrono::duration<double, std::milli> wait(number_of(group["failback"], "wait_ms"));
+  return fmt::format("  failback: once {} has been in sync for {}\n",
+                     text_of(group, "configured_primary"),
+                     format_duration(std::chrono::round<Duration>(wait)));
 }
 
 /// Describes the last scrub of each store that has had one.
@@ -210,7 +220,8 @@ std::string group_view(const ServiceJson& group) {
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += owners_text(group) + distances_text(group);
-  text += failover_text(group) + node_versions_text(group) + scrubs_text(group);
+  text +=
+      failover_text(group) + failback_text(group) + node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }
@@ -269,6 +280,10 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
   const bool failover = text_of(report, "kind") == "failover";
   const std::string from = text_of(report, "from");
   const std::string to = text_of(report, "to");
+  if (from == to) {
+    return fmt::format("{} stays the primary, without an automatic failback{}\n", to,
+                       dry ? " (plan)" : ".");
+  }
   std::string text = fmt::format("{}: {} -> {}{}", text_of(report, "kind"), from, to,
                                  dry ? " (plan)\n" : " done\n");
   if (dry && failover && text_of(group, "primary_health") == "healthy") {

@@ -704,7 +704,7 @@ std::vector<std::string> ineffective_keys(const Config& config, const GroupConfi
   const std::string path = fmt::format("groups.{}.", group.name);
   for (const char* const key :
        {"on_insufficient_acks", "read_preference", "enable_failover", "failover_check_timeout",
-        "failover_detection_window", "failover_cooldown", "max_failovers_per_day",
+        "failover_detection_window", "failover_cooldown", "failback", "max_failovers_per_day",
         "max_failover_lag", "max_staleness"}) {
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }

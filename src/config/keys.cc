@@ -267,6 +267,18 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
              "the URL to which events are posted, except per-write events");
 }
 
+/// Parses `failback`, whose value `auto` cannot be the name of an enumerator.
+Result<void> read_failback(GroupDraft& into, const Value& given) {
+  std::string word;
+  GODWIT_CHECK(read_value(given, word));
+  if (word != "manual" && word != "auto") {
+    return fail(Error(Code::invalid_argument, fmt::format("'{}' is not an allowed value", word))
+                    .with_hint("use manual or auto"));
+  }
+  into.config.failover.failback = word == "auto" ? Failback::automatic : Failback::manual;
+  return {};
+}
+
 void add_failover_keys(Keys<GroupDraft>& keys) {
   using T = GroupDraft;
   keys.push_back(key("enable_failover", GODWIT_FIELD(config.failover.automatic),
@@ -281,6 +293,10 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
           "store gets at least 5s"));
   keys.push_back(key("failover_cooldown", GODWIT_FIELD(config.failover.cooldown),
                      "minimum time between automatic failovers"));
+  keys.push_back({{"failback", "`manual`, `auto`", "manual",
+                   "`auto` returns to the configured primary once that store has been in sync for "
+                   "`failover_cooldown`, unless an operator has switched over"},
+                  read_failback});
   keys.push_back(key("max_failovers_per_day", GODWIT_FIELD(config.failover.max_per_day),
                      "maximum number of automatic failovers per UTC day"));
   keys.push_back(

@@ -85,6 +85,7 @@ Result<StarterConfig> prepare_starter(World& world, const Starter& starter,
   const std::string ca_file =
       starter.ca_file.empty() ? "" : fmt::format("ca_file = {}\n", toml_string(starter.ca_file));
   std::string settings = render_write_settings(starter, manifest.members.size());
+  if (!targets.empty()) settings += "failback = \"auto\"\n";
   if (placement.shards > 1) settings += fmt::format("shards = {}\n", placement.shards);
   StarterConfig result{.secret_file = data_dir + "/s3_secret"};
   const std::string cluster_secret_file = cluster_secret_path(data_dir);

@@ -45,6 +45,11 @@ void GroupState::promote(const std::string& store, MoveKind kind) {
   successor.clear();
 }
 
+void GroupState::cancel_failback() {
+  for (MemberState& each : members) each.is_displaced = false;
+  failbacks = {};
+}
+
 Result<void> check_name(std::string_view what, std::string_view name) {
   const Result<void> checked = check_region(name);
   if (checked) return {};

@@ -21,6 +21,13 @@ struct FailoverCount {
   bool operator==(const FailoverCount&) const = default;
 };
 
+/// A group's automatic failbacks. Uses the wall clock, like FailoverCount.
+struct FailbackCount {
+  WallTime last{};             ///< 0 unless the current epoch began with an automatic failback
+  std::uint32_t relapses = 0;  ///< consecutive failbacks that a failover followed within a day
+  bool operator==(const FailbackCount&) const = default;
+};
+
 /// The ID of a lease; 0 means none.
 using LeaseId = std::int64_t;
 
@@ -32,6 +39,8 @@ struct MemberState {
   bool is_paused = false;   ///< by an operator, through another node than the store's own
   bool is_former = false;   ///< the primary that the last failover replaced, until it is in sync
   bool is_deposed = false;  ///< a primary that any failover replaced, until it is in sync
+  /// A primary that failed or stopped, until it is promoted again or an operator switches over.
+  bool is_displaced = false;
 
   [[nodiscard]] bool is_in_sync() const { return standing == Standing::in_sync; }
   [[nodiscard]] bool is_behind() const { return standing == Standing::behind; }
@@ -59,6 +68,7 @@ struct GroupState {
   /// Set from a failover until the primary is known to hold every write that a target has
   /// acknowledged. Afterwards, a tentative write that only a former primary holds has failed.
   bool may_lack_commits = false;
+  FailbackCount failbacks = {};
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.
@@ -68,6 +78,8 @@ struct GroupState {
   /// Begins the next epoch, with the primary `store` and without a lease.
   /// REQUIRES: `store` is not the primary.
   void promote(const std::string& store, MoveKind kind);
+  /// Records that an operator has chosen the primary, so that no automatic failback follows.
+  void cancel_failback();
   bool operator==(const GroupState&) const = default;
 };
 

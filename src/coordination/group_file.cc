@@ -23,11 +23,10 @@ WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration:
 Json to_json(const GroupState& state) {
   Json members = Json::object();
   for (const MemberState& member : state.members) {
-    members[member.name] = {{"standing", member.standing},
-                            {"is_leaving", member.is_leaving},
-                            {"is_paused", member.is_paused},
-                            {"is_former", member.is_former},
-                            {"is_deposed", member.is_deposed}};
+    members[member.name] = {
+        {"standing", member.standing},     {"is_leaving", member.is_leaving},
+        {"is_paused", member.is_paused},   {"is_former", member.is_former},
+        {"is_deposed", member.is_deposed}, {"is_displaced", member.is_displaced}};
   }
   return {{"epoch", state.epoch},
           {"primary", state.primary},
@@ -36,6 +35,8 @@ Json to_json(const GroupState& state) {
            {{"last_ns", to_json(state.failovers.last)},
             {"day_ns", to_json(state.failovers.day)},
             {"that_day", state.failovers.that_day}}},
+          {"failbacks",
+           {{"last_ns", to_json(state.failbacks.last)}, {"relapses", state.failbacks.relapses}}},
           {"failover_is_paused", state.failover_is_paused},
           {"lease", state.lease},
           {"changes", state.changes},
@@ -58,11 +59,15 @@ GroupState to_state(const Json& json) {
     fields.at("is_paused").get_to(member.is_paused);
     fields.at("is_former").get_to(member.is_former);
     fields.at("is_deposed").get_to(member.is_deposed);
+    fields.at("is_displaced").get_to(member.is_displaced);
   }
   const Json& failovers = json.at("failovers");
   state.failovers = {.last = to_time(failovers.at("last_ns")),
                      .day = to_time(failovers.at("day_ns")),
                      .that_day = failovers.at("that_day").get<std::uint32_t>()};
+  const Json& failbacks = json.at("failbacks");
+  state.failbacks = {.last = to_time(failbacks.at("last_ns")),
+                     .relapses = failbacks.at("relapses").get<std::uint32_t>()};
   json.at("failover_is_paused").get_to(state.failover_is_paused);
   json.at("lease").get_to(state.lease);
   json.at("changes").get_to(state.changes);

@@ -186,6 +186,12 @@ Task<void> resume_failover(Session& session) {
   co_return co_await group->pause_failover(session.context({}), false);
 }
 
+Task<void> set_configured_primary(Session& session, const std::string& store) {
+  GODWIT_CO_TRY(auto* const group, session.with_primary());
+  group->set_configured_primary(store);
+  co_return Result<void>();
+}
+
 Task<ExternalChange> import_change(Session& session, const std::string& key,
                                    const ChangeHint& hint) {
   co_return co_await session.stores().import_change(session.context({}, "import"), key, hint);

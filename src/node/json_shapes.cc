@@ -74,6 +74,12 @@ Shape shape_of(const Refusal& refusal) {
            {"why", refusal.why, "the error of the last rejected write"}}};
 }
 
+Shape shape_of(const PendingFailback& failback) {
+  return {"PendingFailback",
+          {{"wait_ms", failback.wait, "how long the configured primary must be in sync"},
+           {"obstacle", if_any(failback.obstacle), "why the failback is overdue"}}};
+}
+
 Shape shape_of(const FailoverHold& hold) {
   return {"FailoverHold",
           {{"why", hold.why},
@@ -153,6 +159,7 @@ Shape shape_of(const GroupStatus& status) {
        {"refusal", status.refusal, "why writes are rejected; present until a put succeeds"},
        {"failover_hold", status.failover_hold,
         "why no failover happens although the primary is down"},
+       {"failback", status.failback, "present while an automatic failback is pending"},
        {"last_failover", status.last_failover,
         "time of the last failover; absent: there was no failover"},
        {"last_sync_time", status.last_sync_time(),

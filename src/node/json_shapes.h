@@ -17,6 +17,7 @@ namespace godwit {
 [[nodiscard]] Shape shape_of(const EtcdMember& member);
 [[nodiscard]] Shape shape_of(const NodeVersion& node);
 [[nodiscard]] Shape shape_of(const FailoverHold& hold);
+[[nodiscard]] Shape shape_of(const PendingFailback& failback);
 [[nodiscard]] Shape shape_of(const GroupStatus& status);
 [[nodiscard]] Shape shape_of(const DurationHistogram& times);
 [[nodiscard]] Shape shape_of(const TargetMetrics& target);

@@ -65,11 +65,12 @@ GODWIT_MAP(ReplicaReport, ReplicaReport,
             uncommitted_writes, clock, node, duplicates, report, waited));
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
+GODWIT_MAP(FailbackCount, FailbackCount, (last, relapses));
 GODWIT_MAP(MemberState, MemberState,
-           (name, standing, is_leaving, is_paused, is_former, is_deposed));
+           (name, standing, is_leaving, is_paused, is_former, is_deposed, is_displaced));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits, settled_epoch, may_lack_commits));
+            is_forced, inherits_commits, settled_epoch, may_lack_commits, failbacks));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,
@@ -90,7 +91,7 @@ GODWIT_MAP_PART(WriteParams, WriteOptions,
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_local));
 GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
-                /*not sent:*/ (automatic, request_id));
+                /*not sent:*/ (automatic, is_temporary, request_id));
 GODWIT_MAP(group::RecordCursor, RecordCursor, (journal, changes, is_listing, listed));
 GODWIT_MAP(group::RecordQuery, RecordQuery, (prefix, cursor, names, max_wait));
 GODWIT_MAP(group::RecordValue, RecordValue, (name, value));

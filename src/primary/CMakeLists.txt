@@ -5,7 +5,7 @@ godwit_add_library(primary
           commit/bucket_guard.cc commit/commit_gate.cc commit/committer.cc commit/executor.cc
           commit/inherited_versions.cc commit/rollback.cc
           outbox/outbox_record.cc outbox/outbox_table.cc outbox/primary_outbox.cc
-          failover/primary_monitor.cc failover/primary_mover.cc
+          failover/auto_failback.cc failover/primary_monitor.cc failover/primary_mover.cc
           routing/local_reads.cc routing/primary_locator.cc routing/read_router.cc
           routing/request_forwarder.cc routing/write_forwarder.cc routing/write_router.cc
           primary_replica.cc

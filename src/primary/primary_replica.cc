@@ -127,6 +127,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   opened->tasks_.spawn(opened->rollback_.run(background));
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
+  opened->tasks_.spawn(opened->failback_.run(background));
   opened->tasks_.spawn(opened->local_reads_.run(
       background, std::bind_front(&ReadRouter::progress, &opened->reads_)));
   co_return opened;
@@ -170,6 +171,7 @@ GroupStatus PrimaryReplica::status() const {
   status.write_quorum = 0;
   status.read_quorum = 0;
   monitor_.add_to(status);
+  status.failback = failback_.status();
   const auto primary = std::ranges::find(status.targets, status.primary, &TargetStatus::name);
   status.primary_region = primary->region;
   status.primary_sync = primary->sync;
@@ -228,7 +230,7 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
 }
 
 asio::awaitable<void> PrimaryReplica::switch_over_to_stop(const Context& context) {
-  const MoveOptions options;
+  const MoveOptions options{.is_temporary = true};
   const auto moved = co_await mover_.move(context, options);
   if (moved) co_return;
   events().emit({.type = EventType::failover_failed,

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "primary/commit/rollback.h"
+#include "primary/failover/auto_failback.h"
 #include "primary/role/saved_epoch.h"
 #include "primary/routing/read_router.h"
 #include "primary/routing/request_forwarder.h"
@@ -13,7 +14,7 @@
 namespace godwit::primary {
 
 struct PrimaryReplicaOptions {
-  std::string first;  ///< the initial primary of a new group
+  std::string first;  ///< the configured primary: that of a new group, and of a failback
   ReadPreference read_preference = ReadPreference::primary;
   Duration max_staleness{};  ///< see GroupSettings
   FailoverConfig failover = {};
@@ -83,7 +84,9 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) {
     return mover_.move(context, options);
   }
-  /// Pauses or resumes automatic failover on all nodes. Errors: coordinator errors.
+  /// Changes the store to which an automatic failback returns.
+  void set_configured_primary(const std::string& store) { failback_.set_home(store); }
+  /// Pauses or resumes automatic failover and failback on all nodes. Errors: coordinator errors.
   [[nodiscard]] Task<void> pause_failover(const Context& context, bool is_paused);
   /// Pauses a target. A target of another node is paused in the group state, so that node need not
   /// be reachable. Errors: not_found for the primary or an unknown store; coordinator errors.
@@ -164,6 +167,7 @@ class PrimaryReplica final : public group::GroupInterface {
   Rollback rollback_{node_, *lease_, takeover_, executor_};
   PrimaryMonitor monitor_;
   PrimaryMover mover_;
+  AutoFailback failback_{node_, *lease_, monitor_, mover_, options_.first};
   PrimaryLocator locator_;
   WriteRouter writes_;
   LocalReads local_reads_{node_, *lease_, members_, options_.max_staleness};

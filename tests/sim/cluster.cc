@@ -406,7 +406,7 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node, GroupRunner& runne
   }
   primary::PrimaryReplicaOptions roles{.first = first_primary(options_, runner.group_name),
                                        .max_staleness = options_.max_staleness,
-                                       .failover = {.cooldown = 0s, .max_per_day = 1000},
+                                       .failover = options_.failover,
                                        .nodes = runner.links->nodes(),
                                        .has_shared_coordinator = has_shared_coordinator};
   if (options_.s3) {

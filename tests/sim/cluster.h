@@ -55,6 +55,7 @@ class Cluster {
     Shard shard = {};
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
+    FailoverConfig failover = {.cooldown = {}, .max_per_day = 1000};
     double late = 0;  ///< fraction of store writes that get no response but take effect later
     Duration max_staleness{};
     Duration keep_versions{};

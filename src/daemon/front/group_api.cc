@@ -390,11 +390,18 @@ Task<Reply> GroupCall::move_primary() {
   moves.reserve(shards_.count);
   TaskGroup calls(context_.world().executor());
   for (std::uint32_t shard = 0; shard < shards_.count; ++shard) {
-    if (statuses[shard].body.value("primary", "") != to)
+    // A switchover to a shard's own primary cancels the shard's automatic failback.
+    const Json& status = statuses[shard].body;
+    const bool would_leave = status.contains("failback") && question_.path.ends_with("/switchover");
+    if (status.value("primary", "") != to || would_leave)
       calls.spawn(store_result(ask(shard, question_), moves.emplace_back()));
   }
   co_await calls.join();
   if (moves.empty()) co_return co_await at_first_shard();
+  // The first report names the former primary.
+  std::ranges::partition(moves, [&to](const Reply& move) {
+    return has_failed(move) || move.body.value("from", "") != to;
+  });
   co_return merged(std::move(moves));
 }
 

@@ -332,14 +332,28 @@ std::vector<Attention> group_problems(const GroupStatus& status, const GroupConf
   return problems;
 }
 
-/// Reports a primary other than the configured one. Failback is never automatic.
+/// Reports a primary other than the configured one, unless an automatic failback is on schedule.
 std::optional<Attention> moved_primary(const GroupStatus& status, const GroupConfig& config) {
   const std::string& configured = config.configured_primary;
   const bool is_known = !status.primary.empty() && !configured.empty();
   if (!is_known || status.primary == configured) return std::nullopt;
-  return describe(Problem::primary_moved, {.group = config.name, .resource = configured},
-                  fmt::format("the primary is {}, but the configured primary is {}", status.primary,
-                              configured));
+  const auto& failback = status.failback;
+  if (failback && failback->obstacle.empty() && !status.failover_is_paused) return std::nullopt;
+  Attention problem =
+      describe(Problem::primary_moved, {.group = config.name, .resource = configured},
+               fmt::format("the primary is {}, but the configured primary is {}", status.primary,
+                           configured));
+  const auto home = std::ranges::find(status.targets, configured, &TargetStatus::name);
+  if (home == status.targets.end() || home->is_leaving) {
+    problem.message += ", which was removed";
+    problem.remedy = {
+        {fmt::format("set `primary` to {} in the config, and reload", status.primary)}};
+  } else if (failback) {
+    problem.message += status.failover_is_paused
+                           ? "; the failback is paused"
+                           : "; the failback is delayed: " + failback->obstacle;
+  }
+  return problem;
 }
 
 /// Reports conflicts and withheld deletions that an operator must resolve, but not failed copies.

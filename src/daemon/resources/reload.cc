@@ -278,7 +278,8 @@ Task<void> Reload::change_primary(ServedGroup& group, const GroupConfig& wanted)
   const bool is_member = !running->remote_stores().empty() || status.primary == old ||
                          std::ranges::any_of(status.targets, is_old);
   if (!is_dry_run_) {
-    auto config = std::make_shared<GroupConfig>(*running);
+    GODWIT_CO_CHECK(co_await group.host->call(node::set_configured_primary, name));
+    auto config = std::make_shared<GroupConfig>(*group.config);
     config->configured_primary = name;
     group.config = std::move(config);
     if (!is_member) group.forget_store(old);

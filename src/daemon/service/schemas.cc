@@ -88,6 +88,7 @@ std::vector<Schema> group_schemas() {
         {"epoch", "integer"}}},
       derive(Refusal()),
       derive(FailoverHold()),
+      derive(PendingFailback()),
       derive(shape_of(LastMove())),
       derive(NodeVersion()),
       derive(Attention()),

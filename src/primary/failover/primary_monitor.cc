@@ -27,6 +27,8 @@ std::string describe_move(const MoveReport& move, const GroupState& state, Mode 
     return fmt::format("from {}; {} is still syncing and lacks at least {} objects", move.from,
                        move.to, move.lacking);
   }
+  if (move.automatic && move.kind == MoveKind::switchover)
+    return fmt::format("from {}, by automatic failback", move.from);
   if (count == 0 && move.exact) return "from " + move.from;
   // An automatic failover has checked that it reaches enough targets.
   const bool has_commits = move.automatic ? !state.is_forced : !state.may_lack_commits;
@@ -47,12 +49,10 @@ std::string describe_move(const MoveReport& move, const GroupState& state, Mode 
 }
 
 /// Returns the error for a failover that the config forbids. A nonzero `wait` is the retry delay.
-std::unexpected<Error> failover_forbidden(std::string reason, Duration wait = Duration::zero()) {
-  Error error = Error(Code::precondition_failed, std::move(reason))
-                    .with_hint("run `godwit failover` to fail over manually");
-  if (wait == Duration::zero()) return fail(std::move(error));
-  const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(wait);
-  return fail(std::move(error).with_retry_after(rounded));
+Error failover_forbidden(std::string reason, Duration wait = Duration::zero()) {
+  Error error = Error(Code::precondition_failed, std::move(reason));
+  if (wait == Duration::zero()) return error;
+  return std::move(error).with_retry_after(std::chrono::ceil<std::chrono::milliseconds>(wait));
 }
 
 FailoverHold hold_for(const Error& obstacle, WallTime now) {
@@ -131,8 +131,8 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   if (is_local && is_lost_) status.primary_health = Health::unhealthy;
   // While the primary's node runs, only that node attempts a failover and records the obstacle.
   if (!is_local && !is_lost_ && status.primary_health == Health::unhealthy) {
-    if (const Result<void> allowed = check_failover_policy(); !allowed)
-      status.failover_hold = hold_for(allowed.error(), node_.world.wall_now());
+    if (const auto obstacle = check_failover_policy())
+      status.failover_hold = hold_for(obstacle->error, node_.world.wall_now());
   }
   status.refusal = refusal_;
   const Duration blocked_for = node_.world.mono_now() - blocked_since_;
@@ -216,47 +216,60 @@ void PrimaryMonitor::check_coordinator() {
            coordinator_health_.last_error());
 }
 
-/// Checks that automatic failover is enabled and within its rate limits.
-Result<void> PrimaryMonitor::check_failover_policy() const {
+Result<void> PrimaryMonitor::check_daily_limit() const {
   using std::chrono::days;
-  const GroupState& state = role_.state();
-  if (!node_.failover.automatic) return failover_forbidden("automatic failover is off");
-  if (state.failover_is_paused) return failover_forbidden("an operator has paused failovers");
-  const Result<void> possible = lease_.check_automatic_failover();
-  if (!possible) return failover_forbidden(possible.error().message());
-  const FailoverCount& count = state.failovers;
+  const FailoverCount& count = role_.state().failovers;
   const WallTime now = node_.world.wall_now();
   const days today = std::chrono::floor<days>(now.time_since_epoch());
   const bool is_same_day = today == std::chrono::floor<days>(count.day.time_since_epoch());
-  if (is_same_day && count.that_day >= node_.failover.max_per_day) {
-    return failover_forbidden(fmt::format("there were {} failovers today", count.that_day),
-                              WallTime(today + days(1)) - now);
-  }
+  if (!is_same_day || count.that_day < node_.failover.max_per_day) return {};
+  return fail(failover_forbidden(fmt::format("there were {} failovers today", count.that_day),
+                                 WallTime(today + days(1)) - now));
+}
+
+/// Returns nullopt if automatic failover is enabled and within its rate limits.
+std::optional<PrimaryMonitor::Obstacle> PrimaryMonitor::check_failover_policy() const {
+  using enum Obstacle::Kind;
+  const auto forbid = [](Obstacle::Kind kind, Error error) {
+    return Obstacle{kind,
+                    std::move(error).with_hint("run `godwit failover` to fail over manually")};
+  };
+  const GroupState& state = role_.state();
+  if (!node_.failover.automatic)
+    return forbid(disabled, failover_forbidden("automatic failover is off"));
+  if (state.failover_is_paused)
+    return forbid(paused, failover_forbidden("an operator has paused failovers"));
+  if (const auto able = lease_.check_automatic_failover(); !able)
+    return forbid(impossible, able.error());
+  if (const auto allowed = check_daily_limit(); !allowed)
+    return forbid(daily_limit, allowed.error());
+  const WallTime last = state.failovers.last;
+  const WallTime now = node_.world.wall_now();
   // Ignore the cooldown if the clock went back, or it could block failover for a long time.
-  if (now < count.last || now - count.last >= node_.failover.cooldown) return {};
-  return failover_forbidden("the last failover was at " + timestamp(count.last),
-                            count.last + node_.failover.cooldown - now);
+  if (now < last || now - last >= node_.failover.cooldown) return std::nullopt;
+  return forbid(cooldown, failover_forbidden("the last failover was at " + timestamp(last),
+                                             last + node_.failover.cooldown - now));
 }
 
 /// Replaces the lost primary, or records in `hold_` why that is not possible.
 asio::awaitable<void> PrimaryMonitor::fail_over(const Context& context, PrimaryMover& mover) {
   const std::uint32_t epoch = role_.epoch();
-  Result<void> allowed = check_failover_policy();
-  if (allowed) {
+  std::optional<Obstacle> obstacle = check_failover_policy();
+  if (!obstacle) {
     const MoveOptions options{.kind = MoveKind::failover, .automatic = true};
     const auto moved = co_await mover.move(context, options);
     if (moved || epoch != role_.epoch() || !context.check()) co_return;
     const Error& error = moved.error();
     // The old primary's lease may be about to expire, so try again at the next check.
     if (error.code() == Code::precondition_failed && error.retry() == Retry::later) co_return;
-    allowed = std::unexpected(error);
+    obstacle = Obstacle{Obstacle::Kind::failed_attempt, error};
   }
-  const Error& obstacle = allowed.error();
-  const auto earlier = std::exchange(hold_, hold_for(obstacle, node_.world.wall_now()));
-  // Each change of the status has one event.
-  if (!earlier || earlier->why != hold_->why) {
-    emit(EventType::failover_failed, role_.primary(), obstacle.to_string());
-  }
+  const Error& error = obstacle->error;
+  const HoldCause cause{obstacle->kind, error.code(), error.reason()};
+  const bool is_news = !hold_ || cause != hold_cause_;
+  hold_ = hold_for(error, node_.world.wall_now());
+  hold_cause_ = cause;
+  if (is_news) emit(EventType::failover_failed, role_.primary(), error.to_string());
   role_.availability().notify_all();
 }
 

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <tuple>
 
 #include "primary/commit/commit_gate.h"
 #include "primary/failover/primary_mover.h"
@@ -25,19 +26,36 @@ class PrimaryMonitor {
 
   /// Returns true if the current primary is lost and cannot be replaced automatically.
   [[nodiscard]] bool is_failover_held() const { return hold_ && is_current(); }
+  /// Checks that `max_per_day` allows another failover. Errors: precondition_failed.
+  [[nodiscard]] Result<void> check_daily_limit() const;
   /// Fills in the fields about the primary's health and about failovers.
   void add_to(GroupStatus& status) const;
   /// Returns the number of failovers that this node has observed since it started.
   [[nodiscard]] std::uint64_t failovers() const { return failovers_; }
 
  private:
+  /// Why a lost primary is not replaced.
+  struct Obstacle {
+    enum class Kind : std::uint8_t {
+      disabled,
+      paused,
+      impossible,
+      daily_limit,
+      cooldown,
+      failed_attempt
+    };
+    Kind kind;
+    Error error;
+  };
+  using HoldCause = std::tuple<Obstacle::Kind, Code, Reason>;
+
   /// Returns false between a change of the primary and the following `record_move`.
   [[nodiscard]] bool is_current() const { return monitored_.epoch == role_.epoch(); }
   void check_primary(const Context& context);
   void check_blockage(const Member* local_primary);
   void check_coordinator();
   [[nodiscard]] Result<void> check_speed() const;
-  [[nodiscard]] Result<void> check_failover_policy() const;
+  [[nodiscard]] std::optional<Obstacle> check_failover_policy() const;
   [[nodiscard]] asio::awaitable<void> fail_over(const Context& context, PrimaryMover& mover);
   void emit(EventType type, const std::string& store, std::string message);
 
@@ -51,6 +69,7 @@ class PrimaryMonitor {
   std::optional<LastMove> last_move_;
   std::optional<FailoverHold> hold_;  ///< why a lost primary is not being replaced
   std::optional<Refusal> refusal_;    ///< set if the last put was rejected
+  HoldCause hold_cause_;              ///< of `hold_`; each change of the cause has one event
   std::optional<Refusal> blockage_;   ///< see `check_blockage`
   MonoTime blocked_since_{};
   MonoTime overloaded_until_ = MonoTime::min();  ///< shortly after the last throttled put

@@ -71,6 +71,16 @@ asio::awaitable<void> await_forwarded_streams(Context context, PrimaryLease& lea
   }
 }
 
+/// Calls `await_forwarded_streams` for all other nodes concurrently.
+asio::awaitable<void> await_forwarding_nodes(const Context& context, PrimaryLease& lease,
+                                             const ReplicaSet& replicas, MonoTime latest) {
+  TaskGroup nodes(context.world().executor());
+  for (const replica::RemoteReplica* const remote : replicas.options().remote) {
+    nodes.spawn(await_forwarded_streams(context, lease, remote->name(), latest));
+  }
+  if (nodes.running() > 0) co_await nodes.join();
+}
+
 /// Waits for a moment without large writes, and interrupts the uploads that outlast `deadline`.
 ///
 /// New large writes pause meanwhile. If a pause does not suffice, they are admitted until the slow
@@ -82,11 +92,7 @@ Task<void> drain_uploads(const Context& context, PrimaryRole& role, PrimaryLease
   while (true) {
     const bool is_last = world.mono_now() + 2 * kLargeWritePause >= deadline;
     const MonoTime end = is_last ? deadline : world.mono_now() + kLargeWritePause;
-    TaskGroup nodes(world.executor());
-    for (const replica::RemoteReplica* const remote : replicas.options().remote) {
-      nodes.spawn(await_forwarded_streams(patient, lease, remote->name(), end));
-    }
-    if (nodes.running() > 0) co_await nodes.join();
+    co_await await_forwarding_nodes(patient, lease, replicas, end);
     if (is_last) break;
     const Context pause = context.with_deadline(end);
     Result<void> drained = pause.check();
@@ -96,6 +102,16 @@ Task<void> drain_uploads(const Context& context, PrimaryRole& role, PrimaryLease
   }
   const Duration left = std::max(deadline - world.mono_now(), Duration());
   co_return co_await role.drain_large_writes(context, left);
+}
+
+/// Like `drain_uploads`, but pauses new large writes only once, and fails at `deadline`.
+Task<void> await_uploads(const Context& context, PrimaryRole& role, PrimaryLease& lease,
+                         const ReplicaSet& replicas, MonoTime deadline) {
+  const Context limited = context.with_deadline(deadline);
+  co_await await_forwarding_nodes(limited, lease, replicas, deadline);
+  GODWIT_CO_CHECK(limited.check());
+  GODWIT_CO_CHECK(co_await role.until_no_large_writes(limited));
+  co_return co_await role.drain_large_writes(limited, Duration());  // finds nothing to interrupt
 }
 
 /// Returns the keys that `target` has not yet read from the primary's change feed, and the keys
@@ -162,6 +178,10 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
           "`godwit failover` does not need the current primary"));
     }
   }
+  const bool may_fail_back = failback_ == Failback::automatic &&
+                             std::ranges::any_of(role_.state().members, &MemberState::is_displaced);
+  if (may_fail_back && options.kind == MoveKind::switchover && options.to == role_.primary())
+    co_return co_await keep_primary(context, options);
   if (options.dry_run) co_return co_await move_locally(context, options);
   if (const auto error = lease_.coordinator_error()) {
     co_return fail(Error(Code::unavailable, "the coordinator is unreachable: " + error->to_string())
@@ -178,6 +198,17 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
   if (moved) on_moved_(*moved);
   role_.end_reconfiguration();
   co_return moved;
+}
+
+/// Records that an operator wants the current primary, `options.to`, to stay.
+Task<MoveReport> PrimaryMover::keep_primary(const Context& context, const MoveOptions& options) {
+  const PrimaryRole::Edit keep = [&options](GroupState& state) -> Result<void> {
+    if (state.primary != options.to) return already_promoted(state.primary);
+    state.cancel_failback();
+    return {};
+  };
+  if (!options.dry_run) GODWIT_CO_CHECK(co_await role_.change(context, keep));
+  co_return MoveReport{.from = options.to, .to = options.to, .epoch = role_.epoch()};
 }
 
 /// Waits for the end of an automatic attempt, which repeats for as long as no target is eligible.
@@ -340,7 +371,8 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   // Large uploads and the backlog can take a long time, so do not block other calls yet.
   World& world = context.world();
   const MonoTime deadline = world.mono_now() + options.patience;
-  Result<void> drained = co_await drain_uploads(context, role_, lease_, replicas_, deadline);
+  const auto drain = options.automatic ? await_uploads : drain_uploads;
+  Result<void> drained = co_await drain(context, role_, lease_, replicas_, deadline);
   if (!drained) co_return still_in_flight(drained.error());
   // The uploads may have used up the patience, so allow a little time to copy the last of them.
   const Duration extra = std::min<Duration>(options.patience, std::chrono::seconds(5));

@@ -21,14 +21,18 @@ class PrimaryMover {
         detector_(node.detector),
         lease_(lease),
         max_lag_(node.failover.max_lag),
+        failback_(node.failover.failback),
         on_moved_(std::move(on_moved)) {}
 
   /// Performs a switchover or failover. Forwards a manual request to a reachable remote primary.
+  /// An automatic switchover fails rather than interrupt an upload. A manual switchover to the
+  /// current primary only cancels an automatic failback.
   [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
 
  private:
   [[nodiscard]] Result<void> check_remote_primary() const;
   [[nodiscard]] Task<void> await_automatic_move(const Context& context) const;
+  [[nodiscard]] Task<MoveReport> keep_primary(const Context& context, const MoveOptions& options);
   [[nodiscard]] Task<MoveReport> move_locally(const Context& context, const MoveOptions& options);
   [[nodiscard]] Result<replica::Peer*> choose_candidate(const MoveOptions& options,
                                                         const StoreNames& unreachable) const;
@@ -49,6 +53,7 @@ class PrimaryMover {
   const group::FailureDetector& detector_;
   PrimaryLease& lease_;
   const Duration max_lag_;
+  const Failback failback_;
   OnMoved on_moved_;
   bool is_moving_automatically_ = false;
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <tuple>
+#include <utility>
 
 namespace godwit::primary {
 namespace {
@@ -14,6 +15,24 @@ void count_failover(FailoverCount& failovers, WallTime now) {
   if (failovers.day != today) failovers = {.day = today};
   failovers.last = now;
   failovers.that_day += 1;
+}
+
+/// Records what the move that is about to end the epoch of `state` means for automatic failback.
+void track_failback(GroupState& state, const MoveOptions& move, WallTime now) {
+  constexpr Duration kProbation = std::chrono::days(1);
+  FailbackCount& failbacks = state.failbacks;
+  const bool is_failover = move.kind == MoveKind::failover;
+  if (is_failover || move.is_temporary) {
+    state.edit(state.primary).is_displaced = true;
+    const WallTime returned = std::exchange(failbacks.last, WallTime());
+    if (returned == WallTime()) return;
+    if (is_failover) ++failbacks.relapses;
+    if (now - returned >= kProbation) failbacks.relapses = 0;
+  } else if (move.automatic) {
+    failbacks.last = now;
+  } else {
+    state.cancel_failback();
+  }
 }
 
 /// Prepares `state` for a coordinator that has been empty since this process started, such as a new
@@ -139,6 +158,10 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
       return fail(Code::precondition_failed, fmt::format("'{}' is paused", to));
     }
     if (options.automatic && state.members != from.members) return members_changed();
+    const bool is_failback = options.automatic && options.kind == MoveKind::switchover;
+    if (is_failback && (state.failover_is_paused || !state.member(to).is_displaced))
+      return fail(Code::precondition_failed, "an operator has stopped the failback");
+    track_failback(state, options, world_.wall_now());
     if (options.kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
       state.is_forced = state.is_forced || options_.may_hide_changes;

@@ -61,7 +61,8 @@ class PrimaryRole {
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
   /// Makes `to` the primary in the next epoch.
   /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`,
-  /// if `to` is paused, or for an automatic failover if the members have changed.
+  /// if `to` is paused, for an automatic move if the members have changed, or for an automatic
+  /// failback that an operator has paused or cancelled.
   [[nodiscard]] Task<void> move(const Context& context, GroupState from, const std::string& to,
                                 const MoveOptions& options);
 

@@ -181,6 +181,21 @@ TEST_P(SlowUploadTest, overlapping_uploads_neither_starve_a_switchover_nor_fail)
   EXPECT_THAT(ended_, testing::Each(testing::Not(HasSubstr("failed"))));
 }
 
+TEST_P(SlowUploadTest, an_automatic_failback_interrupts_no_upload) {
+  options_.failover = {.cooldown = 10s, .failback = Failback::automatic};
+  reopen();
+  ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  wait(5s);
+  start(upload("slow", 100s), 90s);
+  EXPECT_THAT(group_->status().failback.value_or(PendingFailback()).obstacle,
+              HasSubstr("in flight"));
+  join();
+  EXPECT_THAT(ended_, ElementsAre("slow"));
+  wait(70s);
+  EXPECT_EQ(group_->primary(), "sgp1");
+  EXPECT_EQ(held("sgp1", "slow"), "x");
+}
+
 INSTANTIATE_TEST_SUITE_P(Modes, SlowUploadTest, testing::Values(Mode::async, Mode::semi_sync));
 
 }  // namespace

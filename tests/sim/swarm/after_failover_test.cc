@@ -88,5 +88,104 @@ TEST_P(LossyFailover, an_acknowledged_write_that_loses_raises_an_alert) {
   EXPECT_GT(conflict_alerts(), 0U);
 }
 
+class AutomaticFailback : public AfterFailover {
+ protected:
+  static constexpr Duration kCooldown = 20s;
+
+  AutomaticFailback() {
+    cluster_.options().failover = {
+        .cooldown = kCooldown, .max_per_day = 3, .failback = Failback::automatic};
+  }
+
+  /// Replaces "a" by a failover, and returns as soon as that store is in sync again.
+  void lose_and_recover() {
+    isolate_only_a();
+    EXPECT_TRUE(until([this] { return cluster_.primary() != "a"; }));
+    put(std::to_string(++writes_));
+    reconnect_all();
+    EXPECT_TRUE(until([this] {
+      return primary_node().stores().replicas().roster().of("a").standing == Standing::in_sync;
+    }));
+  }
+  bool fails_back_within(Duration limit) {
+    return until([this] { return cluster_.primary() == "a"; }, limit);
+  }
+  void expect_failback_after(Duration delay) {
+    EXPECT_FALSE(fails_back_within(delay - 1s));
+    EXPECT_TRUE(fails_back_within(10s));
+    EXPECT_EQ(read(), std::to_string(writes_));
+    settle();
+  }
+  void switch_over(const std::string& to) {
+    const MoveOptions options{.to = to};
+    const auto moved = result_of(cluster_.node_of("a").group->move_primary(context_, options));
+    EXPECT_TRUE(moved) << moved.error().to_string();
+  }
+  void restart_all() {
+    for (sim::Cluster::Node& node : cluster_.nodes()) run(cluster_.kill(node, Crash::power));
+    for (sim::Cluster::Node& node : cluster_.nodes()) run(cluster_.start(node));
+  }
+
+  int writes_ = 0;
+};
+INSTANTIATE_TEST_SUITE_P(, AutomaticFailback,
+                         Values(kTwoSites,
+                                Variant{.mode = Mode::async, .has_node_per_store = false}),
+                         PrintToStringParamName());
+
+TEST_P(AutomaticFailback, a_relapse_doubles_the_wait_and_only_failovers_count_toward_the_limit) {
+  lose_and_recover();
+  expect_failback_after(kCooldown);
+  lose_and_recover();
+  restart_all();
+  expect_failback_after(2 * kCooldown);
+  lose_and_recover();
+  EXPECT_FALSE(fails_back_within(5 * kCooldown)) << "no failover would be left for a relapse";
+  EXPECT_THAT(status().failback.value_or(PendingFailback()).obstacle, HasSubstr("3 failovers"));
+}
+
+TEST_P(AutomaticFailback, a_pause_postpones_the_failback) {
+  lose_and_recover();
+  ASSERT_TRUE(result_of(cluster_.node_of("a").group->pause_failover(context_, true)));
+  EXPECT_FALSE(fails_back_within(2 * kCooldown));
+  ASSERT_TRUE(result_of(cluster_.node_of("a").group->pause_failover(context_, false)));
+  EXPECT_TRUE(fails_back_within(10s));
+}
+
+TEST_P(AutomaticFailback, an_operators_switchover_stays_even_after_a_restart) {
+  switch_over("b");
+  restart_all();
+  EXPECT_FALSE(fails_back_within(2 * kCooldown));
+  EXPECT_FALSE(status().failback);
+}
+
+TEST_P(AutomaticFailback, a_switchover_to_the_current_primary_cancels_the_failback) {
+  lose_and_recover();
+  EXPECT_TRUE(status().failback);
+  switch_over(cluster_.primary());
+  EXPECT_FALSE(fails_back_within(2 * kCooldown));
+}
+
+TEST_P(AutomaticFailback, a_new_configured_primary_cancels_the_failback) {
+  lose_and_recover();
+  primary_node().group->set_configured_primary(cluster_.primary());
+  EXPECT_FALSE(fails_back_within(2 * kCooldown));
+}
+
+class FailbackBetweenNodes : public AutomaticFailback {};
+INSTANTIATE_TEST_SUITE_P(, FailbackBetweenNodes, Values(Variant{}), PrintToStringParamName());
+
+TEST_P(FailbackBetweenNodes, a_restarted_node_gets_its_role_back_after_an_uninterrupted_wait) {
+  put("0");
+  run(cluster_.stop(cluster_.node_of("a")));
+  run(cluster_.start(cluster_.node_of("a")));
+  EXPECT_FALSE(fails_back_within(kCooldown / 2));
+  isolate_only_a();
+  wait(6s);
+  reconnect_all();
+  expect_failback_after(kCooldown);
+  EXPECT_FALSE(cluster_.has_failed_over());
+}
+
 }  // namespace
 }  // namespace godwit::swarm

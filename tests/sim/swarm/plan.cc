@@ -49,6 +49,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"leaving", 12, kChangingMembers | kThreeStores},
     {"witness", 45, kEtcd},
     {"degrade", 40, kPrimary},
+    {"failback", 25, kPrimary},
     {"stale_reads", 15, kEtcd},
     {"shards", 20, kPrimary},
     {"encryption", 25},

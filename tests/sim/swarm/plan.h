@@ -36,6 +36,7 @@ enum class Ingredient : std::uint8_t {
   leaving,
   witness,      ///< a witness takes the place of etcd, also in the faults that name etcd
   degrade,      ///< writes go on without lost targets
+  failback,     ///< the role returns to the first primary after a second in sync
   stale_reads,  ///< the group has `max_staleness`
   shards,       ///< the group is one of two shards, and its stores hold objects of the other
   encryption,   ///< two of three puts and copies use SSE-S3

@@ -1,0 +1,84 @@
+#include "primary/failover/auto_failback.h"
+
+#include <algorithm>
+
+#include "primary/role/members.h"
+
+namespace godwit::primary {
+namespace {
+
+constexpr Duration kFailbackCheckInterval = std::chrono::seconds(1);
+/// Relapses do not extend the wait beyond this time.
+constexpr Duration kMaxFailbackWait = std::chrono::days(1);
+/// Limits each step of an attempt. It is short because the steps delay writes, and also a failover.
+constexpr Duration kFailbackPatience = std::chrono::seconds(4);
+constexpr Duration kFailbackTimeout = 4 * kFailbackPatience;
+constexpr Duration kFailbackRetryInterval = std::chrono::minutes(1);
+
+}  // namespace
+
+asio::awaitable<void> AutoFailback::run(Context context) {
+  while (node_.failover.failback == Failback::automatic && context.check()) {
+    if (auto streak = current_streak(); streak != streak_) {
+      streak_ = std::move(streak);
+      next_attempt_ = node_.world.mono_now() + wait();
+      obstacle_.clear();
+    }
+    const bool is_due = streak_ && node_.world.mono_now() >= next_attempt_;
+    if (is_due && !state_.failover_is_paused && !node_.role.is_reconfiguring()) {
+      const Result<void> moved = co_await attempt(context);
+      if (!context.check()) break;
+      node_.group.replicas().failures().report({"fail back", home_}, moved);
+      obstacle_ = moved ? "" : moved.error().message();
+      next_attempt_ = node_.world.mono_now() + kFailbackRetryInterval;
+    }
+    co_await node_.role.sleep(context, kFailbackCheckInterval);
+  }
+}
+
+std::optional<PendingFailback> AutoFailback::status() const {
+  if (!is_pending()) return std::nullopt;
+  return PendingFailback{.wait = wait(), .obstacle = obstacle_};
+}
+
+bool AutoFailback::is_pending() const {
+  const MemberState& home = state_.member(home_);
+  return node_.failover.failback == Failback::automatic && home.is_displaced && !home.is_leaving;
+}
+
+/// Returns the cooldown, doubled for each relapse.
+Duration AutoFailback::wait() const {
+  Duration time = std::max(node_.failover.cooldown, kFailbackCheckInterval);
+  for (std::uint32_t i = 0; i < state_.failbacks.relapses && time < kMaxFailbackWait; ++i)
+    time = std::min(2 * time, kMaxFailbackWait);
+  return time;
+}
+
+/// Returns nullopt unless this node serves the primary, and the configured primary is ready.
+std::optional<AutoFailback::Streak> AutoFailback::current_streak() const {
+  const ReplicaSet& replicas = node_.group.replicas();
+  const replica::Peer* const home = replicas.peer(home_);
+  if (!is_pending() || home == nullptr || lease_.locate_primary().local == nullptr)
+    return std::nullopt;
+  if (!state_.member(home_).is_in_sync() || !home->has_synced() || is_lost(replicas, lease_, *home))
+    return std::nullopt;
+  return Streak{.store = home_, .epoch = state_.epoch, .restarts = lease_.node_of(home_).restarts};
+}
+
+Task<void> AutoFailback::attempt(const Context& context) {
+  // A store that has failed before must not become a primary that nothing would replace.
+  GODWIT_CO_CHECK(monitor_.check_daily_limit());
+  // An idle group rarely calls its witness, so test the coordinator before any write is delayed.
+  const Context brief = context.with_timeout(kFailbackPatience);
+  GODWIT_CO_CHECK(co_await node_.role.sync(brief));
+  if (current_streak() != streak_) co_return members_changed();
+  GODWIT_CO_CHECK(lease_.check_serving());
+
+  const MoveOptions options{.to = home_, .automatic = true, .patience = kFailbackPatience};
+  const Context limited = context.with_timeout(kFailbackTimeout);
+  GODWIT_CO_CHECK(co_await mover_.move(limited, options));
+  node_.world.mark("the primary fails back");
+  co_return Result<void>();
+}
+
+}  // namespace godwit::primary
