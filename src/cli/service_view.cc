@@ -141,13 +141,10 @@ std::string targets_table(const ServiceJson& group) {
   return fitted_table(rows, 1);
 }
 
-/// Returns true if a problem of the group describes `target`, including any error in its note.
+/// Returns true if a problem of the group describes `target`, and so gives any error of its note.
 bool is_described_by_problem(const ServiceJson& group, const ServiceJson& target) {
-  const std::string error = text_of(target, "last_error");
   return std::ranges::any_of(list_of(group, "attention"), [&](const ServiceJson& problem) {
-    return text_of(problem, "target") == text_of(target, "name") &&
-           (text_of(problem, "message").contains(error) ||
-            !text_of(target, "note").contains(error));
+    return text_of(problem, "target") == text_of(target, "name");
   });
 }
 

@@ -106,13 +106,15 @@ TEST(StatusView, states_a_problem_of_several_groups_once) {
             std::vector<std::string>{"backups, logs: the certificate expired"});
 }
 
-TEST(StatusView, another_problem_does_not_hide_the_error_of_a_target) {
+TEST(StatusView, lists_the_most_severe_problems_of_all_groups_first) {
   ServiceJson groups = group({target("b")});
-  groups[0]["targets"][0].update({{"last_error", "timeout"}, {"note", "last error: timeout"}});
-  groups[0]["attention"].push_back({{"target", "b"}, {"message", "differs"}});
-  EXPECT_TRUE(status_view(groups).text.contains("b: last error: timeout"));
-  groups[0]["attention"][0]["message"] = "lags: timeout";
-  EXPECT_FALSE(status_view(groups).text.contains("last error"));
+  groups.push_back(ServiceJson(groups[0]));
+  groups[1]["name"] = "logs";
+  groups[0]["attention"].push_back({{"severity", "advice"}, {"message", "moved"}});
+  groups[1]["attention"].push_back({{"severity", "problem"}, {"message", "full"}});
+  groups[1]["attention"].push_back({{"severity", "warning"}, {"message", "lags"}});
+  EXPECT_EQ(status_view(groups).attention,
+            (std::vector<std::string>{"logs: full", "logs: lags", "backups: moved"}));
 }
 
 TEST(StatusView, reports_external_writes_in_progress) {

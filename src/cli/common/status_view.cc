@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/severity.h"
 #include "cli/common/json_fields.h"
 #include "cli/common/layout.h"
 
@@ -18,7 +19,15 @@ struct ListedProblem {
   std::vector<std::string> subjects;
   std::string message;
   std::string remedy;
+  Severity severity = Severity::problem;
 };
+
+Severity severity_of_problem(const ServiceJson& problem) {
+  for (const Severity each : {Severity::advice, Severity::warning}) {
+    if (text_of(problem, "severity") == to_string(each)) return each;
+  }
+  return Severity::problem;
+}
 
 /// Formats the steps of a problem's remedy, with each command on its own line.
 std::string step_lines(const ServiceJson& problem) {
@@ -37,6 +46,7 @@ std::string step_lines(const ServiceJson& problem) {
 }
 
 /// Returns each problem once, even if several subjects report it, as with a node's certificate.
+/// The most severe problems come first.
 std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
   std::vector<ListedProblem> problems;
   for (const ServiceJson& subject : subjects) {
@@ -47,10 +57,12 @@ std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
       auto found = std::ranges::find_if(problems, [&](const ListedProblem& problem) {
         return problem.message == message && problem.remedy == remedy;
       });
-      if (found == problems.end()) found = problems.insert(found, {{}, message, remedy});
+      if (found == problems.end())
+        found = problems.insert(found, {{}, message, remedy, severity_of_problem(each)});
       found->subjects.push_back(text_of(subject, "name"));
     }
   }
+  std::ranges::stable_sort(problems, std::greater(), &ListedProblem::severity);
   return problems;
 }
 

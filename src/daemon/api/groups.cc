@@ -145,11 +145,13 @@ Task<Reply> switchover(Call& call) {
 
 Task<Reply> pause_failover(Call& call) {
   GODWIT_CO_CHECK(co_await call_group(call, node::pause_failover));
+  log_action(call);
   co_return Reply{.status = 204};
 }
 
 Task<Reply> resume_failover(Call& call) {
   GODWIT_CO_CHECK(co_await call_group(call, node::resume_failover));
+  log_action(call);
   co_return Reply{.status = 204};
 }
 

@@ -14,14 +14,6 @@
 namespace godwit::daemon {
 namespace {
 
-void log_action(Call& call) {
-  call.service.log().record(LogLevel::info, "operator action", call.path["group"],
-                            {{"target", call.path["target"]},
-                             {"method", call.exchange.head().method},
-                             {"path", call.exchange.head().target},
-                             {"request_id", call.id}});
-}
-
 /// Logs a successful operator action on a target and returns 204, or returns the action's error.
 Result<Reply> action_reply(Call& call, const Result<void>& result) {
   GODWIT_CHECK(result);

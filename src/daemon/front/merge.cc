@@ -122,6 +122,12 @@ std::string naming_shards(const std::string& message, const std::vector<std::siz
   return fmt::format("{} ({})", message, where);
 }
 
+void sort_by_severity(Json::array_t& findings) {
+  std::ranges::stable_sort(findings, std::greater(), [](const Json& finding) {
+    return rank_of(finding.value("severity", Json()));
+  });
+}
+
 /// Lists each problem once.
 Json merge_attention(std::vector<ShardStatus>& shards) {
   std::map<std::array<std::string, 3>, std::vector<std::size_t>> affected;
@@ -220,6 +226,7 @@ Json merge_status(const std::string& name, std::vector<ShardStatus> shards,
   if (status.is_null()) return shape_of_unopened(name, problems).json();
   status["attention"] = merge_attention(shards);
   for (const Attention& problem : problems) status["attention"].push_back(shape_of(problem).json());
+  sort_by_severity(status["attention"].get_ref<Json::array_t&>());
   status["shards"] = std::move(list);
   std::erase_if(status["targets"].get_ref<Json::array_t&>(),
                 [&](const Json& target) { return target["name"] == status["primary"]; });
@@ -230,9 +237,7 @@ Json merge_status(const std::string& name, std::vector<ShardStatus> shards,
 void add_to_diagnosis(Json& diagnosis, const std::vector<Attention>& problems) {
   auto checks = diagnosis.value("checks", Json::array_t());
   for (const Attention& problem : problems) checks.push_back(shape_of(check_of(problem)).json());
-  std::ranges::stable_sort(checks, std::greater(), [](const Json& check) {
-    return rank_of(check.value("severity", Json()));
-  });
+  sort_by_severity(checks);
   if (!checks.empty()) diagnosis["severity"] = checks.front()["severity"];
   diagnosis["checks"] = std::move(checks);
 }

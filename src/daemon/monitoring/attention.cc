@@ -26,6 +26,11 @@ std::string pending_writes(const TargetStatus& target) {
   return count_of(target.tasks, "write pending", "writes pending");
 }
 
+/// Returns the end of a message that gives the target's error, or "" if there is no error.
+std::string last_error_of(const TargetStatus& target) {
+  return target.last_error.empty() ? "" : "; last error: " + target.last_error;
+}
+
 /// Lists the unreachable stores of other nodes, whose recent writes are unknown: "nyc3, fra1".
 std::string unreachable_replicas(const GroupStatus& status) {
   std::vector<std::string_view> names;
@@ -123,7 +128,8 @@ std::optional<Attention> threshold_problem(const ProblemSubject& at, const Targe
   }
   if (target.tasks <= config.alerts.queue) return std::nullopt;
   return describe(Problem::queue, at,
-                  fmt::format("{}, more than {}", pending_writes(target), config.alerts.queue));
+                  fmt::format("{}, more than {}{}", pending_writes(target), config.alerts.queue,
+                              last_error_of(target)));
 }
 
 /// Reports a target that is leaving or is outside the in-sync set.
@@ -149,7 +155,8 @@ std::optional<Attention> recent_error(const ProblemSubject& at, const TargetStat
   return describe(Problem::warning, at, target.last_error);
 }
 
-/// Returns the problems of a target, except those that usually follow from another one.
+/// Returns the problems of a target, except those that usually follow from another one. They
+/// include the error that `summary_of` gives, because `godwit status` then omits the summary.
 std::vector<Attention> target_problems(const TargetStatus& target, const GroupStatus& status,
                                        const GroupConfig& config) {
   const ProblemSubject at{config.name, target.name};
@@ -167,6 +174,8 @@ std::vector<Attention> target_problems(const TargetStatus& target, const GroupSt
     problems.push_back(*std::move(differences));
   found = threshold_problem(at, target, config);
   if (!found) found = standing_problem(at, target);
+  if (!found && !problems.empty() && !target.caught_up)
+    problems.back().message += last_error_of(target);
   if (!found && problems.empty()) found = recent_error(at, target);
   if (found) problems.push_back(*std::move(found));
   return problems;
@@ -468,7 +477,7 @@ std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
     return fmt::format("has every known write; later writes to {} are unknown", unreachable);
   }
   if (target.state == State::syncing) return "comparison in progress";
-  if (!target.last_error.empty()) return "catching up; last error: " + target.last_error;
+  if (!target.last_error.empty()) return "catching up" + last_error_of(target);
   const bool lacks_primary = status.primary_health == Health::unhealthy && target.tasks == 0;
   return lacks_primary ? "waiting for a primary" : "catching up";
 }

@@ -335,6 +335,34 @@ TEST(Attention, reports_a_primary_other_than_the_configured_one) {
   EXPECT_TRUE(lines_of(status, {.configured_primary = "b"}).empty());
 }
 
+TEST(Attention, advises_no_failback_to_a_removed_store) {
+  GroupStatus status{.primary = "b", .primary_health = Health::healthy};
+  status.targets = {target("c")};
+  EXPECT_EQ(attention_of(status, {.configured_primary = "a"}, "").at(0).todo(),
+            "set `primary` to b in the config, and reload");
+}
+
+TEST(Attention, reports_an_automatic_failback_only_if_it_is_delayed) {
+  GroupStatus status{.primary = "b", .primary_health = Health::healthy};
+  status.targets = {target("a")};
+  status.failback = PendingFailback();
+  EXPECT_TRUE(lines_of(status, {.configured_primary = "a"}).empty());
+  status.failback = PendingFailback{.obstacle = "an upload"};
+  EXPECT_TRUE(lines_of(status, {.configured_primary = "a"}).at(0).ends_with("delayed: an upload"));
+}
+
+TEST(Attention, another_problem_does_not_hide_the_error_of_a_target) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
+  TargetStatus& failing = status.targets.emplace_back(target("b"));
+  failing.caught_up = false;
+  failing.last_error = "timeout";
+  failing.last_comparison = LastComparison{.differ = 1};
+  for (const std::uint64_t tasks : {1U, 1'000'000U}) {
+    failing.tasks = tasks;
+    EXPECT_TRUE(lines_of(status, group_config()).back().ends_with("last error: timeout"));
+  }
+}
+
 TEST(Attention, reports_exceeded_alert_limits) {
   GroupConfig config = group_config();
   config.max_replication_lag = std::chrono::seconds(5);

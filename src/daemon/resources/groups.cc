@@ -78,6 +78,7 @@ Task<Observation> ServedGroup::observe(const NodeState& node) const {
   GODWIT_CO_TRY(GroupStatus status, co_await host->status());
   seen.problems = attention_of(status, *config, detector ? detector->last_scan_error() : "");
   std::ranges::move(attention_of(node, status), std::back_inserter(seen.problems));
+  std::ranges::stable_sort(seen.problems, std::greater(), &Attention::severity);
   seen.status = std::move(status);
   co_return seen;
 }

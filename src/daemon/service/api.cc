@@ -90,6 +90,14 @@ const std::vector<RouteInfo>& route_infos() {
   return all;
 }
 
+void log_action(Call& call) {
+  call.service.log().record(LogLevel::info, "operator action", call.path["group"],
+                            {{"target", call.path["target"]},
+                             {"method", call.exchange.head().method},
+                             {"path", call.exchange.head().target},
+                             {"request_id", call.id}});
+}
+
 std::string openapi() { return openapi_document(kGodwit.name, route_infos(), schemas()); }
 
 }  // namespace godwit::daemon

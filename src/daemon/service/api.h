@@ -49,6 +49,9 @@ struct Route {
                                                      const std::string& group,
                                                      const std::string& caller);
 
+/// Logs that an operator's `call` has changed a group or one of its targets.
+void log_action(Call& call);
+
 // Each function returns the HTTP API's routes for one subject.
 [[nodiscard]] std::vector<Route> system_routes();
 [[nodiscard]] std::vector<Route> group_routes();

@@ -446,6 +446,15 @@ TEST_F(ServiceTest, log_lines_follow_the_configured_format_and_level) {
   EXPECT_EQ(json["level"], "debug");
 }
 
+TEST_F(ServiceTest, pausing_and_resuming_failover_are_logged_as_operator_actions) {
+  open();
+  for (const char* const action : {"/failover/pause", "/failover/resume"}) {
+    const std::size_t before = log_.str().size();
+    ASSERT_EQ(ask("POST", kGroup + action).status, 204U);
+    EXPECT_TRUE(log_.str().substr(before).contains("operator action")) << action;
+  }
+}
+
 TEST_F(ServiceTest, each_json_log_line_has_its_time_in_the_at_field) {
   log_format = "json";
   open();
