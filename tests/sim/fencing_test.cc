@@ -141,23 +141,12 @@ TEST_F(FencingTest, the_deadline_limits_the_wait_for_the_key_but_not_the_upload)
 }
 
 TEST_F(FencingTest, a_write_without_a_response_fails_only_after_its_deadline) {
-  int unanswered = 0;
-  for (int round = 0; round < 40; ++round) {
-    Result<Receipt> written;
-    const MonoTime sent = world_.mono_now();
-    background_.spawn(store_result(put("b", std::to_string(round)), written));
-    wait(round * 5ms);
-    cluster_.network().lose(1);
-    wait(40ms);
-    cluster_.network().lose(0);
-    run(background_.join());
-    if (!written && written.error().outcome() == godwit::Outcome::unknown) {
-      ++unanswered;
-      EXPECT_GE(world_.mono_now() - sent, 3s) << "simulated time";
-    }
-    wait(2s);
-  }
-  EXPECT_GT(unanswered, 0);
+  cluster_.network().refuse("b", true);  // requests leave "b", but their responses fail at once
+  const MonoTime sent = world_.mono_now();
+  const Result<Receipt> written = result_of(put("b", "unanswered"));
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().outcome(), godwit::Outcome::unknown);
+  EXPECT_GE(world_.mono_now() - sent, 3s) << "simulated time";
 }
 
 /// Begins a response and never ends it, which breaks the connection.
