@@ -11,7 +11,9 @@ function(godwit_add_fuzz name layer)
   add_dependencies(fuzz_targets ${name}_fuzz)
   set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
   if(GODWIT_FUZZ)
-    target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
+    # The coverage tables keep unused inline code, some of which calls private symbols of
+    # libstdc++ 12. The other presets check that these programs lack no symbol that they use.
+    target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer LINKER:--unresolved-symbols=ignore-all)
     add_test(NAME ${name}_fuzz COMMAND ${name}_fuzz -runs=0 ${corpus})
   else()
     target_link_libraries(${name}_fuzz PRIVATE godwit_run_corpus)
