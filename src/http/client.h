@@ -11,7 +11,7 @@ struct ClientOptions {
   Duration connect_timeout = std::chrono::seconds(10);  ///< covers DNS, TCP and the TLS handshake
   Duration idle_timeout = std::chrono::seconds(60);     ///< maximum time without any I/O progress
   Duration keep_alive = std::chrono::seconds(50);       ///< lifetime of an idle pooled connection
-  /// Maximum connections per host in each of two quotas (`Lane`). More requests wait in FIFO order.
+  /// Maximum connections per host in each quota (`Lane`). More requests wait in FIFO order.
   std::size_t connections_per_host = 256;
   TlsOptions tls;  ///< default for requests without their own TLS options
   /// If set, is called immediately before each write of a request, which fails unless it is true.

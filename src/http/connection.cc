@@ -14,6 +14,8 @@ using boost::system::error_code;
 
 constexpr Duration kWatchInterval = 200ms;
 constexpr std::size_t kReceiveBuffer = 16 * kKiB;
+/// A connection to another continent is set up within this time, unless a machine is overloaded.
+constexpr Duration kPromptHandshake = 750ms;
 
 }  // namespace
 
@@ -99,11 +101,18 @@ Result<Host*> Pool::host(const Request& request) {
   return variants.emplace_back(std::move(server)).get();
 }
 
-std::unique_ptr<Connection> Pool::take_idle(Host& server) {
-  if (server.idle.empty()) return nullptr;
-  std::unique_ptr<Connection> connection = std::move(server.idle.back());
-  server.idle.pop_back();
-  return connection;
+bool Pool::is_reusable(const Connection& connection) const {
+  return connection.stream->is_idle_and_open() &&
+         connection.idle_since + options_.keep_alive >= world_.mono_now();
+}
+
+std::unique_ptr<Connection> Pool::take_idle(Host& server, Lane lane) {
+  for (auto& idle = server.idle_for(lane); !idle.empty();) {
+    std::unique_ptr<Connection> connection = std::move(idle.back());
+    idle.pop_back();
+    if (is_reusable(*connection)) return connection;
+  }
+  return nullptr;
 }
 
 Task<Lease> Pool::acquire(const Context& context, const Request& request, Reuse reuse) {
@@ -116,15 +125,48 @@ Task<Lease> Pool::acquire(const Context& context, const Request& request, Reuse 
   } else {
     ++use.used;
   }
-  if (!connection) connection = take_idle(*server);
-  const bool is_reusable = connection && reuse == Reuse::allowed &&
-                           connection->stream->is_idle_and_open() &&
-                           connection->idle_since + options_.keep_alive >= world_.mono_now();
-  if (!is_reusable) {
+  if (!connection || !is_reusable(*connection)) connection = take_idle(*server, request.lane);
+  if (reuse == Reuse::never) connection.reset();
+  const bool must_queue =
+      !connection && request.endpoint.scheme == Scheme::https && request.lane != Lane::control;
+  if (must_queue) co_return co_await lease_in_turn(context, request, *server, reuse);
+  co_return co_await lease(context, request, *server, std::move(connection));
+}
+
+Task<Lease> Pool::lease_in_turn(const Context& context, const Request& request, Host& server,
+                                Reuse reuse) {
+  AdmissionQueue& turns = server.handshakes;
+  if (turns.admitted() == 0) turns.set_limit(kMinHandshakes);
+  const Context bounded = context.with_timeout(options_.connect_timeout);
+  ++waiting_;
+  Result<void> admitted = co_await turns.enter(bounded);
+  if (--waiting_ == 0) returned_.notify_all();
+  if (!admitted) {
+    hand_over_slot(server, request.lane, nullptr);
+    co_return fail(std::move(admitted).error().with_context("waiting to connect to " +
+                                                            request.endpoint.to_string()));
+  }
+  // Another request may have finished meanwhile, which saves the handshake.
+  auto idle = reuse == Reuse::allowed ? take_idle(server, request.lane) : nullptr;
+  const bool is_new = !idle;
+  const MonoTime begun = world_.mono_now();
+  Result<Lease> leased = co_await lease(context, request, server, std::move(idle));
+  if (is_new) {
+    const bool is_prompt = leased && world_.mono_now() - begun < kPromptHandshake;
+    turns.set_limit(std::clamp(is_prompt ? turns.limit() + 1 : turns.limit() / 2, kMinHandshakes,
+                               kMaxHandshakes));
+  }
+  turns.leave();
+  co_return leased;
+}
+
+Task<Lease> Pool::lease(const Context& context, const Request& request, Host& server,
+                        std::unique_ptr<Connection> connection) {
+  if (!connection) {
     connection = std::make_unique<Connection>();
     connection->endpoint = request.endpoint;
-    connection->host = server;
-    connection->proxy = server->proxy ? &*server->proxy : nullptr;
+    connection->host = &server;
+    connection->proxy = server.proxy ? &*server.proxy : nullptr;
   }
   connection->lane = request.lane;
   in_use_.push_back(connection.get());
@@ -165,7 +207,7 @@ void Pool::hand_over_slot(Host& server, Lane lane, std::unique_ptr<Connection> c
   }
   --use.used;
   if (!connection) return;
-  server.idle.push_back(std::move(connection));
+  server.idle_for(lane).push_back(std::move(connection));
   if (!std::exchange(reaping_, true)) helpers_.spawn(reap());
 }
 
@@ -224,7 +266,8 @@ asio::awaitable<void> Pool::reap() {
     for (const auto& [endpoint, servers] : hosts_) {
       for (const std::unique_ptr<Host>& server : servers) {
         std::erase_if(server->idle, too_old);
-        any = any || !server->idle.empty();
+        std::erase_if(server->idle_control, too_old);
+        any = any || !server->idle.empty() || !server->idle_control.empty();
       }
     }
   }

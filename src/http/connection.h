@@ -15,6 +15,7 @@
 #include "http/dns_cache.h"
 #include "http/proxy.h"
 #include "http/stream.h"
+#include "world/admission_queue.h"
 #include "world/condition.h"
 #include "world/signal.h"
 
@@ -99,23 +100,32 @@ struct Waiter {
   std::unique_ptr<Connection> connection;  // null: the waiter must open a new connection
 };
 
-/// The usage of one of a server's two connection quotas, which keep GETs from starving their PUTs.
+/// The usage of one of a server's connection quotas, which keep GETs from starving their PUTs.
 struct LaneUse {
   std::size_t used = 0;         // slots in use or granted to a waiter
   std::deque<Waiter*> waiters;  // oldest first
 };
 
+/// The bounds of the concurrent TLS handshakes with one server. A burst starts at the minimum. Each
+/// prompt handshake raises the limit by one, and each other one halves it, so that a peer that is
+/// short of CPU completes a few handshakes instead of letting hundreds time out.
+inline constexpr std::size_t kMinHandshakes = 4;
+inline constexpr std::size_t kMaxHandshakes = 64;
+
 /// Pool state for one combination of server, TLS options and proxy setting.
 struct Host {
   [[nodiscard]] LaneUse& use(Lane lane) { return lanes[static_cast<std::size_t>(lane)]; }
+  [[nodiscard]] auto& idle_for(Lane lane) { return lane == Lane::control ? idle_control : idle; }
 
   TlsOptions requested_tls;  // the options given in the request
   Proxying proxying = Proxying::as_environment;
   std::optional<Proxy> proxy;
   TlsContext* tls = nullptr;
   TlsSession session;
-  std::vector<std::unique_ptr<Connection>> idle;  // for both quotas; most recently used last
-  std::array<LaneUse, 2> lanes;
+  std::vector<std::unique_ptr<Connection>> idle;  // most recently used last
+  std::vector<std::unique_ptr<Connection>> idle_control;
+  std::array<LaneUse, 3> lanes;
+  AdmissionQueue handshakes{kMinHandshakes};
 };
 
 enum class Reuse : std::uint8_t { allowed, never };
@@ -142,7 +152,15 @@ class Pool : public std::enable_shared_from_this<Pool> {
   friend class Lease;
 
   [[nodiscard]] Result<Host*> host(const Request& request);
-  [[nodiscard]] std::unique_ptr<Connection> take_idle(Host& server);
+  [[nodiscard]] bool is_reusable(const Connection& connection) const;
+  /// Returns the most recently used idle connection that is still open, or null.
+  [[nodiscard]] std::unique_ptr<Connection> take_idle(Host& server, Lane lane);
+  /// Leases `connection`, or a new connection if it is null. REQUIRES: the request has a slot.
+  [[nodiscard]] Task<Lease> lease(const Context& context, const Request& request, Host& server,
+                                  std::unique_ptr<Connection> connection);
+  /// Like `lease`, but first waits until the server's limit allows another TLS handshake.
+  [[nodiscard]] Task<Lease> lease_in_turn(const Context& context, const Request& request,
+                                          Host& server, Reuse reuse);
   /// Waits until the connection quota `lane` has room. Returns a connection to reuse, or null.
   [[nodiscard]] Task<std::unique_ptr<Connection>> wait_for_slot(const Context& context,
                                                                 Host& server, Lane lane);

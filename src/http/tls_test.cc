@@ -4,10 +4,13 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <latch>
 
 #include "http/client.h"
+#include "http/connection.h"
 #include "support/http_fetch.h"
 #include "support/http_peer.h"
+#include "support/run_task.h"
 #include "support/test_certificates.h"
 #include "world/real/real_world.h"
 
@@ -326,6 +329,46 @@ TEST_F(TlsTest, no_proxy_hosts_are_reached_directly) {
   ::setenv("no_proxy", "127.0.0.0/8", 1);
   send(request_to(server.port()));
   EXPECT_EQ(results[0].value().body, "hello");
+}
+
+TEST_F(TlsTest, a_burst_starts_few_handshakes_and_does_not_delay_a_heartbeat) {
+  std::latch resumed(1);
+  const PeerServer server([&](Peer& peer, int number) {
+    if (std::cmp_less(number, kMinHandshakes)) resumed.wait();
+    if (peer.start_tls(tls.get())) greet(peer, number);
+  });
+  options.connect_timeout = 1h;
+  const auto client = make_client(world, options);
+  Request request = request_to(server.port());
+  Request heartbeat = request_to(server.port());
+  heartbeat.lane = Lane::control;
+  results.resize(40);
+  const auto burst = [&]() -> asio::awaitable<void> {
+    TaskGroup requests(world.executor());
+    for (auto& result : results)
+      requests.spawn(store_result(fetch(*client, context, request), result));
+    while (std::cmp_less(server.connections(), kMinHandshakes))
+      (co_await context.sleep(1ms)).value();
+    EXPECT_TRUE(co_await fetch(*client, context, heartbeat));
+    EXPECT_EQ(client->stats().connections, kMinHandshakes + 1);
+    resumed.count_down();
+    co_await requests.join();
+    EXPECT_TRUE(co_await client->close());
+  };
+  world.run(burst());
+  for (const auto& result : results) EXPECT_TRUE(result);
+}
+
+TEST_F(TlsTest, other_requests_never_take_the_connection_of_the_heartbeats) {
+  const PeerServer server(greet, tls.get());
+  const auto client = make_client(world, options);
+  Request request = request_to(server.port());
+  for (const Lane lane : {Lane::control, Lane::first, Lane::second, Lane::control}) {
+    request.lane = lane;
+    EXPECT_TRUE(test::run_task(world, fetch(*client, context, request)));
+  }
+  EXPECT_EQ(server.connections(), 2);
+  EXPECT_TRUE(test::run_task(world, client->close()));
 }
 
 }  // namespace

@@ -78,12 +78,14 @@ enum class Expect : std::uint8_t {
   continue_100,  ///< send the body only after "100 Continue" or one second of silence
 };
 
-/// Selects one of two independent connection quotas per server.
+/// Selects one of the independent connection quotas per server.
 enum class Lane : std::uint8_t {
   first,
   /// For requests sent while the caller may still be reading another response, such as a PUT fed by
   /// a GET. With a single quota, GETs could take every connection and deadlock with their PUTs.
   second,
+  /// For heartbeats. No other request can take these connections, or delay their TLS handshakes.
+  control,
 };
 
 /// Size of a body of unknown length, which is sent with chunked encoding.

@@ -44,8 +44,8 @@ Task<std::string> send_write(const Context& context, const http::RpcClient& node
 
 RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer)
     : peer_(peer),
-      // Use separate connections, so that heartbeats never queue behind copies.
-      heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
+      heartbeats_(transports.nodes, options.node, options.calls() + "primary/",
+                  http::Lane::control),
       calls_(transports.forwarded, options.node, options.calls() + "primary/"),
       urgent_calls_(transports.forwarded, options.node, options.calls() + "primary/",
                     http::Lane::second) {}
