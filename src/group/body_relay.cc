@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/format/upload_state.h"
+#include "store/disk_reserve.h"
 
 namespace godwit::group {
 namespace {
@@ -12,8 +13,6 @@ namespace {
 constexpr Bytes kKeptOverhead = 4 * kKiB;
 /// The least that a spool counts toward the limit, which therefore also bounds the open files.
 constexpr Bytes kMinSpoolCharge = 8 * kMiB;
-/// The space in `data_dir` that spools always leave to the catalogs.
-constexpr Bytes kCatalogReserve = kGiB;
 
 /// Counts `size` bytes in `total` from before an object is received until its last copy has ended.
 struct BodyReservation {
@@ -149,7 +148,8 @@ asio::awaitable<std::shared_ptr<replica::Spool>> BodyRelay::open_spool(Bytes siz
   const auto reservation = std::make_shared<BodyReservation>(spooled_bytes_, charge);
   const auto spool = std::make_shared<replica::Spool>(world_, spool_threads_, size);
   reservation->body = spool;
-  const auto created = co_await spool->create(options.data_dir, *spooled_bytes_ + kCatalogReserve);
+  const auto created =
+      co_await spool->create(options.data_dir, *spooled_bytes_ + DiskReserve::kMaxSize);
   replicas_.failures().report({"keep a body in data_dir, which is therefore downloaded", ""},
                               created);
   if (!created) co_return nullptr;

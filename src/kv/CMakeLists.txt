@@ -1,5 +1,5 @@
 godwit_add_library(kv
-  SOURCES private_files.cc rocks_engine.cc rocks_error.cc rocks_log.cc rocks_options.cc
+  SOURCES ballast.cc private_files.cc rocks_engine.cc rocks_error.cc rocks_log.cc rocks_options.cc
   DEPS base world
   LINK PkgConfig::ROCKSDB
   TESTS database_test.cc rocks_engine_test.cc)

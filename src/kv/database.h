@@ -105,8 +105,13 @@ class Database {
   [[nodiscard]] virtual std::optional<Cached> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }
+  /// Returns the URL of a remote database, or "" if the database is embedded.
+  [[nodiscard]] virtual std::string_view url() const { return {}; }
   /// Returns true if each uncached read costs a round trip, and every write is durable.
-  [[nodiscard]] virtual bool is_remote() const { return false; }
+  [[nodiscard]] bool is_remote() const { return !url().empty(); }
+  /// Returns some of the disk space of erased rows now, instead of during later writes. Can take
+  /// minutes, and does nothing if another call is running or has just ended.
+  [[nodiscard]] virtual Result<void> reclaim_space() { return {}; }
   /// Makes a remote database read the uncached rows of `keys` into its cache, in one round trip.
   [[nodiscard]] virtual Result<void> prefetch(std::span<const std::string> /*keys*/) { return {}; }
   [[nodiscard]] virtual Result<void> write(const Batch& batch, Durability durability) = 0;

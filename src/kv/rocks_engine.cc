@@ -7,11 +7,13 @@
 #include <rocksdb/write_buffer_manager.h>
 
 #include <atomic>
+#include <chrono>
 #include <filesystem>
 #include <mutex>
 #include <shared_mutex>
 #include <utility>
 
+#include "kv/ballast.h"
 #include "kv/private_files.h"
 #include "kv/rocks_error.h"
 #include "kv/rocks_log.h"
@@ -19,6 +21,12 @@
 
 namespace godwit::kv {
 namespace {
+
+/// The ballast exceeds the write buffers, which reopening writes to the disk, by this much.
+constexpr Bytes kSpareBallast = 4 * kMiB;
+constexpr std::chrono::milliseconds kBallastCheckInterval{100};
+/// `reclaim_space` pauses for this multiple of its last duration.
+constexpr int kReclaimPauseFactor = 4;
 
 rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -86,7 +94,10 @@ class RocksDatabase final : public Database {
         directory_(directory),
         reading_("read " + directory),
         writing_("write " + directory),
-        db_(std::move(db)) {}
+        db_(std::move(db)),
+        ballast_(directory) {
+    ballast_.grow(kSpareBallast);
+  }
 
   [[nodiscard]] Result<std::optional<std::string>> get(std::string_view key) override {
     const std::shared_lock lock(use_);
@@ -113,20 +124,23 @@ class RocksDatabase final : public Database {
   }
 
   [[nodiscard]] Result<void> write(const Batch& batch, Durability durability) override {
+    tend_ballast();
     GODWIT_CHECK(recover());
-    rocksdb::WriteBatch changes;
-    for (const Batch::Change& change : batch.changes()) {
-      GODWIT_CHECK(check(add(change, changes), writing_));
-    }
-    const std::shared_lock lock(use_);
-    GODWIT_CHECK(check_open());
-    const std::uint64_t sequence = db_->GetLatestSequenceNumber() + changes.Count();
-    const rocksdb::Status status = write_to(*db_, changes, durability);
-    if (status.ok() && durability == Durability::now) durable_sequence_ = sequence;
-    if (status.ok()) return {};
-    stopped_ = true;
-    // The batch may be in the write-ahead log despite the error, and reappear after a crash.
-    return fail(error_of(status, writing_).with(Retry::never).with(Outcome::unknown));
+    Result<void> written = write_once(batch, durability);
+    const bool is_full = !written && written.error().code() == Code::no_space;
+    // The recovery removes the failed batch from the log, so the batch is applied only once.
+    if (is_full && release_ballast() && recover()) return write_once(batch, durability);
+    return written;
+  }
+
+  [[nodiscard]] Result<void> reclaim_space() override {
+    const std::unique_lock only_caller(reclaiming_, std::try_to_lock);
+    const auto begun = now();
+    if (!only_caller || begun < next_reclaim_) return {};
+    GODWIT_CHECK(recover());
+    Result<void> compacted = compact();
+    next_reclaim_ = now() + kReclaimPauseFactor * (now() - begun);
+    return compacted;
   }
 
   [[nodiscard]] Result<std::vector<Row>> scan(const Range& range) override {
@@ -166,6 +180,69 @@ class RocksDatabase final : public Database {
   }
 
  private:
+  [[nodiscard]] std::chrono::nanoseconds now() const {
+    return std::chrono::nanoseconds(options_.env->NowNanos());
+  }
+
+  [[nodiscard]] Result<void> write_once(const Batch& batch, Durability durability) {
+    rocksdb::WriteBatch changes;
+    for (const Batch::Change& change : batch.changes()) {
+      GODWIT_CHECK(check(add(change, changes), writing_));
+    }
+    const std::shared_lock lock(use_);
+    GODWIT_CHECK(check_open());
+    const std::uint64_t sequence = db_->GetLatestSequenceNumber() + changes.Count();
+    const rocksdb::Status status = write_to(*db_, changes, durability);
+    if (status.ok() && durability == Durability::now) durable_sequence_ = sequence;
+    if (status.ok()) return {};
+    stopped_ = true;
+    // The batch may be in the write-ahead log despite the error, and reappear after a crash.
+    return fail(error_of(status, writing_).with(Retry::never).with(Outcome::unknown));
+  }
+
+  /// Lets the ballast follow the write buffers. On a full disk, trades the ballast for a flush,
+  /// which frees the log, and leaves half of the space to the other files that a delete writes.
+  void tend_ballast() {
+    const std::shared_lock lock(use_);
+    const std::unique_lock only_caller(ballast_mutex_, std::try_to_lock);
+    if (!only_caller || stopped_ || now() < next_ballast_check_) return;
+    next_ballast_check_ = now() + kBallastCheckInterval;
+    if (ballast_.release_if_full() && !db_->Flush({}).ok()) {
+      stopped_ = true;  // `recover` reports the error if it persists
+      return;
+    }
+    ballast_.grow(kSpareBallast + options_.write_buffer_manager->memory_usage());
+  }
+
+  bool release_ballast() {
+    const std::lock_guard lock(ballast_mutex_);
+    return ballast_.release();
+  }
+
+  /// Drops erased rows, and rewrites as many of the oldest blob files as half the free space holds.
+  [[nodiscard]] Result<void> compact() {
+    const std::shared_lock lock(use_);
+    GODWIT_CHECK(check_open());
+    const auto property = [this](const std::string& name) {
+      std::uint64_t value = 0;
+      return static_cast<double>(db_->GetIntProperty(name, &value) ? value : 0);
+    };
+    rocksdb::CompactRangeOptions how;
+    how.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kDisable;
+    rocksdb::Status status = db_->CompactRange(how, nullptr, nullptr);
+    using Properties = rocksdb::DB::Properties;
+    if (status.ok() && property(Properties::kLiveBlobFileGarbageSize) > 0) {
+      const double room = static_cast<double>(ballast_.free_space()) / 2;
+      how.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
+      how.blob_garbage_collection_age_cutoff =
+          std::min(1.0, room / property(Properties::kLiveBlobFileSize));
+      how.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+      status = db_->CompactRange(how, nullptr, nullptr);
+    }
+    if (!status.ok()) stopped_ = true;
+    return check(status, "compact " + directory_);
+  }
+
   static rocksdb::Status write_to(rocksdb::DB& db, rocksdb::WriteBatch& changes,
                                   Durability durability) {
     const bool sync = durability == Durability::now;
@@ -186,6 +263,7 @@ class RocksDatabase final : public Database {
     if (!stopped_) return {};
     const std::unique_lock lock(use_);
     if (!stopped_) return {};
+    release_ballast();
     GODWIT_CHECK(check_space());
     if (db_) last_sequence_ = db_->GetLatestSequenceNumber();
     db_.reset();
@@ -194,8 +272,10 @@ class RocksDatabase final : public Database {
     if (again) {
       db_ = *std::move(again);
       stopped_ = false;
+      insufficient_space_ = 0;
       return {};
     }
+    if (again.error().code() == Code::no_space) insufficient_space_ = ballast_.free_space();
     if (OpenedDb readable = reopen(Access::read)) {
       db_ = *std::move(readable);
     }
@@ -211,14 +291,16 @@ class RocksDatabase final : public Database {
                     .with_hint("check the disk, and restart godwit"));
   }
 
-  /// Checks that the disk has room to reopen the database, which writes the memtables to an SST.
+  /// Checks that the disk may have room to reopen the database, which writes the memtables to an
+  /// SST. An attempt blocks all reads, so a failed attempt is repeated only with more space.
   [[nodiscard]] Result<void> check_space() const {
     std::uint64_t space = 0;
     const rocksdb::Status status = options_.env->GetFreeSpace(directory_, &space);
     const Bytes buffers = options_.write_buffer_manager->buffer_size();
-    if (!status.ok() || space >= buffers) return {};
+    const Bytes needed = std::min(insufficient_space_, buffers) + Ballast::kMinFree;
+    if (!status.ok() || space >= needed) return {};
     return fail(Code::no_space, fmt::format("{}: less than {} of disk space is free", writing_,
-                                            format_bytes(buffers)));
+                                            format_bytes(needed)));
   }
 
   const rocksdb::Options options_;
@@ -231,6 +313,14 @@ class RocksDatabase final : public Database {
   std::uint64_t last_sequence_ = 0;  // last visible sequence number when writes stopped
   std::atomic<std::uint64_t> durable_sequence_ = 0;  // writes up to here are on stable storage
   std::atomic<bool> stopped_ = false;
+  Bytes insufficient_space_ = 0;  // the free space with which reopening has failed
+
+  std::mutex ballast_mutex_;  // taken after `use_`
+  Ballast ballast_;
+  std::chrono::nanoseconds next_ballast_check_{};
+
+  std::mutex reclaiming_;  // taken before `use_`
+  std::chrono::nanoseconds next_reclaim_{};
 };
 
 /// Creates the directory and its parents, and fsyncs the new directory entries.
@@ -278,6 +368,7 @@ Result<std::unique_ptr<Database>> RocksEngine::open(const std::string& directory
   rocksdb::Options options = rocks_options(wanted);
   options.env = &env_;
   GODWIT_CHECK(check_logs(options, directory));
+  Ballast(directory).release();
   GODWIT_TRY(std::unique_ptr<rocksdb::DB> db, open_db(options, directory, Access::write));
   return std::make_unique<RocksDatabase>(std::move(options), directory, std::move(db));
 }

@@ -14,7 +14,8 @@ namespace godwit::kv {
 /// record as torn by a crash. If intact records follow the damage, `open` fails with `corrupted`
 /// and changes nothing.
 /// After a failed write the database stays readable. The next write first reopens the database
-/// without the failed batch, and fails for as long as the disk is full or broken.
+/// without the failed batch, and fails for as long as the disk is full or broken. Each database
+/// holds a `Ballast`, which is large enough for that reopening.
 class RocksEngine final : public Engine {
  public:
   /// Uses the real file system.

@@ -127,11 +127,11 @@ TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recov
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("before", "2"));
-  disk.fill(0);
   Result<Receipt> refused = fail(Error(Code::internal, "every write was accepted"));
   int taken = 0;
   const std::string folders = std::string(200, 'x') + "/" + std::string(200, 'y') + "/";
   for (int i = 0; i < 20'000; ++i) {
+    disk.fill(0);  // also takes the ballast that a catalog has released
     refused = store_->put(folders + std::to_string(i), "1");
     if (!refused) break;
     ++taken;

@@ -7,6 +7,7 @@
 
 #include "coordination/etcd_coordinator.h"
 #include "coordination/local_coordinator.h"
+#include "kv/ballast.h"
 #include "node/settings.h"
 #include "node/witness_opener.h"
 #include "world/disk.h"
@@ -84,7 +85,13 @@ Task<void> Session::open(const GroupConfig& config) {
 
 Task<void> Session::open_group(const Context& context, const GroupConfig& config,
                                const Plan& plan) {
-  auto prepare = [&disk = world().disk(), &plan] { return prepare_data_dir(disk, plan); };
+  auto prepare = [&disk = world().disk(), &config, &plan] {
+    // A start writes several small files before it opens the catalogs.
+    for (const Member& member : plan.members)
+      kv::Ballast(group::catalog_directory(plan.data_dir, config.name, member.name))
+          .release_if_full();
+    return prepare_data_dir(disk, plan);
+  };
   GODWIT_CO_CHECK(co_await run_blocking(world(), std::move(prepare)));
   const bool has_primary = config.topology == Topology::primary_replica;
   if (has_primary) GODWIT_CO_CHECK(co_await open_coordinator(context, config, plan));

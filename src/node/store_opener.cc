@@ -28,6 +28,7 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   const LayerOptions layers{.slow = slow_};
   if (member.items) return with_layers(make_item_objects(world_, member.items), layers);
   StoreSpec spec = member.spec;
+  spec.keeps_reserve = true;
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
   if (spec.scheme == "file") spec.options.try_emplace("metadata_copies", "yes");

@@ -1,8 +1,8 @@
 godwit_add_library(store
-  SOURCES apart.cc driver.cc etag.cc objects.cc packed_metadata.cc permissions.cc receive.cc registry.cc spec.cc store.cc
+  SOURCES apart.cc disk_reserve.cc driver.cc etag.cc objects.cc packed_metadata.cc permissions.cc receive.cc registry.cc spec.cc store.cc
           shard.cc
   DEPS base world
-  TESTS store_test.cc)
+  TESTS disk_reserve_test.cc store_test.cc)
 add_subdirectory(layers)
 add_subdirectory(memory)
 add_subdirectory(escaping)

@@ -20,6 +20,8 @@ struct StoreSpec {
   std::map<std::string, std::string> options;
   /// Credentials, which are never logged or put in a URL.
   std::map<std::string, std::string> secrets;
+  /// Makes a store on a local disk stop short of filling it (disk_reserve.h). Not part of the URL.
+  bool keeps_reserve = false;
 
   /// Returns true if the store is in a local directory, which may be missing or need an fsync.
   [[nodiscard]] bool on_disk() const { return scheme == "file" || scheme == "rocksdb"; }

@@ -30,4 +30,9 @@ namespace godwit {
           .size = size};
 }
 
+/// Describes a job that changes an upload. The name is not UTF-8, so no key has the same name.
+[[nodiscard]] inline BlockingCall change_of_upload(const UploadId& upload, Bytes size = 0) {
+  return change_of("\xff" + upload.id, size);
+}
+
 }  // namespace godwit

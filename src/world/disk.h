@@ -92,6 +92,8 @@ inline constexpr std::size_t kLargestAttribute = 64 * kKiB;
 struct DiskSpace {
   Bytes free = 0;  ///< available to unprivileged users
   Bytes total = 0;
+  std::uint64_t free_inodes = 0;
+  std::uint64_t total_inodes = 0;  ///< 0 if the file system has no limit
 };
 
 /// Access rights of a new file or directory.

@@ -62,6 +62,29 @@ def test_a_write_to_a_hung_disk_times_out_and_never_replaces_a_later_write(daemo
     assert [(daemon.home / store / "key").read_bytes() for store in "abc"] == [b"later"] * 3
 
 
+@pytest.mark.parametrize("method", ["PUT", "DELETE"])
+def test_a_write_to_a_hung_rocksdb_times_out_and_never_replaces_a_later_write(daemon, disk, method):
+    daemon.configure(stores={"a": f"rocksdb://{daemon.home}/a", "b": f"file://{daemon.home}/b"})
+    daemon.start(env=disk.environment).wait_settled().put("key")
+    with disk.fault("hung", daemon.home / "a"):
+        assert request(daemon, method, "key?timeout=1s", b"")[0] in (503, 504)
+
+    eventually(lambda: request(daemon, "PUT", "key?mode=sync", b"later")[0] == 200)
+    assert daemon.stop() == 0
+    assert request(daemon.start(), "GET", "key") == (200, b"later")
+
+
+def test_a_write_that_keeps_a_version_times_out_at_a_hung_data_dir(daemon, disk):
+    daemon.configure(group='keep_versions = "1h"\n').start(env=disk.environment).wait_settled()
+    daemon.put("key?mode=sync")
+    with disk.fault("hung", daemon.data_dir):
+        for _ in range(2):  # The second write finds the catalog stuck already.
+            assert request(daemon, "PUT", "key?timeout=1s", b"abandoned")[0] in (503, 504)
+
+    eventually(lambda: request(daemon, "PUT", "barrier?mode=sync", b"")[0] == 200)
+    assert request(daemon, "GET", "key") == (200, b"x")
+
+
 def test_a_delete_that_timed_out_at_a_hung_data_dir_has_no_effect(daemon, disk):
     daemon.configure().start(env=disk.environment).wait_settled()
     daemon.put("key?mode=sync")

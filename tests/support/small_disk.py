@@ -26,9 +26,9 @@ def mount_small_disk(tmp_path):
 
 
 def fill_disk(directory):
-    """Writes a file that takes all remaining space, and returns the file's path."""
+    """Extends a file until it takes all remaining space, and returns the file's path."""
     filler = directory / "filler"
-    with filler.open("wb", buffering=0) as file, contextlib.suppress(OSError):
+    with filler.open("ab", buffering=0) as file, contextlib.suppress(OSError):
         while file.write(b"x" * 4096):
             pass
     return filler

@@ -43,7 +43,8 @@ void check_disk(const Facts& facts, CheckList& checks) {
                  .todo = "check the free space with df"});
     return;
   }
-  const auto [free, total] = *node.space;
+  const Bytes free = node.space->free;
+  const Bytes total = node.space->total;
   const std::string what = fmt::format("{} free for the catalogs ({} %)", format_bytes(free),
                                        total == 0 ? 0 : free * 100 / total);
   if (free >= kMinFreeSpace && free >= total / 20 * 3) return checks.pass("disk", what);

@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/timestamp.h"
+#include "store/disk_reserve.h"
 
 namespace godwit::daemon {
 namespace {
@@ -81,7 +82,10 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
     const auto is_reported_full = [&](const TargetStatus& target) {
       return target.name == disk.store && target.is_full;
     };
-    const Bytes enough = std::min(disk.space.total / 100 * kMinFreePercent, node.ample_space);
+    // The warning must precede the first refused write, also on a small disk.
+    const Bytes wanted = std::max(disk.space.total / 100 * kMinFreePercent,
+                                  2 * DiskReserve::size_for(disk.space.total));
+    const Bytes enough = std::min(wanted, node.ample_space);
     if (!affects_group(disk) || disk.space.free >= enough ||
         std::ranges::any_of(group.targets, is_reported_full)) {
       continue;

@@ -87,7 +87,8 @@ Result<std::optional<CatalogInfo>> PostgresDatabase::find(const std::string& url
 PostgresDatabase::PostgresDatabase(const Options& options, pq::Parameters parameters,
                                    std::unique_ptr<pq::Connection> connection,
                                    const Position& inherited)
-    : inherited_(inherited),
+    : url_(options.url),
+      inherited_(inherited),
       stop_(options.stop),
       on_refusal_(options.on_refusal),
       table_(std::move(parameters), std::move(connection),

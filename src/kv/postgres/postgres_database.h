@@ -34,7 +34,7 @@ class PostgresDatabase final : public Database {
   /// Deletes the catalog. No call may follow.
   [[nodiscard]] Result<void> drop() { return table_.drop(); }
 
-  [[nodiscard]] bool is_remote() const override { return true; }
+  [[nodiscard]] std::string_view url() const override { return url_; }
   [[nodiscard]] Result<void> prefetch(std::span<const std::string> keys) override;
   [[nodiscard]] Result<std::optional<std::string>> get(std::string_view key) override;
   [[nodiscard]] std::optional<Cached> get_cached(std::string_view key) override {
@@ -50,6 +50,7 @@ class PostgresDatabase final : public Database {
                    std::unique_ptr<pq::Connection> connection, const Position& inherited);
   [[nodiscard]] Result<std::vector<Row>> load(std::span<const std::string_view> keys);
 
+  const std::string url_;
   const Position inherited_;
   const std::stop_token stop_;
   const std::function<void(const Error&)> on_refusal_;

@@ -52,6 +52,12 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
     if (!may_be_local || (!stored && stored.error().outcome() == Outcome::not_applied)) {
       stored = co_await fetcher_.fetch(context, request, source);
     }
+    const bool is_full = !stored && stored.error().code() == Code::no_space &&
+                         stored.error().outcome() == Outcome::not_applied;
+    if (is_full && kind_of(key).is_user_data && !source.is_only) {
+      auto promoted = co_await copy_from_history(context, request);
+      if (!is_not_found(promoted)) stored = std::move(promoted);
+    }
   } else {
     const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
     if (!removed) stored = std::unexpected(removed.error());
@@ -158,6 +164,23 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
                     {},
                     std::string(retained.version.label())};
   const Fetcher::CopyRequest request{name->key, *current, retained.key, retained.replaced, stamp};
+  co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
+}
+
+/// Makes an older version current by a copy within the store, which a full disk still allows.
+/// Errors: also not_found if the store's history lacks the version.
+Task<StoredObject> Installer::copy_from_history(const Context& context,
+                                                const Fetcher::CopyRequest& promoted) {
+  const catalog::Version& version = promoted.version;
+  if (version.label().empty()) co_return no_such_object();
+  const std::string older = version_key(promoted.key, version_id(version));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, older));
+  const auto kept = core_.winner(entry.record.versions);
+  if (!kept || !kept->content || kept->content->crc != version.content->crc)
+    co_return no_such_object();
+  const Stamp stamp{
+      version.dot, public_version(version, core_.options.region), {}, std::string(version.label())};
+  const Fetcher::CopyRequest request{older, *kept, promoted.key, promoted.replaced, stamp};
   co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
 }
 

@@ -31,6 +31,8 @@ Result<void> FileCopy::begin() {
     options_.metadata = opened.metadata();
     if (record && opened.etag() == record->content_etag) options_.content_etag = opened.etag();
   }
+  // Even an older version counts as an object here, because the store can link it instead.
+  GODWIT_CHECK(ends_.target->options().reserve->check(SpaceUse::objects, before_.size));
   const Tree* model_tree = from_.key == ends_.key ? ends_.source.get() : nullptr;
   GODWIT_TRY(StagingFile staged, ends_.target->stage(ends_.key, random_, model_tree));
   staged_.emplace(std::move(staged));
@@ -46,6 +48,7 @@ Result<bool> FileCopy::step() {
     return to_compare_ == 0;
   }
   const Bytes count = std::min(kStep, before_.size - done_);
+  GODWIT_CHECK(ends_.target->options().reserve->take(SpaceUse::objects, count));
   if (count > 0) GODWIT_CHECK(staged_->file->copy_from(*source_, done_, count));
   done_ += count;
   if (done_ < before_.size) return false;

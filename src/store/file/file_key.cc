@@ -47,6 +47,16 @@ bool may_be_link(std::string_view key) {
   return internal_name(spelled ? spelled->text : key).starts_with("versions/");
 }
 
+bool is_user_file(std::string_view key) {
+  const auto spelled = escaping::parse_escaped_name(key);
+  return internal_name(spelled ? spelled->text : key).empty();
+}
+
+SpaceUse space_use_of_file(std::string_view key) {
+  const auto spelled = escaping::parse_escaped_name(key);
+  return space_use_of(spelled ? spelled->text : key);
+}
+
 Result<void> check_key(std::string_view key) {
   GODWIT_CHECK(godwit::check_key(key));
   if (key.size() > kLongestKey) return refused("the path exceeds 1024 bytes");

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "store/disk_reserve.h"
 
 namespace godwit::file {
 
@@ -11,6 +12,11 @@ inline constexpr std::string_view kOwnDirectory = ".godwit";
 
 /// Returns true for the key of an older version, whose file may be a hard link (`Tree::link`).
 [[nodiscard]] bool may_be_link(std::string_view key);
+
+/// Returns true if `key`, which may be escaped, is not one of godwit's internal objects.
+[[nodiscard]] bool is_user_file(std::string_view key);
+/// Like `space_use_of`, for a key that may be escaped.
+[[nodiscard]] SpaceUse space_use_of_file(std::string_view key);
 
 /// Checks that `key` maps 1:1 to a path under the root: UTF-8, 1 to 1024 bytes, no NUL, and
 /// components of 1 to 255 bytes other than "." and "..". Under ".godwit/", only the keys of higher

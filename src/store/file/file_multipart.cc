@@ -14,11 +14,6 @@ namespace {
 /// Timeout of an abort, which must also work after the caller's context has ended.
 constexpr Duration kAbortTimeout = std::chrono::seconds(10);
 
-/// Describes a job that changes an upload. The name is not UTF-8, so no key has the same name.
-BlockingCall change_of_upload(const UploadId& upload, Bytes size = 0) {
-  return change_of("\xff" + upload.id, size);
-}
-
 }  // namespace
 
 template <class F>
@@ -55,8 +50,8 @@ Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadI
   const BlockingCall call = change_of_upload(upload, part.size);
   GODWIT_CO_TRY(Uploads::OpenPart open, co_await threads_.run(context, call, std::move(begin)));
   HashedUpload hashed(context.world(), part, open.wants_md5);
-  GODWIT_CO_CHECK(co_await receive_into(context, threads_, call, open.file, open.where.offset,
-                                        hashed.upload()));
+  const Destination to{open.file, open.where.offset, uploads_->reserve(), open.use};
+  GODWIT_CO_CHECK(co_await receive_into(context, threads_, call, to, hashed.upload()));
   open.where.md5 = co_await hashed.md5_or("");
   auto end = [uploads = uploads_, upload, open = std::move(open)] {
     return uploads->end_part(upload, open);

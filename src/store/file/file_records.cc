@@ -10,12 +10,15 @@ namespace godwit::file {
 namespace {
 
 constexpr Bytes kLargestRecord = 64 * kKiB;
+/// The value of an attribute that holds no record.
+constexpr const char* kClearedAttribute = "-";
 
 }  // namespace
 
 Result<std::optional<Record>> Records::read(const std::string& key, const FileStat& file,
                                             const std::optional<std::string>& attribute) const {
-  // The attribute of a hard link describes the file's first name, so the sidecar takes precedence.
+  if (attribute == kClearedAttribute) return read(key, file, std::nullopt);
+  // The attribute of a hard link describes the current object, so the sidecar takes precedence.
   // An escaped file may also have an attribute from the attempt to publish it under its key.
   if (!attribute || may_be_link(key) || escaping::is_escaped_name(key)) {
     GODWIT_TRY(std::optional<Record> record, read_sidecar(key, file));
@@ -55,6 +58,27 @@ Result<RecordPlace> Records::write(File& file, const std::string& key, const Fil
 Result<void> Records::write_for_link(const std::string& key, const FileStat& stat,
                                      const Record& record) const {
   return write_sidecar(sidecar(key, stat.inode), encode(record), /*durable=*/true);
+}
+
+Result<void> Records::ensure_sidecar(const std::string& key, const FileStat& stat,
+                                     const Record& record) const {
+  // Never rewrite a sidecar, because a crash could then lose the only record of the file.
+  GODWIT_TRY(const std::optional<Record> existing, read_sidecar(key, stat));
+  if (existing) {
+    // An earlier attempt may have failed before the fsync.
+    GODWIT_TRY(const auto file, disk_.open(sidecar(key, stat.inode), OpenMode::write_existing));
+    GODWIT_CHECK(file->sync());
+  } else {
+    GODWIT_CHECK(write_for_link(key, stat, record));
+  }
+  copies_.replace(key, record, RecordPlace::sidecar);
+  return {};
+}
+
+Result<void> Records::clear_attribute(File& file) {
+  const auto attribute = file.attribute(kAttribute);
+  if (attribute ? !*attribute : attribute.error().code() == Code::unsupported) return {};
+  return file.set_attribute(kAttribute, kClearedAttribute);
 }
 
 Result<void> Records::write_sidecar(const std::string& path, const std::string& text,

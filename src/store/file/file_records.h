@@ -39,6 +39,13 @@ class Records {
   /// Like a durable `write`, for a hard link: always uses a sidecar, and leaves the file unchanged.
   [[nodiscard]] Result<void> write_for_link(const std::string& key, const FileStat& stat,
                                             const Record& record) const;
+  /// Gives the file `key` a sidecar with `record`, unless it has one, and a copy of that sidecar.
+  /// The caller must sync the sidecar directory.
+  [[nodiscard]] Result<void> ensure_sidecar(const std::string& key, const FileStat& stat,
+                                            const Record& record) const;
+  /// Removes the record from the file's extended attribute, so that only sidecars describe the
+  /// file.
+  [[nodiscard]] static Result<void> clear_attribute(File& file);
   /// Removes the sidecar metadata file, if any, of the version of `key` with this inode.
   void forget(const std::string& key, std::uint64_t inode) const;
   /// Returns true if any file may have its metadata in a sidecar file instead of an attribute.

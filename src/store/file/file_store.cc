@@ -255,12 +255,6 @@ class FileStore final : public Driver, public MountPoint {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "put", key));
-    if (key.starts_with(kPartKeys)) {
-      auto check = [tree = tree_, size = upload.size] {
-        return check_reserve(tree->disk(), tree->own_path(""), size);
-      };
-      GODWIT_CO_CHECK(located(co_await threads_.run(context, {}, std::move(check)), "put", key));
-    }
     HashedUpload hashed(context.world(), upload, options);
     if (upload.size <= kMaxSingleJobSize) {
       co_return located(co_await put_small(context, key, hashed, options), "put", key);
@@ -284,10 +278,12 @@ class FileStore final : public Driver, public MountPoint {
     Result<PutResult> copied = co_await run_copy(context, transfers, key, std::move(job));
     const bool is_full = !copied && copied.error().code() == Code::no_space &&
                          copied.error().outcome() == Outcome::not_applied;
-    if (is_full && from == this && may_be_link(key) && source.metadata == MetadataFrom::options &&
+    const bool has_version = may_be_link(key) || (may_be_link(source.key) && is_user_file(key));
+    if (is_full && from == this && has_version && source.metadata == MetadataFrom::options &&
         options.condition == Condition::none) {
-      // A delete first keeps an older version, and must also work on a full disk. A link is only
-      // the fallback, because an edit of the current file would change the older version too.
+      // A delete keeps an older version or makes one current, and must also work on a full disk. A
+      // link is only the fallback, because an edit of the current file would change the version
+      // too.
       auto link = [tree = tree_, source, key, options, random = world_.random()] {
         return tree->link(source, key, options, random);
       };
@@ -364,6 +360,7 @@ class FileStore final : public Driver, public MountPoint {
     options.content_etag = co_await hashed.md5_or(options.content_etag);
     auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
                  random = world_.random()]() -> Result<PutResult> {
+      GODWIT_CHECK(tree->options().reserve->take(space_use_of_file(key), bytes.size()));
       GODWIT_TRY(StagingFile staged, tree->stage(key, random));
       GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
       return tree->commit(staged, key, options);
@@ -375,7 +372,10 @@ class FileStore final : public Driver, public MountPoint {
 
   Task<PutResult> put_large(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
-    auto stage = [tree = tree_, key, random = world_.random()]() -> Result<Staged> {
+    const SpaceUse use = space_use_of_file(key);
+    auto stage = [tree = tree_, key, use, size = hashed.upload().size,
+                  random = world_.random()]() -> Result<Staged> {
+      GODWIT_CHECK(tree->options().reserve->check(use, size));
       GODWIT_TRY(StagingFile file, tree->stage(key, random));
       return Staged{tree, std::move(file)};
     };
@@ -383,8 +383,10 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_TRY(Staged created, co_await threads_.run(context, first, std::move(stage)));
     auto staged = std::make_shared<Staged>(std::move(created));
     const BlockingCall next{.traffic = Traffic::writes};
-    GODWIT_CO_CHECK(co_await receive_into(
-        context, threads_, next, {staged, staged->staging.file.get()}, 0, hashed.upload()));
+    const Destination to{.file = {staged, staged->staging.file.get()},
+                         .reserve = tree_->options().reserve,
+                         .use = use};
+    GODWIT_CO_CHECK(co_await receive_into(context, threads_, next, to, hashed.upload()));
     options.content_etag = co_await hashed.md5_or(options.content_etag);
     auto work = [staged = std::move(staged), key, options = std::move(options)] {
       return staged->tree->commit(staged->staging, key, options);
@@ -439,6 +441,7 @@ Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
   TreeOptions tree;
   const std::string root = world.disk().resolve(spec.prefix);
   tree.root = root == "/" ? "" : root;
+  if (spec.keeps_reserve) tree.reserve = std::make_shared<DiskReserve>(world, root);
   GODWIT_TRY(const std::string fsync, options.choice("fsync"));
   GODWIT_TRY(const std::string links, options.choice("symlinks"));
   GODWIT_TRY(const std::string odd_names, options.choice("odd_names"));

@@ -139,6 +139,37 @@ void forget_record(const Tree& tree, const std::string& key, std::uint64_t inode
   if (is_durable) tree.records().forget(key, inode);
 }
 
+/// Implements `Tree::link` from an older version to its key. Reads of a key trust the file's
+/// attribute, so the version's own record first moves to a sidecar. The reserve never refuses this
+/// step, which follows the delete of a version.
+Result<PutResult> link_as_current(const Tree& tree, const CopySource& version,
+                                  const std::string& key, PutOptions options,
+                                  std::uint64_t random) {
+  GODWIT_ASSERT(may_be_link(version.key));
+  GODWIT_CHECK(tree.stat(version.key));  // the sidecar must be named after the actual path
+  GODWIT_TRY(OpenedFile opened, tree.open(version.key));
+  const FileStat& file = opened.stat;
+  const bool is_intact =
+      opened.record && opened.record->size == file.size && opened.record->modified == file.modified;
+  if (!is_intact || (!version.if_match.empty() && version.if_match != opened.etag())) {
+    return fail(Code::precondition_failed, "the source has a different version");
+  }
+  const Result<OpenedFile> current = tree.open(key);
+  if (!current && !is_missing(current)) return std::unexpected(current.error());
+  if (current && current->stat.inode == file.inode) {
+    return fail(Code::unsupported, "a link cannot replace itself atomically");
+  }
+  GODWIT_CHECK(tree.records().ensure_sidecar(version.key, file, *opened.record));
+  GODWIT_CHECK(tree.sync_names(tree.own_path("meta")));
+  GODWIT_CHECK(Records::clear_attribute(*opened.file));
+  StagingFile staged;
+  staged.disk = &tree.disk();
+  staged.file = std::move(opened.file);
+  staged.spare_path = tree.own_path(fmt::format("tmp/link-{:016x}", random));
+  options.modified.reset();  // the sidecar is tied to the file's mtime
+  return tree.commit(staged, key, options);
+}
+
 }  // namespace
 
 StagingFile::StagingFile(StagingFile&& other) noexcept
@@ -622,7 +653,8 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
 
 Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
                              const PutOptions& options, std::uint64_t random) const {
-  GODWIT_ASSERT(may_be_link(key));
+  if (!may_be_link(key)) return link_as_current(*this, source, key, options, random);
+  GODWIT_CHECK(options_.reserve->take(SpaceUse::deletes, 0));
   GODWIT_TRY(OpenedFile opened, open(source.key));
   if (!source.if_match.empty() && source.if_match != opened.etag()) {
     return fail(Code::precondition_failed, "the source has a different version");

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "store/disk_reserve.h"
 #include "store/file/file_metadata.h"
 #include "store/file/file_own_names.h"
 #include "store/file/file_records.h"
@@ -50,6 +51,7 @@ struct TreeOptions {
   OddNames odd_names = OddNames::error;
   OnCollision collisions = OnCollision::fail;
   MetadataCopies copies = MetadataCopies::of_sidecars;
+  std::shared_ptr<DiskReserve> reserve = std::make_shared<DiskReserve>();
 };
 
 class Tree;
@@ -143,7 +145,7 @@ class Tree {
   [[nodiscard]] Result<PutResult> commit(StagingFile& staged, const std::string& key,
                                          const PutOptions& options) const;
   /// Publishes the file `source.key` as `key` too, as a hard link with the metadata of `options`.
-  /// Needs no space for the data. REQUIRES: `may_be_link(key)`.
+  /// Needs no space for the data. REQUIRES: `may_be_link` holds for one of the keys.
   /// Errors: as for `open` and `commit`; precondition_failed if the source's ETag does not match.
   [[nodiscard]] Result<PutResult> link(const CopySource& source, const std::string& key,
                                        const PutOptions& options, std::uint64_t random) const;

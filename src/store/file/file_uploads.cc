@@ -71,12 +71,6 @@ bool are_in_place(const std::vector<PartFile>& parts) {
 
 }  // namespace
 
-Result<void> check_reserve(Disk& disk, const std::string& path, Bytes size) {
-  const Result<DiskSpace> space = disk.space(path);
-  if (!space || size + std::min(space->total / 20, kGiB) <= space->free) return {};
-  return fail(Code::no_space, "the disk is too full for the parts of uploads");
-}
-
 std::string Uploads::path_of(const std::string& id, std::string_view file) const {
   return tree_->own_path("uploads/").append(id).append(file);
 }
@@ -90,6 +84,7 @@ Result<UploadId> Uploads::create(const std::string& key, const PutOptions& optio
   const std::string id = fmt::format("{:016x}", random);
   Disk& disk = tree_->disk();
   const bool is_durable = tree_->options().fsync != Fsync::never;
+  GODWIT_CHECK(reserve()->take(space_use_of_file(key), 0));
   GODWIT_CHECK(disk.make_directory(path_of(id, ""), Access::owner_only));
   if (options.s3_etag) {
     GODWIT_TRY(const auto file, disk.open(path_of(id, "/metadata"), OpenMode::write_new));
@@ -160,8 +155,9 @@ Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPositi
   OpenPart open{.where = {.number = position.number, .offset = position.offset, .size = size},
                 .wants_md5 = metadata.has_value()};
   const bool is_guessed = position.offset == PartPosition::kAnyOffset;
+  open.use = is_guessed ? SpaceUse::parts : space_use_of_file(upload.key);
+  GODWIT_CHECK(reserve()->check(open.use, size));
   if (is_guessed) {
-    GODWIT_CHECK(check_reserve(tree_->disk(), path_of(upload.id, ""), size));
     GODWIT_TRY(open.where, choose_location(upload, list, open.where));
   } else if (list.arrived.contains(position.number)) {
     const Sync sync = tree_->options().fsync == Fsync::never ? Sync::later : Sync::now;
@@ -234,6 +230,7 @@ Result<void> Uploads::gather(const UploadId& upload, const std::vector<PartFile>
   Bytes end = 0;
   for (const PartFile& part : parts) {
     if (!keeps_data || part.own_file != 0) {
+      GODWIT_CHECK(reserve()->take(space_use_of_file(upload.key), part.size));
       GODWIT_TRY(const auto from, disk.open(path_of(upload.id, part), OpenMode::read));
       GODWIT_CHECK(staged.file->copy_range(*from, {part.offset, part.size}, end));
     }

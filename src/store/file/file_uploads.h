@@ -24,10 +24,15 @@ class Uploads {
  public:
   explicit Uploads(std::shared_ptr<const Tree> tree) : tree_(std::move(tree)) {}
 
+  [[nodiscard]] const std::shared_ptr<DiskReserve>& reserve() const {
+    return tree_->options().reserve;
+  }
+
   struct OpenPart {
     std::shared_ptr<File> file;
     PartFile where;
     bool wants_md5 = false;
+    SpaceUse use = SpaceUse::parts;
   };
 
   [[nodiscard]] Result<UploadId> create(const std::string& key, const PutOptions& options,
@@ -74,9 +79,5 @@ class Uploads {
   std::multimap<std::string, std::weak_ptr<File>> writers_;
   std::set<std::string> completing_;
 };
-
-/// Fails if a part would leave less than 5 % of the disk free, or 1 GiB if that is less. Parts may
-/// never be completed, so they must not take the space that all other writes need.
-[[nodiscard]] Result<void> check_reserve(Disk& disk, const std::string& path, Bytes size);
 
 }  // namespace godwit::file

@@ -94,6 +94,11 @@ void Bodies::discard(const PendingBody& pending) {
   if (pending.marked) free({pending.extent});
 }
 
+void Bodies::discard_later(const PendingBody& pending) {
+  const std::lock_guard lock(pins_);
+  if (pending.marked) left_.push_back(pending.extent);
+}
+
 void Bodies::disown(kv::Batch& batch, const std::vector<Extent>& extents) {
   for (const Extent& extent : extents) batch.put(unowned_row(extent.number), {});
 }

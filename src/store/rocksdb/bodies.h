@@ -38,6 +38,8 @@ class Bodies {
   /// Frees the chunks of a failed put. Safe even if the commit's outcome is unknown: once this
   /// write succeeds, recovery cannot replay the commit. On failure, `sweep` frees the chunks.
   void discard(const PendingBody& pending);
+  /// Like `discard`, but leaves the work to the next `retire`, and so does not block.
+  void discard_later(const PendingBody& pending);
 
   /// Adds rows to `batch` that flag `extents` as garbage. Call `retire` after writing the batch.
   static void disown(kv::Batch& batch, const std::vector<Extent>& extents);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <vector>
 
@@ -19,19 +20,24 @@ class Commits {
 
   explicit Commits(const TableAccess& access);
 
-  /// Commits `put` with the next batch. Errors: see `Objects::commit` and `DatabaseDir::tables`.
-  [[nodiscard]] Task<PutResult> put(Put put);
+  /// Commits `put` with the data of `body`, in the next batch. `name` is the key in the store.
+  /// Errors: see `Objects::commit`, `DatabaseDir::tables` and `Bulkhead::run`.
+  [[nodiscard]] Task<PutResult> put(const Context& context, std::string name, Put put,
+                                    std::shared_ptr<ReceivedBody> body, SpaceUse use);
+  /// Waits until all batches have ended, even those that no caller waits for.
+  [[nodiscard]] asio::awaitable<void> join() { return writer_.join(); }
 
  private:
-  using Outcomes = std::vector<Result<PutResult>>;
+  struct Request;
   struct Batch;
-  [[nodiscard]] std::shared_ptr<Batch> make_batch() const;
+  [[nodiscard]] asio::awaitable<void> write_all();
   [[nodiscard]] asio::awaitable<void> write(std::shared_ptr<Batch> batch);
 
   const TableAccess& access_;
-  std::shared_ptr<Batch> next_;
-  bool writing_ = false;
-  Signal turn_;
+  std::deque<std::shared_ptr<Request>> queue_;
+  CancelSource impatient_;  ///< cancelled when the context of a put in the running batch ends
+  bool is_writing_ = false;
+  TaskGroup writer_;
 };
 
 }  // namespace godwit::rocks

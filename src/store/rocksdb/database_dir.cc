@@ -57,7 +57,8 @@ Result<std::shared_ptr<Tables>> DatabaseDir::open() {
   GODWIT_TRY(std::unique_ptr<kv::Database> database,
              engine_.open(options_.directory, options_.database));
   GODWIT_CHECK(check_format(*database));
-  auto tables = std::make_shared<Tables>(std::move(database), options_.durability);
+  auto tables =
+      std::make_shared<Tables>(std::move(database), options_.durability, options_.reserve);
   GODWIT_CHECK(tables->bodies.sweep());
   GODWIT_TRY(opened_, name());
   return tables;

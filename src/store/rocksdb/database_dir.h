@@ -4,6 +4,7 @@
 #include <mutex>
 #include <string>
 
+#include "store/disk_reserve.h"
 #include "store/rocksdb/uploads.h"
 #include "world/disk.h"
 
@@ -11,12 +12,15 @@ namespace godwit::rocks {
 
 /// An open database and its components. The database stays open while a reference exists.
 struct Tables {
-  explicit Tables(std::unique_ptr<kv::Database> opened, kv::Durability durability)
-      : database(std::move(opened)),
+  explicit Tables(std::unique_ptr<kv::Database> opened, kv::Durability durability,
+                  std::shared_ptr<DiskReserve> of_disk)
+      : reserve(std::move(of_disk)),
+        database(std::move(opened)),
         bodies(*database),
         objects(*database, bodies, durability),
         uploads(*database, bodies, objects) {}
 
+  std::shared_ptr<DiskReserve> reserve;
   std::unique_ptr<kv::Database> database;
   Bodies bodies;
   Objects objects;
@@ -30,6 +34,7 @@ struct DatabaseDirOptions {
   kv::DatabaseOptions database;
   kv::Durability durability = kv::Durability::now;
   OnMissing missing = OnMissing::error;
+  std::shared_ptr<DiskReserve> reserve = std::make_shared<DiskReserve>();
 };
 
 /// A database directory, opened on first use. RocksDB allows only one open handle, so the stores of

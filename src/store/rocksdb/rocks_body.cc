@@ -8,6 +8,8 @@ namespace {
 
 /// Objects up to this size are read with their attributes, saving a thread pool round trip.
 constexpr Bytes kReadSize = 64 * kKiB;
+/// Timeout of one read of a body, which has no deadline of its own.
+constexpr Duration kChunkReadTimeout = std::chrono::seconds(60);
 
 class RocksBody final : public Body {
  public:
@@ -56,7 +58,8 @@ class RocksBody final : public Body {
       return tables->bodies.chunk(extent, index);
     };
     Result<std::string> chunk = std::exchange(object_.small, {});
-    if (chunk->empty()) chunk = co_await access_.run(std::move(work), Traffic::reads);
+    const Context bounded = Context(access_.world()).with_timeout(kChunkReadTimeout);
+    if (chunk->empty()) chunk = co_await access_.run(bounded, {}, std::move(work));
     if (!chunk) co_return fail(std::move(chunk).error().at(where_));
     chunk_ = *std::move(chunk);
     in_chunk_ = static_cast<std::size_t>(in_extent_ % kChunk);

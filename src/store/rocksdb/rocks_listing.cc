@@ -29,16 +29,8 @@ class Walk {
     if (!options.end_before.empty()) before_ = root + options.end_before;
   }
 
-  /// Returns the next page. A failure does not advance the position.
+  /// Returns the next page. After a failure, the position is undefined.
   Result<std::vector<ListEntry>> next(const Objects& objects) {
-    Walk moved = *this;
-    GODWIT_TRY(std::vector<ListEntry> page, moved.fill(objects));
-    *this = std::move(moved);
-    return page;
-  }
-
- private:
-  Result<std::vector<ListEntry>> fill(const Objects& objects) {
     std::vector<ListEntry> page;
     while (!ended_ && page.size() < page_size_) {
       rows_ = depth_ == Depth::all ? page_size_ : std::min(page_size_, rows_ * 2);
@@ -50,6 +42,7 @@ class Walk {
     return page;
   }
 
+ private:
   Result<void> take(const std::vector<kv::Row>& rows, std::vector<ListEntry>& page) {
     for (const kv::Row& row : rows) {
       if (row.key < range_.first) continue;  // under a common prefix already returned
@@ -103,11 +96,14 @@ class RocksListing final : public Listing {
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_CHECK(context.check());
-    auto work = [walk = walk_](const std::shared_ptr<Tables>& tables) {
+    // The job advances a copy, so that a failed or abandoned job does not move the position.
+    const auto walk = std::make_shared<Walk>(*walk_);
+    auto work = [walk](const std::shared_ptr<Tables>& tables) {
       return walk->next(tables->objects);
     };
-    Result<std::vector<ListEntry>> page = co_await access_.run(std::move(work), Traffic::reads);
+    Result<std::vector<ListEntry>> page = co_await access_.run(context, {}, std::move(work));
     if (!page) co_return fail(std::move(page).error().at(where_));
+    walk_ = walk;
     co_return page;
   }
 

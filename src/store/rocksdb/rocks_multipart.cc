@@ -6,6 +6,7 @@
 
 #include "store/driver.h"
 #include "store/receive.h"
+#include "store/traffic.h"
 
 namespace godwit::rocks {
 
@@ -16,11 +17,13 @@ UploadId RocksMultipart::with_root(const UploadId& upload) const {
 }
 
 template <class F>
-auto RocksMultipart::run(const char* operation, const std::string& key, F work) const {
+auto RocksMultipart::run(const Context& context, BlockingCall call, const char* operation,
+                         const std::string& key, F work) const {
   auto job = [work = std::move(work)](const std::shared_ptr<Tables>& tables) {
     return work(tables->uploads);
   };
-  return located(access_.run(std::move(job)), location_of(store_, operation, key));
+  return located(access_.run(context, std::move(call), std::move(job)),
+                 location_of(store_, operation, key));
 }
 
 Task<UploadId> RocksMultipart::create(const Context& context, const std::string& key,
@@ -33,7 +36,8 @@ Task<UploadId> RocksMultipart::create(const Context& context, const std::string&
     GODWIT_CHECK(check_key(key));
     return uploads.create(id, row);
   };
-  GODWIT_CO_CHECK(co_await run("create upload", key, std::move(work)));
+  const BlockingCall call{.traffic = Traffic::writes};
+  GODWIT_CO_CHECK(co_await run(context, call, "create upload", key, std::move(work)));
   co_return UploadId{.key = key, .id = id};
 }
 
@@ -49,18 +53,26 @@ Task<PartInfo> RocksMultipart::receive_part(const Context& context, const Upload
   auto find = [upload](const std::shared_ptr<Tables>& tables) {
     return tables->uploads.find(upload);
   };
-  GODWIT_CO_TRY(const UploadRow row, co_await access_.run(std::move(find)));
+  GODWIT_CO_TRY(const UploadRow row, co_await access_.run(context, {}, std::move(find)));
   HashedUpload hashed(context.world(), part, row.like_s3.has_value());
-  GODWIT_CO_TRY(PendingBody pending, co_await access_.receive(context, hashed.upload()));
+  const SpaceUse use = position.offset == PartPosition::kAnyOffset
+                           ? SpaceUse::parts
+                           : space_use_of(upload.key.substr(root_.size()));
+  GODWIT_CO_TRY(auto body, co_await access_.receive(context, hashed.upload(), use));
   HeaderDefaults defaults = access_.defaults();
   defaults.token = co_await hashed.md5_or(defaults.token);
-  auto commit = [upload, position, pending = std::move(pending),
-                 defaults](const std::shared_ptr<Tables>& tables) mutable {
+  auto commit = [upload, position, body = std::move(body), use,
+                 defaults](const std::shared_ptr<Tables>& tables) -> Result<PartInfo> {
+    GODWIT_CHECK(tables->reserve->take(use, body->pending.last.size()));
+    PendingBody pending = body->claim();
     auto part_info = tables->uploads.commit(upload, position.number, pending, defaults);
     if (!part_info) tables->bodies.discard(pending);
     return part_info;
   };
-  co_return co_await access_.run(std::move(commit));
+  Result<PartInfo> stored =
+      co_await access_.run(context, change_of_upload(upload), std::move(commit));
+  if (stored) co_return stored;
+  co_return fail(co_await access_.reclaim_if_full(std::move(stored).error()));
 }
 
 Task<PartInfo> RocksMultipart::copy_part(const Context& context, const UploadId& upload,
@@ -71,7 +83,7 @@ Task<PartInfo> RocksMultipart::copy_part(const Context& context, const UploadId&
 Task<std::vector<PartInfo>> RocksMultipart::parts(const Context& context, const UploadId& upload) {
   GODWIT_CO_CHECK(context.check());
   auto work = [upload = with_root(upload)](Uploads& uploads) { return uploads.parts(upload); };
-  co_return co_await run("list parts", upload.key, std::move(work));
+  co_return co_await run(context, {}, "list parts", upload.key, std::move(work));
 }
 
 Task<PutResult> RocksMultipart::complete(const Context& context, const UploadId& upload,
@@ -82,13 +94,16 @@ Task<PutResult> RocksMultipart::complete(const Context& context, const UploadId&
                options, defaults = access_.defaults()](Uploads& uploads) {
     return uploads.complete(upload, wanted, options, defaults);
   };
-  co_return co_await run("complete upload", upload.key, std::move(work));
+  BlockingCall call = change_of_upload(upload);
+  call.names.push_back(upload.key);
+  co_return co_await run(context, std::move(call), "complete upload", upload.key, std::move(work));
 }
 
 Task<void> RocksMultipart::abort(const Context& context, const UploadId& upload) {
   GODWIT_CO_CHECK(context.check());
   auto work = [upload = with_root(upload)](Uploads& uploads) { return uploads.remove(upload); };
-  co_return co_await run("abort upload", upload.key, std::move(work));
+  co_return co_await run(context, change_of_upload(upload), "abort upload", upload.key,
+                         std::move(work));
 }
 
 Task<std::vector<UploadId>> RocksMultipart::list(const Context& context,
@@ -100,7 +115,7 @@ Task<std::vector<UploadId>> RocksMultipart::list(const Context& context,
     for (UploadId& upload : open) upload.key.erase(0, root);
     return open;
   };
-  co_return co_await run("list uploads", prefix, std::move(work));
+  co_return co_await run(context, {}, "list uploads", prefix, std::move(work));
 }
 
 }  // namespace godwit::rocks

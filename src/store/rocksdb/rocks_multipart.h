@@ -28,9 +28,10 @@ class RocksMultipart final : public Multipart {
  private:
   /// Returns `upload` with the store's root prefix prepended to its key.
   [[nodiscard]] UploadId with_root(const UploadId& upload) const;
-  /// Runs `work(uploads)` on the blocking pool and adds the location to any error.
+  /// Runs `work(uploads)` on a thread of the store and adds the location to any error.
   template <class F>
-  [[nodiscard]] auto run(const char* operation, const std::string& key, F work) const;
+  [[nodiscard]] auto run(const Context& context, BlockingCall call, const char* operation,
+                         const std::string& key, F work) const;
   [[nodiscard]] Task<PartInfo> receive_part(const Context& context, const UploadId& upload,
                                             PartPosition position, Upload part);
 

@@ -72,7 +72,7 @@ class RocksStore final : public Driver, public MountPoint {
     };
     GODWIT_CO_TRY(
         const Header header,
-        located(co_await access_.read(context, reading_of(key), std::move(work)), "head", key));
+        located(co_await access_.run(context, reading_of(key), std::move(work)), "head", key));
     co_return info_of(key, header);
   }
 
@@ -84,7 +84,7 @@ class RocksStore final : public Driver, public MountPoint {
     };
     GODWIT_CO_TRY(
         OpenObject object,
-        located(co_await access_.read(context, reading_of(key), std::move(work)), "get", key));
+        located(co_await access_.run(context, reading_of(key), std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != object.header.etag) {
       co_return located<GetResult>(version_mismatch(), "get", key);
     }
@@ -99,7 +99,7 @@ class RocksStore final : public Driver, public MountPoint {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "put", key));
-    co_return located(co_await store(context, key, upload, options), "put", key);
+    co_return located(co_await store(context, key, upload, options, space_use_of(key)), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -122,7 +122,9 @@ class RocksStore final : public Driver, public MountPoint {
       kept.content_etag = got.info.etag;
     }
     const Upload upload{got.body.get(), got.info.size};
-    co_return located(co_await store(context, key, upload, kept), "copy", key);
+    // The delete of a version copies the previous version to the key.
+    const SpaceUse use = std::max(space_use_of(key), space_use_of(source.key));
+    co_return located(co_await store(context, key, upload, kept, use), "copy", key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -137,7 +139,10 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [legal = std::move(legal), options](const std::shared_ptr<Tables>& tables) {
       return tables->objects.remove(legal, options);
     };
-    Result<void> removed = co_await access_.run(std::move(work));
+    const BlockingCall call{.traffic = Traffic::writes,
+                            .names = {keys.begin(), keys.end()},
+                            .if_abandoned = Outcome::unknown};
+    Result<void> removed = co_await access_.run(context, call, std::move(work));
     if (!removed && removed.error().code() == Code::precondition_failed) {
       outcome.front() = located(std::move(removed), "remove", keys.front());
       co_return outcome;
@@ -155,22 +160,26 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [](const std::shared_ptr<Tables>& tables) {
       return tables->database->write({}, kv::Durability::now);
     };
-    co_return located(co_await access_.run(std::move(work)), "flush", {});
+    const Context endless(access_.world());  // a cancelled run flushes too
+    const BlockingCall call{.traffic = Traffic::writes};
+    co_return located(co_await access_.run(endless, call, std::move(work)), "flush", {});
   }
 
-  Task<void> close() override { co_return co_await access_.close(); }
+  Task<void> close() override {
+    co_await commits_.join();
+    co_return co_await access_.close();
+  }
 
  private:
   Task<PutResult> store(const Context& context, const std::string& key, Upload upload,
-                        const PutOptions& options) {
+                        const PutOptions& options, SpaceUse use) {
     HashedUpload hashed(context.world(), upload, options);
-    GODWIT_CO_TRY(PendingBody pending, co_await access_.receive(context, hashed.upload()));
-    Put put{.key = root_ + key,
-            .pending = std::move(pending),
-            .options = options,
-            .defaults = access_.defaults()};
+    GODWIT_CO_TRY(auto body, co_await access_.receive(context, hashed.upload(), use));
+    Put put{.key = root_ + key, .options = options, .defaults = access_.defaults()};
     put.options.content_etag = co_await hashed.md5_or(options.content_etag);
-    co_return co_await commits_.put(std::move(put));
+    auto stored = co_await commits_.put(context, key, std::move(put), std::move(body), use);
+    if (stored) co_return stored;
+    co_return fail(co_await access_.reclaim_if_full(std::move(stored).error()));
   }
 
   TableAccess access_;
@@ -217,7 +226,8 @@ using OpenDirectories = std::map<std::string, std::weak_ptr<DatabaseDir>>;
 SchemeInfo rocksdb_scheme(kv::Engine& engine) {
   const auto open = [&engine, directories = std::make_shared<OpenDirectories>()](
                         World& world, const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
-    GODWIT_TRY(const DatabaseDirOptions options, read_options(spec));
+    GODWIT_TRY(DatabaseDirOptions options, read_options(spec));
+    if (spec.keeps_reserve) options.reserve = std::make_shared<DiskReserve>(world, spec.name);
     std::weak_ptr<DatabaseDir>& cached = (*directories)[spec.name];
     std::shared_ptr<DatabaseDir> directory = cached.lock();
     if (!directory) directory = std::make_shared<DatabaseDir>(engine, world.disk(), options);

@@ -621,7 +621,9 @@ Result<DiskSpace> RealDisk::space(const std::string& path) {
     return failed("statvfs", path);
   }
   return DiskSpace{.free = usage.f_bavail * usage.f_frsize,
-                   .total = usage.f_blocks * usage.f_frsize};
+                   .total = usage.f_blocks * usage.f_frsize,
+                   .free_inodes = usage.f_favail,
+                   .total_inodes = usage.f_files};
 }
 
 Result<std::shared_ptr<void>> RealDisk::lock(const std::string& path) {

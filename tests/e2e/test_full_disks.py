@@ -1,0 +1,98 @@
+"""A full disk that holds a store and data_dir can be emptied through godwit."""
+import itertools
+import shutil
+
+import botocore.exceptions
+import pytest
+
+from support.gateway import MIB, noise
+from support.small_disk import fill_disk
+from support.wait import eventually
+
+LARGE = noise(13 * MIB)  # More than deletes may take of the reserve.
+
+
+@pytest.fixture
+def disk(mount_small_disk, gateway):
+    """A disk that holds data_dir. The stores are on another disk until `start` moves one."""
+    path = mount_small_disk("disk", "96m")
+    (path / "data").mkdir(mode=0o700)
+    gateway.daemon.data_dir.symlink_to(path / "data")
+    return path
+
+
+def start(gateway, disk, full, scheme="file"):
+    gateway.stores = {name: f"file://{gateway.home}/{name}" for name in ("primary", "target")}
+    gateway.stores[full] = f"{scheme}://{disk}/objects"
+    gateway.start("primary", group='mode = "semi_sync"\n')
+
+
+def accepts(gateway, key, size):
+    try:
+        return gateway.put(key, noise(size))
+    except botocore.exceptions.ClientError as error:
+        assert error.response["Error"]["Code"] == "ServiceUnavailable"
+        return False
+
+
+def fill_with_objects(gateway):
+    """Writes objects until even a small one is refused, and returns their keys."""
+    keys = []
+    for size in 4 * MIB, 200_000, 2000:
+        for key in (f"{size}/{number}" for number in itertools.count()):
+            if not accepts(gateway, key, size):
+                break
+            keys.append(key)
+    return keys
+
+
+def delete(gateway, key, **parameters):
+    return gateway.s3.delete_object(Bucket="bucket", Key=key, **parameters)
+
+
+@pytest.mark.parametrize("scheme", ["file", "rocksdb"])
+def test_objects_leave_room_for_deletes(gateway, disk, scheme):
+    start(gateway, disk, "primary", scheme)
+    keys = fill_with_objects(gateway)
+    assert shutil.disk_usage(disk).free > 4 * MIB
+    delete(gateway, keys.pop())
+    gateway.crash_and_restart()
+    for key in keys[::2]:
+        delete(gateway, key)
+    eventually(lambda: accepts(gateway, "after", 4 * MIB))
+    assert gateway.get(keys[1]) == noise(4 * MIB)
+
+
+@pytest.mark.parametrize("full", ["primary", "target"])
+def test_versions_are_deleted_after_another_program_has_filled_the_disk(gateway, disk, full):
+    start(gateway, disk, full)
+    gateway.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    old = gateway.put("key", LARGE, Metadata={"age": "old"})["VersionId"]
+    new = gateway.put("key", LARGE[::-1] * 2)["VersionId"]
+    gateway.daemon.wait_settled().kill()
+    fill_disk(disk)
+    gateway.crash_and_restart()
+    current = disk / "objects/key"
+
+    marker = delete(gateway, "key")["VersionId"]
+    assert not current.exists()
+    delete(gateway, "key", VersionId=marker)
+    assert gateway.get("key") == current.read_bytes() == LARGE[::-1] * 2
+    delete(gateway, "key", VersionId=new)
+    assert gateway.get("key", VersionId=old) == current.read_bytes() == LARGE
+    assert gateway.head("key")["Metadata"] == {"age": "old"}
+    gateway.daemon.wait_settled().verify("--level", "content")
+    delete(gateway, "key", VersionId=old)
+    eventually(lambda: accepts(gateway, "after", MIB))
+
+
+@pytest.mark.parametrize("scheme", ["file", "rocksdb"])
+def test_a_running_daemon_deletes_after_another_program_has_filled_the_disk(gateway, disk, scheme):
+    start(gateway, disk, "primary", scheme)
+    keys = [f"{number:0200}" for number in range(20)]
+    for key in keys:
+        gateway.put(key)
+    fill_disk(disk)
+    for key in reversed(keys):
+        delete(gateway, key)
+    assert gateway.s3.list_objects_v2(Bucket="bucket")["KeyCount"] == 0
