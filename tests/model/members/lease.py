@@ -6,6 +6,7 @@ because a delay only shortens the primary's trust. Puts and their responses take
 from typing import NamedTuple, Optional
 
 PERIOD = 2
+LONG_PERIOD = 3  # of a renewal at a slow witness
 
 
 class State(NamedTuple):
@@ -13,8 +14,10 @@ class State(NamedTuple):
     trust: tuple  # for each other node, the time for which its last acknowledgement remains valid
     lease: int = 0  # the time for which the last renewal remains valid
     renewal: Optional[int] = None  # the same for the renewal in flight
+    requested: int = PERIOD  # the period of the renewal in flight
     is_granted: bool = False  # the renewal in flight has taken effect
     # The witness.
+    period: int = PERIOD  # of the last renewal
     is_revoked: bool = False
     is_moved: bool = False  # b is the primary, and serves immediately
     is_renewed: bool = False  # since b last read the object
@@ -41,7 +44,7 @@ class Lease:
         yield "tick", state._replace(
             trust=tuple(max(0, each - 1) for each in state.trust), lease=max(0, state.lease - 1),
             renewal=state.renewal and state.renewal - 1,
-            silence=min(PERIOD, state.silence + 1), watched=min(PERIOD, state.watched + 1))
+            silence=min(PERIOD, state.silence + 1), watched=min(LONG_PERIOD, state.watched + 1))
         yield from self.heartbeats(state)
         yield from self.renewals(state)
         if not state.is_moved:
@@ -63,19 +66,26 @@ class Lease:
     def renewals(self, state):
         """Renewing a revoked lease stands for the compare-and-swap that acquires a new lease."""
         if min(state.trust) < PERIOD:
-            yield "a sends a renewal", state._replace(renewal=PERIOD, is_granted=False)
+            for period in (PERIOD, LONG_PERIOD):
+                yield f"a sends a renewal for {period} ticks", self.send_renewal(state, period)
         if state.is_granted:
             yield "a gets the response", state._replace(lease=self.lease_after(state), renewal=None,
                                                         is_granted=False)
         elif state.renewal is not None and self.may_renew(state):
             yield "the renewal takes effect", self.renew(state)
 
+    def send_renewal(self, state, period):
+        """Rule F: a shorter period can take effect although its response is lost."""
+        return state._replace(renewal=period, requested=period, is_granted=False,
+                              lease=min(state.lease, period))
+
     def may_renew(self, state):
         return not state.is_moved
 
     def renew(self, state):
         """Changes the object, so that the condition of the successor's put fails."""
-        return state._replace(is_granted=True, is_revoked=False, is_renewed=True, put=None)
+        return state._replace(is_granted=True, is_revoked=False, is_renewed=True, put=None,
+                              period=state.requested)
 
     def lease_after(self, state):
         """Counts the lease from the request."""
@@ -100,7 +110,7 @@ class Lease:
         return state._replace(is_renewed=False, watched=0, follows=True)
 
     def may_revoke(self, state):
-        return state.silence == PERIOD and state.watched == PERIOD
+        return state.silence == PERIOD and state.watched >= state.period
 
     def may_move(self, state):
         return state.is_revoked and state.silence == PERIOD
@@ -121,6 +131,7 @@ class Lease:
         return {"a serves without a lease": lambda s: self.serves(s) and s.is_revoked,
                 "a serves without heartbeats": lambda s: self.serves(s) and not any(s.trust),
                 "a renewal defeats a move": lambda s: s.lease and not s.follows,
+                "a relies on a long lease": lambda s: s.lease > PERIOD,
                 "b takes over": lambda s: s.is_moved}
 
     def key(self, state):

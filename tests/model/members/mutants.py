@@ -1,6 +1,7 @@
 """Planted mistakes. Each mutant breaks a rule of decision 63 or of ../README.md."""
 from typing import NamedTuple
 
+from .lag import LIMIT, Lag
 from .lease import PERIOD, Lease
 from .read_lease import PERIOD as READ_PERIOD
 from .read_lease import ReadLease
@@ -206,6 +207,48 @@ class FollowsDuringMove(Lease):
 class FollowsAfterRestart(Lease):
     def restart(self, state):
         return super().restart(state)._replace(follows=True)
+
+
+@breaks("F", "ab")
+class SuccessorAssumesShortPeriod(Lease):
+    def may_revoke(self, state):
+        return super().may_revoke(state._replace(period=PERIOD))
+
+
+@breaks("F", "ab")
+class KeepsLongLeaseWhileShortening(Lease):
+    def send_renewal(self, state, period):
+        return super().send_renewal(state, period)._replace(lease=state.lease)
+
+
+@breaks("S1")
+class CandidateEstimatesItsLag(Lag):
+    def may_promote(self, state):
+        return state.is_in_sync and state.estimate <= LIMIT
+
+
+@breaks("S2")
+class KeepsLastTargetInSync(Lag):
+    def must_drop(self, state):
+        return False
+
+
+@breaks("S2")
+class EntersWhileLagging(Lag):
+    def may_enter(self, state):
+        return True
+
+
+@breaks("S3")
+class CountsUploadAsLag(Lag):
+    def must_drop(self, state):
+        return max(state.lag, state.upload or 0) > LIMIT
+
+
+@breaks("S3")
+class CountsIdleTimeAsLag(Lag):
+    def must_drop(self, state):
+        return (state.missing or 0) > LIMIT
 
 
 @breaks("L1")
