@@ -50,6 +50,15 @@ void GroupState::cancel_failback() {
   failbacks = {};
 }
 
+std::chrono::seconds patience_with(const Coordinator& coordinator) {
+  using std::chrono::seconds;
+  constexpr int kRequests = 6;
+  constexpr seconds kMinPatience(3);
+  constexpr seconds kMaxPatience(20);
+  return std::clamp(std::chrono::ceil<seconds>(kRequests * coordinator.latency()), kMinPatience,
+                    kMaxPatience);
+}
+
 Result<void> check_name(std::string_view what, std::string_view name) {
   const Result<void> checked = check_region(name);
   if (checked) return {};

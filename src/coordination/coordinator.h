@@ -114,6 +114,8 @@ class Coordinator {
   /// Returns true if every call costs money, so that an idle group should make few calls. A lease
   /// then outlasts its period until another node checks the lease.
   [[nodiscard]] virtual bool is_billed() const { return false; }
+  /// Returns the duration of the slower recent requests, or zero if it is not measured.
+  [[nodiscard]] virtual Duration latency() const { return {}; }
 
   /// Returns the latest durable state. No later read returns an older state.
   [[nodiscard]] virtual Task<GroupSnapshot> read(const Context& context,
@@ -128,14 +130,24 @@ class Coordinator {
   /// Grants a lease that expires no earlier than `ttl` after its last renewal.
   [[nodiscard]] virtual Task<LeaseId> grant_lease(const Context& context,
                                                   std::chrono::seconds ttl) = 0;
-  // These three calls also fail with not_found if the lease has expired or was revoked.
+  // These four calls also fail with not_found if the lease has expired or was revoked.
   [[nodiscard]] virtual Task<void> renew_lease(const Context& context, LeaseId lease) = 0;
+  /// Renews a lease for another period, which can take effect even if the call fails.
+  /// REQUIRES: the period is the granted one, unless the coordinator measures its `latency`.
+  [[nodiscard]] virtual Task<void> renew_lease_for(const Context& context, LeaseId lease,
+                                                   std::chrono::seconds /*ttl*/) {
+    return renew_lease(context, lease);
+  }
   [[nodiscard]] virtual Task<void> check_lease(const Context& context, LeaseId lease) = 0;
   [[nodiscard]] virtual Task<void> revoke_lease(const Context& context, LeaseId lease) = 0;
 
   /// Releases all resources. REQUIRES: no call is in flight, and none follows.
   [[nodiscard]] virtual Task<void> close() = 0;
 };
+
+/// Returns enough time to read and change a group's state behind another change: six times the
+/// coordinator's latency, but from 3 to 20 seconds.
+[[nodiscard]] std::chrono::seconds patience_with(const Coordinator& coordinator);
 
 // Helpers for implementations.
 

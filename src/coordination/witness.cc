@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <sstream>
@@ -9,21 +10,25 @@
 
 #include "coordination/checked_text.h"
 #include "coordination/group_file.h"
+#include "world/key_locks.h"
 
 namespace godwit {
 namespace {
 
-constexpr TextKind kWitnessKind{.name = "godwit-witness", .format = 1};
+constexpr TextKind kWitnessKind{.name = "godwit-witness", .format = 2};
 
-/// The low bits of a lease's ID are its period in seconds, so any node can restore a deleted object
-/// with the lease intact.
+/// The low bits of a lease's ID are its first period in seconds, so any node can restore a deleted
+/// object with the lease intact.
 constexpr LeaseId kPeriodMask = (LeaseId{1} << 24U) - 1;
+/// A request that outlasts an outage says no more about the latency than this.
+constexpr Duration kMaxWitnessLatency = std::chrono::seconds(4);
 
 /// The content of the witness's object, and its ETag.
 struct WitnessRecord {
   std::uint64_t nonce = 0;
   /// Changes when the lease that the state names is acquired or renewed; 0: the lease has ended.
   std::uint64_t renewal = 0;
+  std::chrono::seconds period{};  ///< of that renewal
   GroupSnapshot snapshot = {};
   std::string etag = {};  ///< empty if the object does not exist
 
@@ -34,9 +39,9 @@ struct WitnessRecord {
 };
 
 std::string encode_witness(const std::string& group, const WitnessRecord& record) {
-  return with_checksum(kWitnessKind,
-                       fmt::format("{} {}\n{}", record.nonce, record.renewal,
-                                   encode_group({.group = group, .snapshot = record.snapshot})));
+  return with_checksum(
+      kWitnessKind, fmt::format("{} {} {}\n{}", record.nonce, record.renewal, record.period.count(),
+                                encode_group({.group = group, .snapshot = record.snapshot})));
 }
 
 Result<WitnessRecord> decode_witness(std::string_view text) {
@@ -44,9 +49,11 @@ Result<WitnessRecord> decode_witness(std::string_view text) {
   const std::size_t end = body.find('\n');
   std::istringstream line{std::string(body.substr(0, end))};
   WitnessRecord record;
-  if (end == std::string_view::npos || !(line >> record.nonce >> record.renewal)) {
+  std::uint32_t period = 0;
+  if (end == std::string_view::npos || !(line >> record.nonce >> record.renewal >> period)) {
     return damaged_group("the lease is unreadable");
   }
+  record.period = std::chrono::seconds(period);
   GODWIT_TRY(GroupRecord group, decode_group(body.substr(end + 1)));
   record.snapshot = std::move(group.snapshot);
   return record;
@@ -58,6 +65,7 @@ class Witness final : public Coordinator {
       : store_(std::move(store)), group_(std::move(group)) {}
 
   bool is_billed() const override { return true; }
+  Duration latency() const override { return latency_; }
 
   Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
     GODWIT_CO_CHECK(check_group(group));
@@ -74,7 +82,13 @@ class Witness final : public Coordinator {
                     "another node changed the group's state concurrently");
       }
       GODWIT_CHECK(check_succession(record.snapshot.state, next.state));
-      if (next.state.lease != record.snapshot.state.lease) record.renewal = record.nonce;
+      if (next.state.lease != record.snapshot.state.lease) {
+        record.renewal = record.nonce;
+        record.period = std::chrono::seconds(next.state.lease & kPeriodMask);
+        // Restoring a deleted object must not shorten a lease that has grown.
+        if (next.state.lease == known_lease_)
+          record.period = std::max(record.period, known_period_);
+      }
       record.snapshot = {.state = next.state, .revision = next.revision + 1};
       return {};
     };
@@ -91,8 +105,14 @@ class Witness final : public Coordinator {
   }
 
   Task<void> renew_lease(const Context& context, LeaseId lease) override {
-    const Edit renew = [lease](WitnessRecord& record) -> Result<void> {
+    return renew_lease_for(context, lease, std::chrono::seconds(lease & kPeriodMask));
+  }
+
+  Task<void> renew_lease_for(const Context& context, LeaseId lease,
+                             std::chrono::seconds ttl) override {
+    const Edit renew = [lease, ttl](WitnessRecord& record) -> Result<void> {
       GODWIT_CHECK(record.check_holds(lease));
+      record.period = ttl;
       record.renewal = record.nonce;
       return {};
     };
@@ -105,8 +125,7 @@ class Witness final : public Coordinator {
     // The holder may still rely on the lease. The next change of the state restores the object.
     if (seen.etag.empty()) co_return fail(Code::unavailable, key_ + " is missing in the witness");
     GODWIT_CO_CHECK(seen.check_holds(lease));
-    const std::chrono::seconds ttl(lease & kPeriodMask);
-    const bool has_expired = seen.renewal == renewal_ && requested >= renewal_seen_ + ttl;
+    const bool has_expired = seen.renewal == renewal_ && requested >= renewal_seen_ + seen.period;
     if (lease == granted_ || !has_expired) co_return Result<void>();
     bool is_renewed = false;
     const Edit expire = [&](WitnessRecord& record) -> Result<void> {
@@ -144,7 +163,9 @@ class Witness final : public Coordinator {
   Task<WitnessRecord> load(const Context& context) {
     if (!is_probed_) GODWIT_CO_CHECK(co_await probe(context));
     const GetOptions whole;
+    const MonoTime sent = context.world().mono_now();
     Result<GetResult> object = co_await store_->get(context, key_, whole);
+    record_latency(context.world().mono_now() - sent, object);
     if (!object && object.error().code() != Code::not_found) co_return fail(Error(object.error()));
     WitnessRecord record;
     if (object) {
@@ -160,13 +181,32 @@ class Witness final : public Coordinator {
     if (std::exchange(renewal_, record.renewal) != record.renewal) {
       renewal_seen_ = context.world().mono_now();
     }
-    last_ = record;
+    if (sent >= updated_) remember(record);
     co_return record;
+  }
+
+  void remember(const WitnessRecord& record) {
+    last_ = record;
+    if (record.etag.empty()) return;
+    known_lease_ = record.snapshot.state.lease;
+    known_period_ = record.period;
+  }
+
+  /// The estimate rises at once, and falls gradually. A timeout gives only a lower bound.
+  template <class T>
+  void record_latency(Duration elapsed, const Result<T>& result) {
+    if (!result && result.error().code() != Code::timed_out) return;
+    const Duration sample = std::min(elapsed, kMaxWitnessLatency);
+    latency_ = std::max(sample, result ? (latency_ + sample) / 2 : latency_);
   }
 
   /// Applies `edit` to the stored record. Starts from the last known record to save a request.
   Task<void> update(const Context& context, const Edit& edit) {
     constexpr int kMaxAttempts = 4;
+    // At a slow witness, this process's renewals would keep failing the condition of its changes.
+    if (!updating_) updating_.emplace(context.world());
+    const Result<KeyLocks::Held> held = co_await updating_->acquire(context, key_);
+    if (!held) co_return fail(Error(held.error()).with(Outcome::not_applied));
     const std::uint64_t nonce = context.world().random() | 1U;
     Outcome outcome = Outcome::not_applied;
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -189,7 +229,8 @@ class Witness final : public Coordinator {
           co_await put(context, key_, encode_witness(group_, *record), condition, record->etag);
       if (written) {
         record->etag = std::move(written->etag);
-        last_ = *std::move(record);
+        remember(*record);
+        updated_ = context.world().mono_now();
         co_return Result<void>();
       }
       const bool is_refused = is_refusal(written);
@@ -232,7 +273,9 @@ class Witness final : public Coordinator {
     const PutOptions options{.condition = condition, .etag = std::move(etag)};
     for (bool is_repeated = false;; is_repeated = true) {
       MemoryBody body(text);
+      const MonoTime sent = context.world().mono_now();
       Result<PutResult> written = co_await store_->put(context, key, {&body, text.size()}, options);
+      record_latency(context.world().mono_now() - sent, written);
       if (written) co_return written;
       Error error = std::move(written).error();
       // The bucket is missing. To the callers, not_found would mean that the lease has ended.
@@ -253,10 +296,15 @@ class Witness final : public Coordinator {
   const std::string group_;
   const std::string key_ = group_ + ".state";
   bool is_probed_ = false;
-  std::optional<WitnessRecord> last_;  ///< may be outdated
-  LeaseId granted_ = 0;                ///< the last lease that this process has requested
-  std::uint64_t renewal_ = 0;          ///< of the last record that was read
-  MonoTime renewal_seen_{};            ///< when that renewal was first read
+  Duration latency_{};
+  std::optional<KeyLocks> updating_;
+  std::optional<WitnessRecord> last_;    ///< may be outdated
+  MonoTime updated_ = MonoTime::min();   ///< a read that was sent earlier can be older than `last_`
+  LeaseId known_lease_ = 0;              ///< of the last record that existed
+  std::chrono::seconds known_period_{};  ///< of that record
+  LeaseId granted_ = 0;                  ///< the last lease that this process has requested
+  std::uint64_t renewal_ = 0;            ///< of the last record that was read
+  MonoTime renewal_seen_{};              ///< when that renewal was first read
 };
 
 }  // namespace

@@ -20,6 +20,8 @@ namespace godwit {
 ///   t=4  `check_lease` finds the same renewal, and revokes the lease by a conditional put. Of that
 ///        put and a concurrent renewal, only one succeeds.
 ///
+/// Each renewal records its period, so the target waits for the period that the primary relies on.
+///
 /// Only the lease that the group's state names exists. Cost: one request for most calls, and none
 /// for `grant_lease`. Source: the leader election of Kubernetes' client-go.
 [[nodiscard]] std::unique_ptr<Coordinator> make_witness(std::unique_ptr<Store> store,

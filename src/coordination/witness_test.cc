@@ -99,6 +99,20 @@ TEST_F(WitnessTest, a_lease_expires_only_after_another_node_has_seen_it_unchange
   EXPECT_TRUE(has_ended(renew()));
 }
 
+TEST_F(WitnessTest, another_node_waits_for_the_period_of_the_last_renewal) {
+  acquire();
+  ASSERT_TRUE(run(primary_->renew_lease_for(context_, lease_, 12s)));
+  EXPECT_TRUE(check());
+  const std::vector keys{key_};
+  ASSERT_TRUE(run(open_bucket()->remove(context_, keys)));
+  ASSERT_TRUE(write(*target_, 1, 0)) << "the restored object keeps the period";
+  EXPECT_TRUE(check());
+  wait(11s);
+  EXPECT_TRUE(check());
+  wait(1s);
+  EXPECT_TRUE(has_ended(check()));
+}
+
 TEST_F(WitnessTest, a_change_of_the_state_neither_renews_nor_revives_the_lease) {
   acquire();
   EXPECT_TRUE(check());
