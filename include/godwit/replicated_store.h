@@ -280,9 +280,10 @@ class ReplicatedStore {
   /// nodes serve the group or the group has no primary.
   [[nodiscard]] Result<void> add_target(const ReplicaTarget& target);
   /// Removes a target and discards its backlog. Its objects are not deleted. Also remove the target
-  /// from the config.
-  /// Errors: precondition_failed during a switchover or failover; invalid_argument if too few
-  /// targets would remain for `min_sync_replicas`.
+  /// from the config. Unless the target is paused or unavailable, first waits up to 10 seconds
+  /// until the other targets satisfy the mode. Errors: precondition_failed if they do not, or
+  /// during a switchover or failover; invalid_argument if too few targets would remain for
+  /// `min_sync_replicas`.
   [[nodiscard]] Result<void> remove_target(std::string_view target);
   /// Stops replicating to the target and reading from it. Writes queue up until `resume`. The pause
   /// survives restarts. Errors: a catalog error, in which case the target is not paused.

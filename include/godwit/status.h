@@ -103,6 +103,10 @@ struct TargetStatus {
   /// The age of the oldest acknowledged write, or detected external change at the primary, that has
   /// not reached the target. 0 if there is none.
   Duration lag{};
+  /// The maximum number of writes, acknowledged in the group's mode, that a failover to this target
+  /// would lose. Absent without a primary, during the initial sync, and if a node's state is
+  /// unknown.
+  std::optional<std::uint64_t> writes_at_risk;
   /// With a primary and a node per store, the smoothed round trip between the target's node and the
   /// primary's node. Otherwise from this node to the store's node, or to a local store. 0: unknown.
   Duration round_trip{};

@@ -142,8 +142,8 @@ struct FailoverConfig {
   // Rate limits for automatic failover. Manual failovers count toward them but are never blocked.
   Duration cooldown = std::chrono::minutes(5);  ///< minimum time between failovers
   std::uint32_t max_per_day = 5;                ///< maximum failovers per UTC day
-  /// A target is promoted automatically only if the oldest change that it lacks was made at most
-  /// this long before the primary's last change.
+  /// An `async` target falls behind, and is not promoted automatically, while the oldest write that
+  /// it lacks was made more than this long before the primary's last write.
   Duration max_lag = std::chrono::seconds(60);
   Failback failback = Failback::manual;
 };

@@ -62,6 +62,18 @@ std::string failback_text(const ServiceJson& group) {
                      format_duration(std::chrono::round<Duration>(wait)));
 }
 
+/// Lists the targets that lack acknowledged writes, which a failover would lose.
+std::string failover_loss_text(const ServiceJson& group) {
+  std::string text;
+  for (const ServiceJson& target : targets_of(group)) {
+    const std::uint64_t writes = count_of(target, "writes_at_risk");
+    if (writes == 0) continue;
+    text += fmt::format("  a failover to {} could lose {}\n", text_of(target, "name"),
+                        counted(writes, "write"));
+  }
+  return text;
+}
+
 /// Describes the last scrub of each store that has had one.
 std::string scrubs_text(const ServiceJson& group) {
   std::string text;
@@ -217,8 +229,8 @@ std::string group_view(const ServiceJson& group) {
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += owners_text(group) + distances_text(group);
-  text +=
-      failover_text(group) + failback_text(group) + node_versions_text(group) + scrubs_text(group);
+  text += failover_text(group) + failback_text(group) + failover_loss_text(group) +
+          node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }

@@ -301,7 +301,7 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
                      "maximum number of automatic failovers per UTC day"));
   keys.push_back(
       key("max_failover_lag", GODWIT_FIELD(config.failover.max_lag),
-          "a target that lacks a longer period of changes is not promoted automatically"));
+          "an async target that lacks a longer period of writes is not promoted automatically"));
 }
 
 }  // namespace

@@ -19,8 +19,10 @@ constexpr int kSilencePerLatency = 10;
 /// Limits for the age and the number of the latency samples.
 constexpr Duration kLatencyWindow = std::chrono::minutes(1);
 constexpr std::size_t kMaxLatencySamples = 256;
-/// Maximum number of concurrent reads, writes and commits. A probe of a hung disk blocks a thread.
-constexpr std::array<int, 3> kMaxConcurrentProbes = {5, 2, 1};
+/// Maximum number of concurrent probes of each kind. A probe of a hung disk blocks a thread.
+constexpr std::array<int, 4> kMaxConcurrentProbes = {5, 2, 1, 2};
+/// How long a throttled download is reported. Exceeds FailureLog::kPersistence.
+constexpr Duration kThrottlingMemory = std::chrono::seconds(10);
 
 /// Returns true if `error` shows only that the store is slow or busy.
 bool is_silence(const Error& error) {
@@ -40,7 +42,9 @@ void FailureDetector::tick(const Context& context, Member& store) {
     p99_ = read_latency_ = {};
     write_progress_ = observed_;
     has_failed_write_ = false;
+    throttled_until_ = MonoTime::min();
   }
+  check_downloads(context);
   const auto is_unconfirmed = [this](Kind kind) { return probes_[kind].silent_since.has_value(); };
   if (is_used_) store.idle.record_use(last_tick_);
   const bool is_read_due =
@@ -65,6 +69,35 @@ void FailureDetector::tick(const Context& context, Member& store) {
   if (has_failed(kWrite)) store.health.record_write(std::unexpected(*error_of(kWrite)));
 }
 
+/// Probes with GETs, which can fail while HEADs work.
+void FailureDetector::check_downloads(const Context& context) {
+  Probes& gets = probes_[kGet];
+  // If the whole store is failing, slow or throttled, the HEADs decide.
+  const Probes& heads = probes_[kRead];
+  if (heads.error || heads.in_flight > 1 || heads.succeeded == 0) {
+    if (gets.silent_since) gets.silent_since = observed_;
+    return;
+  }
+  const bool is_suspect =
+      !store_->health.check() || client_reads_.stall() >= config_.check_interval;
+  const bool may_repeat =
+      gets.started == 0 || observed_ - gets.latest_start >= config_.check_interval;
+  if (gets.silent_since) is_used_ = true;  // keeps the HEADs coming
+  if (gets.silent_since || (is_suspect && may_repeat)) start(context, kGet);
+}
+
+void FailureDetector::record_download(const Member& store, const Error* error) {
+  if (&store != store_) return;
+  if (error != nullptr) {
+    if (error->code() == Code::throttled) throttled_until_ = world_.mono_now() + kThrottlingMemory;
+    return;
+  }
+  for (const Kind kind : {kRead, kGet}) {
+    if (probes_[kind].silent_since) probes_[kind].silent_since = observed_time();
+  }
+  probes_[kGet].errors = 0;
+}
+
 void FailureDetector::record_write(const Member& store, const Result<Receipt>& result) {
   if (&store != store_) return;
   if (!result) {
@@ -75,15 +108,16 @@ void FailureDetector::record_write(const Member& store, const Result<Receipt>& r
     return;
   }
   write_progress_ = observed_time();
-  for (Probes& probes : probes_) {
-    if (probes.silent_since) probes.silent_since = write_progress_;
+  for (const Kind kind : {kRead, kWrite, kCommit}) {
+    if (probes_[kind].silent_since) probes_[kind].silent_since = write_progress_;
   }
   probes_[kWrite].errors = probes_[kCommit].errors = 0;
 }
 
 std::optional<Result<void>> FailureDetector::last_result() const {
-  if (const auto error = error_of(kRead)) return Result<void>(std::unexpected(*error));
-  if (const auto error = error_of(kWrite)) return Result<void>(std::unexpected(*error));
+  for (const Kind kind : {kRead, kWrite, kGet}) {
+    if (const auto error = error_of(kind)) return Result<void>(std::unexpected(*error));
+  }
   if (probes_[kRead].succeeded == 0) return std::nullopt;
   return Result<void>();
 }
@@ -124,7 +158,7 @@ bool FailureDetector::has_failed(Kind kind) const {
 
 /// Returns why probes of `kind` are failing, or nullopt if they work or are merely slow.
 std::optional<Error> FailureDetector::error_of(Kind kind) const {
-  constexpr std::array kCalls = {"read", "write", "commit to the catalog"};
+  constexpr std::array kCalls = {"read", "write", "commit to the catalog", "download"};
   const Probes& probes = probes_[kind];
   if (probes.errors >= kErrorsUntilReported) return probes.error;
   if (!has_failed(kind)) return std::nullopt;
@@ -161,7 +195,8 @@ asio::awaitable<void> FailureDetector::probe(Context context, Member& store, Kin
   Result<void> result;
   if (kind == kRead) result = co_await ping(context, store, timeout);
   if (kind == kWrite) result = co_await write_probe_object(context, store, timeout);
-  if (kind == kCommit) result = co_await store.replica->probe_catalog();
+  if (kind == kCommit) result = co_await store.replica->probe_catalog(context);
+  if (kind == kGet) result = co_await probe_download(context, store, timeout);
   const bool has_succeeded = result.has_value();
   if (number > reset_number_) {
     // A full store still serves reads and deletes.

@@ -13,14 +13,16 @@
 
 namespace godwit::group {
 
-/// Decides whether one replica has failed (decision 0039). The detector sends three kinds of probe:
-/// a HEAD at all times, and a store write and a catalog commit while client writes fail or make no
-/// progress. A kind of probe has failed after either of these:
+/// Decides whether one replica has failed (decision 0039). The detector sends four kinds of probe:
+/// a HEAD at all times, a GET while health checks fail or client reads stall, and a store write and
+/// a catalog commit while client writes fail or make no progress. A kind of probe has failed after
+/// either of these:
 ///
 /// - Errors: at least three consecutive errors that span the detection window.
 /// - Silence: no success for five seconds, or for ten times the recent 99th percentile of the
 ///   probes' latency if that is longer. Timeouts, throttling and calls that never return are
-///   silence. A successful client write ends the silence.
+///   silence. A client's successful download ends the silence of reads, and a successful write that
+///   of all probes but the GET.
 ///
 /// Time during which this process was stalled does not count.
 /// Thread safety: engine executor only. Await `join` before destruction.
@@ -40,6 +42,8 @@ class FailureDetector {
   void record_pending_write() { is_used_ = has_pending_write_ = true; }
   /// Records the result of a client write to `store`.
   void record_write(const Member& store, const Result<Receipt>& result);
+  /// Records the result of a client's download from `store`; null is a success.
+  void record_download(const Member& store, const Error* error);
 
   // A stall is reported, but causes no failover, since its cause may be a target or a client.
   StallWatch& client_reads() { return client_reads_; }
@@ -52,10 +56,14 @@ class FailureDetector {
   /// Returns the start time of the last successful HEAD.
   [[nodiscard]] MonoTime last_success() const { return last_success_; }
   /// Returns true if the store's reads or writes have failed.
-  [[nodiscard]] bool is_lost() const { return has_failed(kRead) || has_failed(kWrite); }
+  [[nodiscard]] bool is_lost() const {
+    return has_failed(kRead) || has_failed(kWrite) || has_failed(kGet);
+  }
   /// Returns true if the store takes longer than `check_timeout` to respond. A store that returns
   /// errors is failing, not slow.
   [[nodiscard]] bool is_slow() const;
+  /// Returns true if a download has recently failed because the store was throttling.
+  [[nodiscard]] bool throttles_reads() const { return world_.mono_now() < throttled_until_; }
   /// Returns the error of a catalog whose commits have failed.
   [[nodiscard]] std::optional<Error> catalog_failure() const;
   /// Returns true if the catalog's last commit failed or has been pending for `check_timeout`.
@@ -63,7 +71,7 @@ class FailureDetector {
   [[nodiscard]] asio::awaitable<void> join() { return tasks_.join(); }
 
  private:
-  enum Kind : std::uint8_t { kRead, kWrite, kCommit };
+  enum Kind : std::uint8_t { kRead, kWrite, kCommit, kGet };
   /// The state of one kind of probe. Times are readings of `observed_time`.
   struct Probes {
     std::size_t in_flight = 0;
@@ -87,6 +95,7 @@ class FailureDetector {
   [[nodiscard]] Duration silence(Kind kind) const;
   [[nodiscard]] bool has_failed(Kind kind) const;
   [[nodiscard]] std::optional<Error> error_of(Kind kind) const;
+  void check_downloads(const Context& context);
   void start(const Context& context, Kind kind);
   [[nodiscard]] asio::awaitable<void> probe(Context context, Member& store, Kind kind,
                                             std::uint64_t number, Duration begun);
@@ -102,13 +111,14 @@ class FailureDetector {
   Member* store_ = nullptr;
   MonoTime last_tick_ = world_.mono_now();
   Duration observed_{};  ///< `observed_time` at `last_tick_`
-  std::array<Probes, 3> probes_;
+  std::array<Probes, 4> probes_;
   std::uint64_t last_number_ = 0;   ///< probes are numbered in the order of their start
   std::uint64_t reset_number_ = 0;  ///< probes up to this number belong to a previous store
   std::deque<Sample> samples_;      ///< recent successful probes
   Duration p99_{};                  ///< of `samples_`
   Duration read_latency_{};         ///< of the last successful HEAD
   MonoTime last_success_{};
+  MonoTime throttled_until_ = MonoTime::min();
   Duration write_progress_{};  ///< when a write last succeeded, or none was in flight
   bool is_used_ = false;
   bool has_pending_write_ = false;

@@ -34,6 +34,13 @@ void HealthTracker::record(const Result<void>& result) {
   }
 }
 
+bool HealthTracker::is_broken() const {
+  const auto is_fault = [](const Result<void>& result) {
+    return !result && result.error().code() != Code::throttled;
+  };
+  return is_fault(last_write_) || (health_ == Health::unhealthy && is_fault(requests_));
+}
+
 Result<void> HealthTracker::check() const {
   const Result<void>& worst = requests_ ? last_write_ : requests_;
   if (worst) return {};

@@ -20,6 +20,8 @@ class HealthTracker {
   void record_write(const Result<void>& result) { last_write_ = result; }
   [[nodiscard]] bool fails_writes() const { return !last_write_; }
   [[nodiscard]] Health health() const { return fails_writes() ? Health::unhealthy : health_; }
+  /// Returns true if the store is unhealthy for another reason than throttling.
+  [[nodiscard]] bool is_broken() const;
   /// Returns why the store is not healthy, as an error with the code unavailable.
   [[nodiscard]] Result<void> check() const;
   /// Returns the message of `check`, or an empty string.

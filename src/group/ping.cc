@@ -1,7 +1,9 @@
 #include "group/ping.h"
 
+#include <array>
 #include <tuple>
 
+#include "replica/format/marker.h"
 #include "store/objects.h"
 
 namespace godwit::group {
@@ -17,6 +19,14 @@ Task<void> put_text(const Context& context, Store& store, const std::string& key
   const Upload upload{.body = &body, .size = text.size()};
   const PutOptions defaults;
   GODWIT_CO_CHECK(co_await store.put(context, key, upload, defaults));
+  co_return Result<void>();
+}
+
+Task<void> read_first_byte(const Context& context, Store& store, const std::string& key) {
+  const GetOptions whole;
+  GODWIT_CO_TRY(const GetResult object, co_await store.get(context, key, whole));
+  std::array<std::byte, 1> first{};
+  GODWIT_CO_CHECK(co_await object.body->read(first));
   co_return Result<void>();
 }
 
@@ -66,6 +76,15 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   member.round_trip.add(context.world().mono_now() - begun);
   if (*candidate) (void)co_await remove_one(bounded, store, kChallengeKey);
   co_return Result<void>();
+}
+
+Task<void> probe_download(const Context& context, Member& member, Duration timeout) {
+  const Context bounded = context.with_timeout(timeout);
+  Result<void> read =
+      co_await read_first_byte(bounded, member.replica->store(), replica::kMarkerKey);
+  if (!read && (read.error().code() == Code::not_found || read.error().code() == Code::corrupted))
+    read = {};
+  co_return read;
 }
 
 bool may_skip_ping(const Member& member, MonoTime now) {

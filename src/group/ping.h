@@ -10,6 +10,10 @@ namespace godwit::group {
 /// a challenge object there, deletes the object to show that the store is in use (`is_served`).
 [[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
 
+/// Downloads the store's marker, to check that the store serves bodies. A missing or damaged marker
+/// is no error.
+[[nodiscard]] Task<void> probe_download(const Context& context, Member& member, Duration timeout);
+
 /// Returns true if the store is idle, appears to work, and was pinged recently.
 [[nodiscard]] bool may_skip_ping(const Member& member, MonoTime now);
 

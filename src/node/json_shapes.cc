@@ -45,6 +45,9 @@ Shape shape_of(const TargetStatus& target) {
         "age of the oldest unreplicated write; null: unknown"},
        {"tasks", or_null(only_if(target.is_known, target.tasks)),
         "unreplicated writes; null: unknown"},
+       {"writes_at_risk", or_null(target.writes_at_risk),
+        "acknowledged writes that a failover to the target could lose; null: unknown, or no "
+        "primary"},
        {"dead_letters", target.dead_letters},
        {"replicated", target.counts.replicated},
        {"failed", target.counts.failed},

@@ -138,7 +138,9 @@ bool Membership::count_complete_stores() {
 
 /// Returns true if no acknowledged write depends on the leaving `store` any more.
 bool Membership::may_drop(const replica::Peer& store, Departure& departure) {
-  if (group_.with_primary != nullptr) return !group_.with_primary->has_member(store.name());
+  if (group_.with_primary != nullptr)
+    return !group_.with_primary->has_member(store.name()) &&
+           group_.with_primary->check_released(store.name());
   const group::Member& home = replicas().home();
   const Mode mode = replicas().options().mode;
   const bool is_available = !replicas().is_unavailable(store);
@@ -183,7 +185,7 @@ asio::awaitable<void> Membership::drop(std::string store) {
     links_.set_setting(read_replica_setting(store), "");
     forgotten = co_await replicas().forget_former_peers();
   } else if (replicas().find(store)) {
-    forgotten = co_await group_.stores.remove_store(store);
+    forgotten = co_await group_.with_primary->detach_target(store);
   }
   replicas().options().log->write(LogLevel::info, "a store has left the group", {{"store", store}});
   replicas().failures().report({"forget the removed store", store}, forgotten);

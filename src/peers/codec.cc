@@ -75,7 +75,7 @@ GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,
             finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams, time,
-            reached, primary_round_trip, reads_locally));
+            reached, primary_round_trip, reads_locally, failover_hold));
 
 GODWIT_MAP(Version, Version, (epoch, time, region));
 GODWIT_MAP(Expected, Expected, (version));

@@ -102,6 +102,7 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
   }
   if (name == "records") co_return encoded(co_await group.record_changes(context, call.records));
   if (name == "progress") co_return encoded(co_await group.reads().progress(context, call.holder));
+  if (name == "probe") co_return encoded(co_await group.probe_candidate(context));
   if (name == "move") co_return encoded(co_await group.move_primary(context, call.move));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return encoded(co_await listing->next(context));
@@ -134,7 +135,7 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
                            const std::string& name) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
   const bool is_query = name == "head" || name == "newest" || name == "move" || name == "list" ||
-                        name == "records" || name == "progress";
+                        name == "records" || name == "progress" || name == "probe";
   if (!is_write && !is_query && name != "get") {
     co_return needs_upgrade(fmt::format("the node does not know the call 'primary/{}'", name));
   }

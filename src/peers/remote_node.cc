@@ -66,6 +66,10 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
   co_return response;
 }
 
+Task<void> RemoteNode::probe_candidate(const Context& context) {
+  return ask<void>(context, urgent_calls_, "probe", encode_call(context, {}));
+}
+
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
                                               ClockReading deadline, group::ClientWrite& write) {
   // Name every member, so that a new member cannot be forgotten. The primary sets the others.

@@ -31,6 +31,7 @@ class RemoteNode final : public primary::OtherNode {
   void set_paused_by_group(bool is_paused) override { peer_.set_paused_by_group(is_paused); }
   [[nodiscard]] Task<primary::Heartbeat> exchange(const Context& context,
                                                   const primary::Heartbeat& own) override;
+  [[nodiscard]] Task<void> probe_candidate(const Context& context) override;
   [[nodiscard]] Task<primary::WriteAttempt> write(const Context& context, const GroupState& state,
                                                   ClockReading deadline,
                                                   group::ClientWrite& write) override;

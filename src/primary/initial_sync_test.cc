@@ -105,28 +105,6 @@ TEST_F(InitialSyncTest, an_incomplete_target_is_not_promoted_automatically) {
   EXPECT_TRUE(plan->sync);
 }
 
-TEST_F(InitialSyncTest, a_target_that_lacks_too_long_a_period_is_not_promoted_automatically) {
-  open();
-  outages_["nyc3"] = outages_["fra1"] = Outage::fails_bad;
-  ASSERT_TRUE(put("bad1", "1"));
-  wait(2min);
-  ASSERT_TRUE(put("bad2", "2"));
-  outages_["sgp1"] = Outage::refuses;
-  wait(20s);
-  EXPECT_EQ(group_->primary(), "sgp1");
-  EXPECT_THAT(hold_reason(), HasSubstr("max_failover_lag"));
-}
-
-TEST_F(InitialSyncTest, the_time_since_the_last_write_does_not_count_as_failover_lag) {
-  open();
-  outages_["nyc3"] = outages_["fra1"] = Outage::fails_bad;
-  ASSERT_TRUE(put("bad", "1"));
-  wait(2min);
-  outages_["sgp1"] = Outage::refuses;
-  wait(20s);
-  EXPECT_NE(group_->primary(), "sgp1");
-}
-
 TEST_F(InitialSyncTest, a_switchover_waits_for_the_initial_sync) {
   open_over_existing_objects();
   const auto refused = move({.to = "nyc3", .patience = 1s});

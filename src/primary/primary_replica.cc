@@ -10,6 +10,16 @@
 namespace godwit::primary {
 namespace {
 
+/// How long `remove_target` waits for the other targets, and how often it checks them.
+constexpr Duration kMaxRemovalWait = std::chrono::seconds(10);
+constexpr Duration kRemovalInterval = std::chrono::milliseconds(50);
+
+/// Returns TargetStatus::writes_at_risk, given that the primary's contents are known.
+std::optional<std::uint64_t> writes_at_risk(const TargetStatus& target, Mode mode) {
+  if (!target.is_known || target.sync) return std::nullopt;
+  return mode != Mode::async && target.standing == Standing::in_sync ? 0 : target.tasks;
+}
+
 /// Returns GroupStatus::copies_written.
 std::size_t copies_written(const ReplicaSet& replicas, const PrimaryLease& lease,
                            const std::string& primary) {
@@ -158,6 +168,7 @@ Heartbeat PrimaryReplica::receive(const Heartbeat& heartbeat) {
   Heartbeat response = lease_->receive(heartbeat);
   response.primary_round_trip = lease_->node_of(role_.primary()).round_trip;
   response.reads_locally = reads_.has_local_store(group::RequestKind::download);
+  if (const auto hold = monitor_.hold()) response.failover_hold = hold->why;
   return response;
 }
 
@@ -200,6 +211,8 @@ GroupStatus PrimaryReplica::status() const {
       if (is_former) target->tasks = std::max(target->tasks, from_target.backlog());
     }
     target->caught_up = target->caught_up && are_contents_known && !primary_lacks_writes;
+    if (are_contents_known)
+      target->writes_at_risk = writes_at_risk(*target, group_->options().mode);
   }
   if (gate_.is_enabled())
     status.copies_written = copies_written(group_->replicas(), *lease_, role_.primary());
@@ -298,9 +311,7 @@ void PrimaryReplica::add_node(OtherNode& node) {
 
 Result<void> PrimaryReplica::remove_node(OtherNode& node) {
   const std::string& store = node.replica().name();
-  if (store == role_.primary() || role_.is_reconfiguring()) {
-    return fail(Code::precondition_failed, fmt::format("'{}' is or may become the primary", store));
-  }
+  GODWIT_CHECK(check_released(store));
   std::erase(options_.nodes, &node);
   role_.remove_store(store);
   lease_->set_nodes(options_.nodes);
@@ -340,11 +351,44 @@ Result<void> PrimaryReplica::check_removable(const std::string& target) const {
   return {};
 }
 
+Result<void> PrimaryReplica::check_released(const std::string& store) const {
+  if (store == role_.primary() || role_.is_reconfiguring()) {
+    return fail(Code::precondition_failed, fmt::format("'{}' is or may become the primary", store));
+  }
+  const replica::Peer* const peer = group_->replicas().peer(store);
+  if (!has_member(store) || peer == nullptr || members_.is_lost(*peer)) return {};
+  return fail(
+      Error(
+          Code::precondition_failed,
+          fmt::format("'{}' was not removed: the other targets do not hold its writes yet", store))
+          .with_hint(
+              "try again when they have caught up, or remove it from the config and reload"));
+}
+
+Task<void> PrimaryReplica::detach_target(const std::string& target) {
+  GODWIT_CO_CHECK(check_released(target));
+  co_return co_await group_->remove_store(target);
+}
+
 Task<void> PrimaryReplica::remove_target(const Context& context, const std::string& target) {
   GODWIT_CO_CHECK(check_removable(target));
+  const bool was_desired = !group_->replicas().roster().of(target).is_leaving;
   members_.set_desired(target, false);
-  GODWIT_CO_CHECK(co_await group_->remove_store(target));
-  // A store leaves the in-sync set first, and then the members. `run` repeats a step that fails.
+  // Members releases the store by the same rules as after a reload.
+  const Context limited = context.with_timeout(kMaxRemovalWait);
+  Result<void> removed;
+  while (removed && !check_released(target) && limited.check()) {
+    const std::uint64_t changes = role_.state().changes;
+    removed = co_await members_.advance(context);
+    if (changes == role_.state().changes) co_await role_.sleep(limited, kRemovalInterval);
+  }
+  if (removed) removed = co_await detach_target(target);
+  if (!removed) {
+    if (was_desired && group_->replicas().find(target)) members_.set_desired(target, true);
+    co_return removed;
+  }
+  // A lost store leaves the in-sync set first, and then the members. `run` repeats a step that
+  // fails.
   for (int step = 0; step < 2; ++step) std::ignore = co_await members_.advance(context);
   co_return Result<void>();
 }

@@ -100,6 +100,11 @@ class PrimaryReplica final : public group::GroupInterface {
   [[nodiscard]] Task<void> remove_target(const Context& context, const std::string& target);
   /// Checks that the local `target` may be removed. Errors: as for `remove_target`.
   [[nodiscard]] Result<void> check_removable(const std::string& target) const;
+  /// Checks that this node may stop using `store`: the store is not becoming the primary, and
+  /// either is lost or has left the group's state. Errors: precondition_failed.
+  [[nodiscard]] Result<void> check_released(const std::string& store) const;
+  /// Stops using a local target. Errors: those of `check_released`; not_found; disk errors.
+  [[nodiscard]] Task<void> detach_target(const std::string& target);
   /// See Members::set_desired.
   void set_desired(const std::string& store, bool is_desired) {
     members_.set_desired(store, is_desired);
@@ -110,7 +115,7 @@ class PrimaryReplica final : public group::GroupInterface {
   /// REQUIRES: the group has several nodes, and `stores` has the node's replica.
   void add_node(OtherNode& node);
   /// Stops exchanging heartbeats with a node. The caller then removes its replica from `stores`.
-  /// Errors: precondition_failed if the node serves the primary, or might be about to.
+  /// Errors: those of `check_released`.
   [[nodiscard]] Result<void> remove_node(OtherNode& node);
 
   /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
@@ -124,6 +129,10 @@ class PrimaryReplica final : public group::GroupInterface {
   // Calls from other nodes (other_node.h).
 
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat);
+  /// Calls LocalNode::probe_candidate for this node's store.
+  [[nodiscard]] Task<void> probe_candidate(const Context& context) {
+    return node_.probe_candidate(context, group_->replicas().home());
+  }
   /// Makes this node's epoch durable. Call before responding to a heartbeat. Errors: disk errors.
   [[nodiscard]] Task<void> save_epoch(const Context& context) { return saved_epoch_.save(context); }
   /// Adopts the sending node's view of the primary and epoch, if newer, before a forwarded call.

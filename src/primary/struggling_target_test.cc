@@ -129,6 +129,25 @@ TEST_F(StrugglingTarget, a_primary_with_a_new_id_serves_without_waiting_for_its_
   EXPECT_LT(world_.mono_now() - renewed, 1s) << "simulated time";
 }
 
+TEST_F(StrugglingTarget, an_unacknowledged_upload_does_not_block_a_failover) {
+  mode_ = Mode::semi_sync;
+  options_.failover.max_lag = 5s;
+  open_pair(Versions::none);
+  limits_.time_per_kib = 50ms;  // the copy takes 32 seconds
+  Result<Receipt> uploaded;
+  TaskGroup upload(world_.executor());
+  upload.spawn(store_result(write("large", std::string(40 * kPartSize, 'a'), {}), uploaded));
+  wait(10s);
+  EXPECT_TRUE(put("small", "1"));
+  wait(1s);
+  EXPECT_EQ(upload.running(), 1U);
+  EXPECT_EQ(status("nyc3").writes_at_risk, 0U);
+  outages_["sgp1"] = Outage::refuses;
+  wait(5s);
+  EXPECT_EQ(group_->primary(), "nyc3");
+  EXPECT_TRUE(world_.run(upload.join()));
+}
+
 TEST_P(AnyVersions, a_throttled_prefix_delays_no_other_key) {
   open_pair(GetParam());
   limits_.throttled_prefix = "logs/";

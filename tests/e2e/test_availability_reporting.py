@@ -75,15 +75,12 @@ def test_hanging_requests_are_reported_although_the_probes_pass(daemon, method, 
 
 
 @pytest.mark.quick
-def test_a_full_target_is_not_promoted_automatically(daemon):
+def test_a_full_target_replaces_a_lost_primary(daemon):
     with with_buckets(daemon) as (a, b):
         b.rules.append(lambda request: request.method == "PUT" and request.key == "new"
                        and refuse(403, "QuotaExceeded"))
         daemon.put("new")
         eventually(lambda: "full" in attention_kinds(daemon.status()))
+        assert "a failover to b could lose 1 write" in daemon.cli("status", expect=1).stdout
         a.rules.append(lambda _request: refuse(500, "InternalError"))
-        eventually(lambda: daemon.status()["epoch"] > 1 or "b is out of space" in daemon.log())
-        # The copy now fails at its source, which must not make the target seem usable.
-        eventually(lambda: "QuotaExceeded" not in daemon.status()["targets"][0]["last_error"])
-        status = daemon.status()
-        assert status["primary"] == "a" and "full" in attention_kinds(status)
+        eventually(lambda: daemon.status()["primary"] == "b")

@@ -35,9 +35,12 @@ enum class Outage : std::uint8_t {
   is_busy,       ///< every request takes kBusyLatency
   is_saturated,  ///< like is_slow, and serves 80 HEADs a second
   stalls_slow,   ///< HEADs of the key "slow" take half a minute
-  hangs_puts,    ///< reads and deletes work
-  fails_puts,    ///< puts fail with an I/O error
-  is_full        ///< puts fail with no_space
+  fails_gets,    ///< HEADs and writes work
+  hangs_gets,
+  throttles,   ///< serves a HEAD or a write every two seconds, and no GET
+  hangs_puts,  ///< reads and deletes work
+  fails_puts,  ///< puts fail with an I/O error
+  is_full      ///< puts fail with no_space
 };
 
 /// The time after which a transport abandons a stalled request.
@@ -71,7 +74,10 @@ class FailingStore final : public ForwardingStore {
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
+    if (outage_ == Outage::throttles) co_return slow_down();
     GODWIT_CO_CHECK(co_await answer(context));
+    if (outage_ == Outage::hangs_gets) GODWIT_CO_CHECK(co_await hang(context));
+    if (outage_ == Outage::fails_gets) co_return fail(Code::unavailable, "cannot read");
     if (key != ".godwit/group") ++requests_.gets;
     co_return co_await inner().get(context, key, options);
   }
@@ -106,8 +112,15 @@ class FailingStore final : public ForwardingStore {
     (void)co_await context.world().sleep_until(end, context.cancel());
     co_return fail(Error(Code::timed_out, "no answer").with(Outcome::not_applied));
   }
-  Task<void> answer(const Context& context) const {
+  static std::unexpected<Error> slow_down() {
+    return fail(Error(Code::throttled, "slow down").with(Outcome::not_applied));
+  }
+  Task<void> answer(const Context& context) {
     ++requests_.all;
+    if (outage_ == Outage::throttles) {
+      if (context.world().mono_now() < next_turn_) co_return slow_down();
+      next_turn_ = context.world().mono_now() + 2s;
+    }
     if (outage_ == Outage::hangs) co_return co_await hang(context);
     if (outage_ == Outage::is_busy) co_return co_await context.sleep(kBusyLatency);
     if (outage_ == Outage::is_slow || outage_ == Outage::is_saturated)
@@ -118,6 +131,7 @@ class FailingStore final : public ForwardingStore {
   const Outage& outage_;
   Requests& requests_;
   MonoTime next_head_{};
+  MonoTime next_turn_{};
 };
 
 class PrimaryReplicaTest : public testing::Test {

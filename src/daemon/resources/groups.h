@@ -82,7 +82,7 @@ class Groups {
   // in node/admin.h; `add_target` also those of `check_places`.
   [[nodiscard]] Task<void> add_target(ServedGroup& group, StoreConfig target);
   [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
-  /// Like `remove_target`, but the store stays until the mode is satisfied without it.
+  /// Like `remove_target`, but returns at once, and the store leaves when it is not needed.
   [[nodiscard]] static Task<void> retire_target(ServedGroup& group, const std::string& target);
   /// Applies the settings that `store` has while it is a target.
   [[nodiscard]] static Task<void> set_role(ServedGroup& group, StoreConfig store);

@@ -114,11 +114,27 @@ void PrimaryMonitor::record_put(const Member& primary, const Result<Receipt>& re
               .why = error.to_string()};
 }
 
+std::optional<FailoverHold> PrimaryMonitor::hold() const {
+  if (!is_current()) return std::nullopt;
+  if (is_lost_ || health_.health() != Health::unhealthy) return hold_;
+  if (const Member* const local = lease_.locate_primary().local) {
+    const std::optional<Result<void>> probed = node_.detector.last_result();
+    if (!probed || !*probed || !local->health.is_broken()) return std::nullopt;
+    return FailoverHold{.why = "the primary fails its health check, but still responds to probes"};
+  }
+  // While the primary's node runs, only that node attempts a failover and records the obstacle.
+  if (const auto obstacle = check_failover_policy())
+    return hold_for(obstacle->error, node_.world.wall_now());
+  std::string why = lease_.node_of(role_.primary()).failover_hold;
+  if (why.empty()) return std::nullopt;
+  return FailoverHold{.why = std::move(why)};
+}
+
 void PrimaryMonitor::add_to(GroupStatus& status) const {
   if (is_current()) {
     status.primary_health = health_.health();
     status.primary_error = health_.last_error();
-    status.failover_hold = hold_;
+    status.failover_hold = hold();
   }
   if (status.primary_health == Health::unknown) status.primary_health = lease_.provisional_health();
   const bool is_local = is_current() && lease_.locate_primary().local != nullptr;
@@ -129,11 +145,6 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   // Silence makes a store lost without the series of errors that `health_` waits for.
   if (is_local && is_lost_) status.primary_health = Health::unhealthy;
-  // While the primary's node runs, only that node attempts a failover and records the obstacle.
-  if (!is_local && !is_lost_ && status.primary_health == Health::unhealthy) {
-    if (const auto obstacle = check_failover_policy())
-      status.failover_hold = hold_for(obstacle->error, node_.world.wall_now());
-  }
   status.refusal = refusal_;
   const Duration blocked_for = node_.world.mono_now() - blocked_since_;
   if (!refusal_ && blockage_ && (blockage_->store.empty() || blocked_for >= kTargetGracePeriod)) {
@@ -169,8 +180,7 @@ void PrimaryMonitor::check_primary(const Context& context) {
   check_coordinator();
   check_blockage(local);
   // A full store passes the detector's probes. It is replaced once its health checks fail too.
-  const bool rejects_writes =
-      local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
+  const bool rejects_writes = local != nullptr && refusal_ && local->health.is_broken();
   const bool is_lost = lease_.is_primary_lost() || rejects_writes;
   const Result<void> speed = local == nullptr || is_lost ? Result<void>() : check_speed();
   node_.group.replicas().failures().record({"keep up with the clients", ""}, speed);
@@ -194,6 +204,11 @@ void PrimaryMonitor::check_blockage(const Member* local_primary) {
 Result<void> PrimaryMonitor::check_speed() const {
   if (node_.world.mono_now() < overloaded_until_) {
     return fail(Code::throttled, "the primary is overloaded, so some writes are refused");
+  }
+  const group::HealthTracker& store = node_.group.replicas().home().health;
+  if (node_.detector.throttles_reads() ||
+      (store.health() == Health::unhealthy && !store.is_broken())) {
+    return fail(Code::throttled, "the primary is throttled, so some requests are refused");
   }
   if (node_.detector.is_slow()) return fail(Code::timed_out, "the primary responds slowly");
   constexpr Duration kMaxStall = std::chrono::seconds(4);

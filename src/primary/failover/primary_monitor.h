@@ -28,6 +28,8 @@ class PrimaryMonitor {
   [[nodiscard]] bool is_failover_held() const { return hold_ && is_current(); }
   /// Checks that `max_per_day` allows another failover. Errors: precondition_failed.
   [[nodiscard]] Result<void> check_daily_limit() const;
+  /// Returns why a primary that is reported as unhealthy is not about to be replaced.
+  [[nodiscard]] std::optional<FailoverHold> hold() const;
   /// Fills in the fields about the primary's health and about failovers.
   void add_to(GroupStatus& status) const;
   /// Returns the number of failovers that this node has observed since it started.

@@ -7,7 +7,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/duration.h"
 #include "group/catch_up.h"
 #include "group/follower.h"
 
@@ -27,6 +26,9 @@ constexpr Duration kAbandonTimeout = std::chrono::milliseconds(500);
 constexpr Duration kRecheckInterval = std::chrono::milliseconds(50);
 /// How long a switchover delays new large writes before it lets them pass a slow upload.
 constexpr Duration kLargeWritePause = std::chrono::seconds(4);
+/// How long an automatic failover reuses the success or the failure of a candidate's probe.
+constexpr Duration kProofLifetime = std::chrono::seconds(10);
+constexpr Duration kFailedProofLifetime = std::chrono::seconds(1);
 
 /// Waits for the next commit of a local `primary`, but at most for kRecheckInterval.
 Task<void> wait_for_progress(const Context& context, PrimaryLocation primary) {
@@ -188,6 +190,10 @@ Task<MoveReport> PrimaryMover::move(const Context& context, const MoveOptions& o
                        .caused_by(*error));
   }
   if (!options.automatic) GODWIT_CO_CHECK(co_await await_automatic_move(context));
+  if (options.automatic && waiting_operators_ > 0) {
+    co_return fail(
+        Error(Code::precondition_failed, "an operator is moving the primary").with(Retry::later));
+  }
   if (role_.is_reconfiguring()) {
     co_return fail(Code::precondition_failed, "another switchover or failover is in progress");
   }
@@ -212,9 +218,13 @@ Task<MoveReport> PrimaryMover::keep_primary(const Context& context, const MoveOp
 }
 
 /// Waits for the end of an automatic attempt, which repeats for as long as no target is eligible.
-Task<void> PrimaryMover::await_automatic_move(const Context& context) const {
+Task<void> PrimaryMover::await_automatic_move(const Context& context) {
   const std::uint32_t epoch = role_.epoch();
-  while (is_moving_automatically_) GODWIT_CO_CHECK(co_await context.sleep(kRecheckInterval));
+  ++waiting_operators_;
+  Result<void> waited = co_await role_.availability().wait_until(
+      context, [this] { return !is_moving_automatically_; });
+  --waiting_operators_;
+  GODWIT_CO_CHECK(std::move(waited));
   if (epoch != role_.epoch()) co_return already_promoted(role_.primary());
   co_return Result<void>();
 }
@@ -243,7 +253,10 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
     }
     GODWIT_CO_CHECK(lease_.check_quorum(unreachable, ""));
   }
-  GODWIT_CO_TRY(replica::Peer* const to, choose_candidate(options, unreachable));
+  GODWIT_CO_TRY(replica::Peer* const to, co_await choose_candidate(context, options, unreachable));
+  if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+  // Another target can have become unreachable during the probes.
+  if (options.automatic) GODWIT_CO_CHECK(lease_.check_quorum(unreachable, to->name()));
   report.to = to->name();
   if (options.dry_run) {
     GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
@@ -265,20 +278,45 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   co_return report;
 }
 
-/// Returns `options.to`, or if that is empty the most complete and up-to-date eligible target.
-/// Priority breaks ties.
-Result<replica::Peer*> PrimaryMover::choose_candidate(const MoveOptions& options,
-                                                      const StoreNames& unreachable) const {
-  const std::string& wanted = options.to;
-  std::vector<replica::Peer*> stores = replicas_.peers();
-  if (!wanted.empty()) {
-    const auto found = std::ranges::find(stores, wanted, &replica::Peer::name);
-    if (found == stores.end()) return std::unexpected(replicas_.find(wanted).error());
-    const std::string objection = objection_to(**found, options, unreachable);
-    if (objection.empty()) return *found;
-    return fail(Error(Code::precondition_failed, fmt::format("'{}' {}", wanted, objection))
-                    .with_hint("`godwit status` shows each store"));
+/// Returns `options.to`, or if that is empty the best eligible target that can write.
+Task<replica::Peer*> PrimaryMover::choose_candidate(const Context& context,
+                                                    const MoveOptions& options,
+                                                    const StoreNames& unreachable) {
+  if (!options.to.empty()) {
+    replica::Peer* const wanted = replicas_.peer(options.to);
+    if (wanted == nullptr) co_return std::unexpected(replicas_.find(options.to).error());
+    const std::string objection = objection_to(*wanted, options, unreachable);
+    if (objection.empty()) co_return wanted;
+    co_return fail(Error(Code::precondition_failed, fmt::format("'{}' {}", options.to, objection))
+                       .with_hint("`godwit status` shows each store"));
   }
+  // A full store still serves reads and deletes, but is no better than a primary that is full.
+  const bool may_be_full = !options.automatic || lease_.is_primary_lost();
+  const auto holds_commits = [this](const replica::Peer& store) {
+    return role_.state().member(store.name()).is_in_sync() &&
+           !group::sync_progress_of(replicas_, store);
+  };
+  replica::Peer* full = nullptr;
+  std::vector<std::string> objections;
+  for (replica::Peer* const store : ranked_targets(unreachable)) {
+    if (full != nullptr && !holds_commits(*store)) break;
+    std::string objection = objection_to(*store, options, unreachable);
+    if (objection.empty()) {
+      const Result<void> written = co_await probe(context, store->name(), options);
+      if (written) co_return store;
+      if (written.error().code() == Code::no_space && may_be_full && full == nullptr) full = store;
+      objection = "cannot write: " + written.error().message();
+    }
+    objections.push_back(fmt::format("{} {}", store->name(), objection));
+  }
+  if (full != nullptr) co_return full;
+  co_return fail(Code::unavailable,
+                 fmt::format("no target can become primary: {}", fmt::join(objections, "; ")));
+}
+
+/// Returns the targets, with the most complete and up-to-date first. Priority breaks ties.
+std::vector<replica::Peer*> PrimaryMover::ranked_targets(const StoreNames& unreachable) const {
+  std::vector<replica::Peer*> stores = replicas_.peers();
   catalog::VersionVector all_writes;
   for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
   std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
@@ -288,15 +326,26 @@ Result<replica::Peer*> PrimaryMover::choose_candidate(const MoveOptions& options
                       store->self().clock.lacks_of(all_writes),
                       replicas_.role_of(store->name()).priority, store->name());
   });
-  std::vector<std::string> objections;
-  for (replica::Peer* const store : stores) {
-    if (store->name() == role_.primary()) continue;
-    const std::string objection = objection_to(*store, options, unreachable);
-    if (objection.empty()) return store;
-    objections.push_back(fmt::format("{} {}", store->name(), objection));
+  std::erase(stores, replicas_.peer(role_.primary()));
+  return stores;
+}
+
+/// Runs LocalNode::probe_candidate on the node of `candidate`.
+Task<void> PrimaryMover::probe(const Context& context, const std::string& candidate,
+                               const MoveOptions& options) {
+  Proof& proof = proofs_[candidate];
+  if (options.automatic && proof.epoch == role_.epoch() && node_.world.mono_now() < proof.expires)
+    co_return proof.result;
+  if (OtherNode* const other = lease_.node_of(candidate).remote) {
+    const Context limited = context.with_timeout(replicas_.options().health_check_timeout);
+    proof.result = co_await other->probe_candidate(limited);
+  } else {
+    GODWIT_CO_TRY(Member* const member, replicas_.find(candidate));
+    proof.result = co_await node_.probe_candidate(context, *member);
   }
-  return fail(Code::unavailable,
-              fmt::format("no target can become primary: {}", fmt::join(objections, "; ")));
+  proof.epoch = role_.epoch();
+  proof.expires = node_.world.mono_now() + (proof.result ? kProofLifetime : kFailedProofLifetime);
+  co_return proof.result;
 }
 
 /// Returns why `target` cannot become the primary, or an empty string if it can.
@@ -330,34 +379,7 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (!is_complete || !state.is_in_sync()) return "is still syncing";
   if (!lease_.check_quorum(unreachable, target.name()))
     return "cannot reach another target that may hold acknowledged writes";
-  const auto is_out_of_space = [](const group::Follower* follower) {
-    return follower->queue().is_store_full();
-  };
-  if (member && std::ranges::any_of(replicas_.followers_of(**member), is_out_of_space)) {
-    return "is out of space";
-  }
-  if (missing_span(target) <= max_lag_) return "";
-  return fmt::format("lacks more than {} of changes (max_failover_lag)", format_duration(max_lag_));
-}
-
-/// Returns the time from the oldest change that `target` lacks to the primary's last known change.
-/// Unlike the lag, this span does not grow while the primary is down.
-Duration PrimaryMover::missing_span(const replica::Peer& target) const {
-  const PrimaryLocation primary = lease_.locate_primary();
-  const catalog::ReplicaState& source = primary.peer().self();
-  if (target.self().clock.covers(source.clock)) return {};
-  const WallTime last = HybridTime{source.last}.wall();
-  if (const auto member = replicas_.find(target.name())) {
-    return replicas_.follower(**member, primary.peer()).lag(last, group::Rejected::ignored);
-  }
-  // The primary's node knows what each target has yet to read. Other nodes use the target's report.
-  OtherNode* const node = lease_.node_of(target.name()).remote;
-  const catalog::FeedPosition unread =
-      std::max(catalog::position_of(source.missing, target.self().id),
-               node == nullptr ? 0 : node->replica().report().rejected_until);
-  if (unread != 0) return last - HybridTime{unread}.wall();
-  const WallTime since = node == nullptr ? WallTime() : node->replica().report().lacks_since;
-  return since == WallTime() ? Duration() : last - since;
+  return "";
 }
 
 /// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
@@ -379,6 +401,16 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   Context limited = context.with_deadline(std::max(deadline, world.mono_now() + extra));
   GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
   GODWIT_CO_CHECK(co_await until_merged(limited, to));
+  // `choose_candidate` has probed any other target. Only an operator may choose a full one.
+  if (!options.to.empty()) {
+    const Result<void> written = co_await probe(context, to.name(), options);
+    if (!written && (options.automatic || written.error().code() != Code::no_space)) {
+      co_return fail(Error(Code::precondition_failed,
+                           fmt::format("'{}' cannot write ({}): nothing was changed", to.name(),
+                                       written.error().message()))
+                         .caused_by(written.error()));
+    }
+  }
   catalog::FeedPosition sent = 0;
   co_await send_parts(limited, to, sent);
 

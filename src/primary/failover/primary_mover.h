@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "primary/role/primary_lease.h"
@@ -15,12 +16,12 @@ class PrimaryMover {
   using OnMoved = std::function<void(const MoveReport&)>;
   /// All references must outlive this object.
   PrimaryMover(const LocalNode& node, PrimaryLease& lease, OnMoved on_moved)
-      : replicas_(node.group.replicas()),
+      : node_(node),
+        replicas_(node.group.replicas()),
         writes_(node.group.writes()),
         role_(node.role),
         detector_(node.detector),
         lease_(lease),
-        max_lag_(node.failover.max_lag),
         failback_(node.failover.failback),
         on_moved_(std::move(on_moved)) {}
 
@@ -30,15 +31,25 @@ class PrimaryMover {
   [[nodiscard]] Task<MoveReport> move(const Context& context, const MoveOptions& options);
 
  private:
+  /// The result of a candidate's probe, which the attempts of an automatic move share.
+  struct Proof {
+    Result<void> result;
+    std::uint32_t epoch = 0;
+    MonoTime expires{};
+  };
+
   [[nodiscard]] Result<void> check_remote_primary() const;
-  [[nodiscard]] Task<void> await_automatic_move(const Context& context) const;
+  [[nodiscard]] Task<void> await_automatic_move(const Context& context);
   [[nodiscard]] Task<MoveReport> keep_primary(const Context& context, const MoveOptions& options);
   [[nodiscard]] Task<MoveReport> move_locally(const Context& context, const MoveOptions& options);
-  [[nodiscard]] Result<replica::Peer*> choose_candidate(const MoveOptions& options,
-                                                        const StoreNames& unreachable) const;
+  [[nodiscard]] Task<replica::Peer*> choose_candidate(const Context& context,
+                                                      const MoveOptions& options,
+                                                      const StoreNames& unreachable);
+  [[nodiscard]] std::vector<replica::Peer*> ranked_targets(const StoreNames& unreachable) const;
+  [[nodiscard]] Task<void> probe(const Context& context, const std::string& candidate,
+                                 const MoveOptions& options);
   [[nodiscard]] std::string objection_to(const replica::Peer& target, const MoveOptions& options,
                                          const StoreNames& unreachable) const;
-  [[nodiscard]] Duration missing_span(const replica::Peer& target) const;
   [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
                                     replica::Peer& to);
   [[nodiscard]] asio::awaitable<void> send_parts(Context context, const replica::Peer& to,
@@ -47,15 +58,17 @@ class PrimaryMover {
   [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
                                         const StoreNames& unreachable, MoveReport& report) const;
 
+  const LocalNode& node_;
   ReplicaSet& replicas_;
   group::WritePath& writes_;
   PrimaryRole& role_;
   const group::FailureDetector& detector_;
   PrimaryLease& lease_;
-  const Duration max_lag_;
   const Failback failback_;
   OnMoved on_moved_;
+  std::map<std::string, Proof> proofs_;
   bool is_moving_automatically_ = false;
+  std::size_t waiting_operators_ = 0;  ///< manual moves go ahead of the next automatic attempt
 };
 
 }  // namespace godwit::primary

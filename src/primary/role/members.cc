@@ -14,7 +14,6 @@ namespace {
 /// or leaving the in-sync set, and otherwise.
 constexpr Duration kBusyMembersInterval = std::chrono::milliseconds(50);
 constexpr Duration kIdleMembersInterval = std::chrono::milliseconds(500);
-constexpr Duration kRecordTimeout = std::chrono::seconds(3);
 /// Less than the silence that even a manual failover waits for.
 constexpr Duration kMaxSilenceForLeases = std::chrono::milliseconds(750);
 /// Lower limit of `max_failover_lag`, where it limits an absence or a round of catching up.
@@ -29,6 +28,16 @@ const char* describe_change(Standing from, Standing to) {
 StoreNames without(StoreNames stores, const StoreNames& omitted) {
   std::erase_if(stores, [&](const std::string& store) { return omitted.contains(store); });
   return stores;
+}
+
+/// Returns the time of the oldest change of `primary` that a reader at `applied` lacks, if known.
+std::optional<WallTime> oldest_unread(const catalog::ReplicaState& primary,
+                                      catalog::FeedPosition applied) {
+  for (const auto& [reader, position] : primary.missing) {
+    if (catalog::position_of(primary.read_by, reader) == applied)
+      return HybridTime{position}.wall();
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -121,6 +130,8 @@ Task<void> Members::drop(const Context& context, const StoreNames& targets) {
   const auto is_to_blame = [this](const std::string& store) { return is_lost(store); };
   if (!std::ranges::all_of(targets, is_to_blame)) {
     GODWIT_CO_CHECK(co_await group::ping(context, *primary, node_.failover.check_timeout));
+    GODWIT_CO_CHECK(
+        co_await group::probe_download(context, *primary, node_.failover.check_timeout));
   }
   GODWIT_CO_TRY(const KeyLocks::Held held, co_await changing_.acquire(context, ""));
   if (epoch != state_.epoch) co_return fail(primary_changed());
@@ -181,7 +192,7 @@ Task<void> Members::record(const Context& context, const std::function<GroupStat
     if (is_uncertain()) ++state.changes;
     return {};
   };
-  const Context limited = context.with_timeout(kRecordTimeout);
+  const Context limited = context.with_timeout(patience_with(node_.role.coordinator()));
   progress_.is_recording = true;
   Result<void> changed = co_await node_.role.change(limited, edit);
   progress_.is_recording = false;
@@ -287,6 +298,24 @@ bool Members::is_lost(const std::string& store) const {
   return peer == nullptr || is_lost(*peer);
 }
 
+/// Returns true if the acknowledged writes that `store` lacks span more than `max_failover_lag`.
+/// Unlike their age, that span does not grow while the primary is idle or down.
+bool Members::lags(const std::string& store) const {
+  // In the other modes, a write that an in-sync target lacks is unacknowledged, or has its copies.
+  const replica::Peer* const peer = replicas_.peer(store);
+  if (replicas_.options().mode != Mode::async || peer == nullptr) return false;
+  // A store in initial sync is not promoted anyway.
+  if (!peer->has_synced() && !is_lost(*peer)) return false;
+  const Member& primary = replicas_.home();
+  const catalog::ReplicaState& own = primary.replica->self();
+  const catalog::FeedPosition applied = group::applied_position(replicas_, primary, *peer);
+  if (applied >= own.last) return false;
+  // A store that has never reported a position lacks at least the writes of this process.
+  const WallTime started = node_.world.wall_now() - (node_.world.mono_now() - node_.role.since());
+  const WallTime oldest = oldest_unread(own, applied).value_or(started);
+  return HybridTime{own.last}.wall() - oldest > node_.failover.max_lag;
+}
+
 bool Members::holds(const std::string& store, const std::optional<Goal>& goal) const {
   const replica::Peer* const peer = replicas_.peer(store);
   return goal && peer != nullptr && peer->self().id != 0 && peer->self().clock.covers(goal->writes);
@@ -323,7 +352,7 @@ bool Members::may_lack_commits() const {
 bool Members::has_caught_up(const std::string& store) const {
   const auto goal = progress_.catching_up.find(store);
   if (goal == progress_.catching_up.end() || !holds(store, goal->second)) return false;
-  if (!replicas_.peer(store)->has_synced() || !is_merged(store)) return false;
+  if (!replicas_.peer(store)->has_synced() || !is_merged(store) || lags(store)) return false;
   if (state_.member(store).is_behind()) return true;
   return std::ranges::all_of(replicas_.options().remote, [&](const replica::RemoteReplica* other) {
     const bool is_exempt =
@@ -366,15 +395,21 @@ StoreNames Members::unwanted() const {
   const bool has_substitutes = options.mode == Mode::semi_sync && working < wanted() &&
                                working + count(candidates(), works) >= wanted();
   const MonoTime long_ago = node_.world.mono_now() - std::max(node_.failover.max_lag, kMinLagLimit);
+  // While a lost target is in sync, each request waits for the coordinator (PrimaryLease::confirm).
+  const MonoTime now = node_.world.mono_now();
+  const bool delays_requests = (may_degrade || options.mode == Mode::async) &&
+                               !lease_.is_confirmed(now) &&
+                               node_.role.coordinator().latency() > node_.failover.check_timeout;
 
   StoreNames stores;
   for (const std::string& store : all) {
     const replica::Peer* const peer = replicas_.peer(store);
     const auto lost = progress_.lost.find(store);
     bool is_unwanted = !desired_.contains(store) && (staying >= to_keep || !works(store));
-    if (peer != nullptr && peer->self().is_paused) is_unwanted = true;
+    if (lags(store) || (peer != nullptr && peer->self().is_paused)) is_unwanted = true;
     if (lost != progress_.lost.end()) {
       if (has_substitutes && !may_degrade) is_unwanted = true;
+      if (delays_requests && lost->second <= now - kMinLagLimit) is_unwanted = true;
       if (lost->second <= long_ago && (may_degrade || working >= wanted())) is_unwanted = true;
     }
     if (is_unwanted) stores.insert(store);

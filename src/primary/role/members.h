@@ -21,7 +21,7 @@ namespace godwit::primary {
 /// A set with more targets than the mode asks for has *spares*, and the order is reversed: a store
 /// is counted only after it was recorded, and is recorded as behind only after other stores hold
 /// the writes that it has acknowledged. In an `async` group, only protections commit, on one
-/// target.
+/// target. There, a target also falls behind while it lacks more than `max_failover_lag` of writes.
 ///
 /// A target that every commit requires may hold a read lease (LocalReads). A change that ends the
 /// requirement is recorded only after that lease has expired.
@@ -88,6 +88,7 @@ class Members final : public group::Roster::Keeper {
   [[nodiscard]] bool votes(const std::string& store) const;
   [[nodiscard]] StoreNames in_sync(const GroupState& state) const;
   [[nodiscard]] bool is_lost(const std::string& store) const;
+  [[nodiscard]] bool lags(const std::string& store) const;
   [[nodiscard]] bool holds(const std::string& store, const std::optional<Goal>& goal) const;
   [[nodiscard]] bool do_enough_hold(const StoreNames& stores,
                                     const std::optional<Goal>& goal) const;

@@ -129,7 +129,8 @@ class MultiNodeLease final : public PrimaryLease {
             .time = other->time_at(world_.mono_now()),
             .round_trip = other->failure ? Duration() : other->round_trip.value,
             .primary_round_trip = other->failure ? Duration() : other->response.primary_round_trip,
-            .reads_locally = !other->failure && other->response.reads_locally};
+            .reads_locally = !other->failure && other->response.reads_locally,
+            .failover_hold = other->failure ? "" : other->response.failover_hold};
   }
 
   asio::awaitable<void> refresh(const Context& context, const std::string& store) override {
@@ -189,7 +190,8 @@ class MultiNodeLease final : public PrimaryLease {
     GODWIT_CO_CHECK(co_await role_.availability().wait_until(context, has_turn));
     if (is_confirmed(time)) co_return Result<void>();
     const MonoTime requested = world_.mono_now();
-    const Context limited = context.with_timeout(node_.failover.check_timeout);
+    const Context limited =
+        context.with_timeout(node_.failover.check_timeout + 2 * coordinator_.latency());
     is_confirming_ = true;
     Result<void> held = fail(Code::not_found, "the lease has ended");
     if (has_lease()) held = co_await coordinator_.check_lease(limited, lease_);
@@ -224,7 +226,7 @@ class MultiNodeLease final : public PrimaryLease {
     const std::optional<Result<void>> checked = node_.detector.last_result();
     const Health health = own_.health.health();
     // The first health check includes the store's first scan, during which a primary serves.
-    const bool is_usable = health == Health::unknown ? is_primary() : health != Health::unhealthy;
+    const bool is_usable = health == Health::unknown ? is_primary() : !own_.health.is_broken();
     // A slow store remains the primary, but is not promoted.
     const bool is_too_slow = !is_primary() && node_.detector.is_slow();
     store_is_reachable_ =
@@ -396,7 +398,7 @@ class MultiNodeLease final : public PrimaryLease {
       other.reachable_until = other.responded + ttl_;
       other.vouches_until =
           other.response.follows ? sent + less_drift(kSilenceUntilDead) : MonoTime();
-      other.follows_until = other.response.follows ? end_of_lease(sent) : MonoTime();
+      other.follows_until = other.response.follows ? sent + less_drift(ttl_) : MonoTime();
       learn(other.response);
     } else {
       other.failure = response.error();
@@ -441,7 +443,12 @@ class MultiNodeLease final : public PrimaryLease {
     return replaced_ && replaced_->epoch == role_.epoch() &&
            replaced_->lease == role_.state().lease;
   }
-  MonoTime end_of_lease(MonoTime requested) const { return requested + less_drift(ttl_); }
+  /// Returns the timeout of a step at the coordinator, which grows with a witness's latency.
+  std::chrono::seconds patience() const { return std::max(ttl_, patience_with(coordinator_)); }
+  /// Returns the period to ask for. A long lease delays a failover, so it grows only when needed.
+  std::chrono::seconds next_period() const { return is_quiet() ? ttl_ : patience(); }
+  /// Returns true if a billed coordinator needs no calls besides the rare reads of the state.
+  bool may_rest() const { return is_quiet() && (!has_lease() || period_ == ttl_); }
 
   bool may_serve() const {
     if (!is_primary() || is_replaced()) return false;
@@ -480,14 +487,14 @@ class MultiNodeLease final : public PrimaryLease {
     if (!coordinator_.is_billed()) return MonoTime::min();
     const bool has_work = is_primary() && (!has_lease() || !role_.state().successor.empty());
     if (has_work && !coordinator_error_) return MonoTime::min();
-    if (!is_quiet() || has_work) return called_ + kBilledRenewalInterval;
+    if (!may_rest() || has_work) return called_ + kBilledRenewalInterval;
     return called_ + (coordinator_error_ ? kBilledRetryInterval
                                          : kBilledPollInterval * (1 + std::ssize(others_)));
   }
 
   /// Exchanges the group state with the coordinator. The primary also renews or acquires its lease.
   Task<void> renew(const Context& context) {
-    const Context limited = context.with_timeout(ttl_);
+    const Context limited = context.with_timeout(patience());
     // `acquire` exchanges the state too, and a new primary has no round trip to spare.
     if (!has_lease() && wants_lease()) co_return co_await acquire(context);
     GODWIT_CO_CHECK(co_await role_.sync(limited));
@@ -497,35 +504,48 @@ class MultiNodeLease final : public PrimaryLease {
       GODWIT_CO_CHECK(co_await consider_offer(limited));
       if (!is_primary()) co_return Result<void>();
     }
-    if (has_lease() && coordinator_.is_billed() && is_quiet()) co_return Result<void>();
+    if (has_lease() && coordinator_.is_billed() && may_rest()) co_return Result<void>();
     if (has_lease()) {
-      const MonoTime requested = world_.mono_now();
-      const Result<void> renewed = co_await coordinator_.renew_lease(limited, lease_);
-      if (renewed) lease_until_ = end_of_lease(requested);
+      const Result<void> renewed = co_await extend(context);
       if (renewed || renewed.error().code() != Code::not_found) co_return renewed;
       lease_ = 0;
     }
     co_return co_await acquire(context);
   }
 
+  /// Renews the lease that this node holds.
+  Task<void> extend(const Context& context) {
+    const std::chrono::seconds period = next_period();
+    const MonoTime end = world_.mono_now() + less_drift(period);
+    // The new period can take effect although the response is lost.
+    lease_until_ = std::min(lease_until_, end);
+    period_ = std::max(period_, period);
+    const Context limited = context.with_timeout(patience());
+    GODWIT_CO_CHECK(co_await coordinator_.renew_lease_for(limited, lease_, period));
+    lease_until_ = end;
+    period_ = period;
+    co_return Result<void>();
+  }
+
   /// Acquires a lease. The lease ID is part of the group state, so the compare-and-swap makes
   /// acquiring a lease and replacing the primary mutually exclusive.
   Task<void> acquire(const Context& context) {
     if (!wants_lease()) co_return Result<void>();
-    Context limited = context.with_timeout(ttl_);
+    const std::chrono::seconds period = next_period();
+    Context limited = context.with_timeout(patience());
     MonoTime requested = world_.mono_now();
     // A lease gives no right until the group state names it, so request it during the heartbeats.
     Result<LeaseId> granted;
     TaskGroup granting(world_.executor());
-    granting.spawn(store_result(coordinator_.grant_lease(limited, ttl_), granted));
+    granting.spawn(store_result(coordinator_.grant_lease(limited, period), granted));
     // The other nodes may know of a newer primary, or reject this process as a duplicate.
     co_await exchange_all(context);
     const bool is_lease_old = world_.mono_now() - requested > kRenewalInterval;
     co_await granting.join();
     if (granted && is_lease_old) {
-      limited = context.with_timeout(ttl_);
+      limited = context.with_timeout(patience());
       requested = world_.mono_now();
-      granted = co_await coordinator_.grant_lease(limited, ttl_);
+      granted = co_await coordinator_.grant_lease(limited, period);
     }
     GODWIT_CO_TRY(const LeaseId lease, std::move(granted));
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
@@ -538,7 +558,8 @@ class MultiNodeLease final : public PrimaryLease {
     };
     GODWIT_CO_CHECK(co_await role_.change(limited, record_lease));
     lease_ = lease;
-    lease_until_ = end_of_lease(requested);
+    lease_until_ = requested + less_drift(period);
+    period_ = period;
     co_return Result<void>();
   }
 
@@ -711,7 +732,7 @@ class MultiNodeLease final : public PrimaryLease {
     if (!options.automatic && trusted > Duration::zero()) {
       GODWIT_CO_CHECK(co_await context.sleep(trusted));
     }
-    const Context limited = context.with_timeout(ttl_);
+    const Context limited = context.with_timeout(patience());
     if (from.lease != 0) {
       const bool is_certain = !options.automatic || is_primary_dead();
       Result<void> held;
@@ -726,7 +747,7 @@ class MultiNodeLease final : public PrimaryLease {
         co_return fail(
             Error(Code::precondition_failed,
                   "the primary still holds its lease: this node is partitioned from the primary")
-                .with(outage() < 2 * ttl_ ? Retry::later : Retry::never));
+                .with(outage() < ttl_ + patience() ? Retry::later : Retry::never));
       }
       world_.mark(is_certain ? "the lease of a primary is revoked"
                              : "the lease of a primary runs out");
@@ -746,7 +767,9 @@ class MultiNodeLease final : public PrimaryLease {
   Coordinator& coordinator_;
   const bool has_shared_coordinator_;
   const std::function<bool(const std::string&)> expects_takeover_;
-  const std::chrono::seconds ttl_;  ///< the lease period
+  const std::chrono::seconds
+      ttl_;  ///< the shortest lease period, and that of a heartbeat's promise
+  std::chrono::seconds period_ = ttl_;  ///< the longest period that `lease_` may currently have
   std::list<Neighbour> others_;
   std::list<Neighbour> removed_;    ///< kept, because an exchange may still be in flight
   std::optional<Context> running_;  ///< the context of `run`

@@ -31,6 +31,7 @@ struct Heartbeat {
   // In a response only: see TargetStatus.
   Duration primary_round_trip{};
   bool reads_locally = false;
+  std::string failover_hold = {};  ///< in a response only: FailoverHold::why at the sender, if any
 };
 
 /// The result of one attempt at a write.
@@ -76,6 +77,8 @@ class OtherNode {
   [[nodiscard]] virtual Task<Heartbeat> exchange(const Context& context, const Heartbeat& own) = 0;
   /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
   [[nodiscard]] virtual bool refuses_connections() const = 0;
+  /// Calls LocalNode::probe_candidate for the store that the node serves.
+  [[nodiscard]] virtual Task<void> probe_candidate(const Context& context) = 0;
   /// Sets whether the replica counts as paused, whatever its node reports. See MemberState.
   virtual void set_paused_by_group(bool is_paused) = 0;
 

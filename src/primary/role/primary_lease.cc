@@ -1,5 +1,7 @@
 #include "primary/role/primary_lease.h"
 
+#include <algorithm>
+
 #include "group/ping.h"
 
 namespace godwit::primary {
@@ -24,9 +26,31 @@ asio::awaitable<StoreNames> LocalNode::ping_targets(const Context& context,
   co_return unreachable;
 }
 
+Task<void> LocalNode::probe_candidate(const Context& context, Member& candidate) const {
+  const Duration timeout = group.options().health_check_timeout;
+  const Context limited = context.with_timeout(timeout);
+  // Write nothing to a store that may belong to another group.
+  if (!candidate.replica->readiness().may_be_probed)
+    GODWIT_CO_CHECK(co_await candidate.replica->until(limited, replica::Ready::open));
+  if (const Result<void> committed = co_await candidate.replica->probe_catalog(limited);
+      !committed) {
+    co_return fail(Error(Code::unavailable, "catalog: " + committed.error().message())
+                       .caused_by(committed.error()));
+  }
+  GODWIT_CO_CHECK(co_await group::write_probe_object(limited, candidate, timeout));
+  co_await group::remove_probe_object(context, candidate, failover.check_timeout);
+  // The probe can fit where the clients' objects do not.
+  const auto is_out_of_space = [](const group::Follower* follower) {
+    return follower->queue().is_store_full();
+  };
+  if (std::ranges::any_of(group.replicas().followers_of(candidate), is_out_of_space))
+    co_return fail(Code::no_space, "the store is out of space");
+  co_return Result<void>();
+}
+
 std::optional<Result<void>> LocalNode::assess(const Member& primary) const {
   std::optional<Result<void>> checked = detector.last_result();
-  if (!checked || !*checked || primary.health.health() != Health::unhealthy) return checked;
+  if (!checked || !*checked || !primary.health.is_broken()) return checked;
   // The store responds but is unhealthy: its disk may have been replaced, or may reject writes.
   return primary.health.check();
 }

@@ -44,9 +44,10 @@ struct NodeView {
   RemoteClock clock = {};
   std::uint64_t restarts = 0;  ///< grows whenever a heartbeat comes from another process
   HybridTime time = {};  ///< at least the timestamp of any write that the node has made; 0: unknown
-  Duration round_trip{};          ///< of this node's heartbeats, smoothed
-  Duration primary_round_trip{};  ///< as the node reports it; 0: unknown
-  bool reads_locally = false;     ///< as the node reports it
+  Duration round_trip{};           ///< of this node's heartbeats, smoothed
+  Duration primary_round_trip{};   ///< as the node reports it; 0: unknown
+  bool reads_locally = false;      ///< as the node reports it
+  std::string failover_hold = {};  ///< see Heartbeat
 };
 
 /// Decides which node may serve the primary, when the primary is lost, and when it may be replaced.
@@ -133,6 +134,9 @@ struct LocalNode {
   /// Pings the local targets, or just the target `only`, and returns those that do not respond.
   [[nodiscard]] asio::awaitable<StoreNames> ping_targets(const Context& context,
                                                          std::string only = {}) const;
+  /// Proves that the local `candidate` can write, to its store and to its catalog.
+  /// Errors: no_space if the store is full but works; otherwise the error of either write.
+  [[nodiscard]] Task<void> probe_candidate(const Context& context, Member& candidate) const;
   /// Returns whether the local `primary` works, or nullopt before the detector's first check.
   [[nodiscard]] std::optional<Result<void>> assess(const Member& primary) const;
 };
@@ -180,7 +184,8 @@ struct Cluster {
 /// until all read leases have expired.
 ///
 /// A witness is billed per request, so the primary renews its lease there only while a heartbeat is
-/// missing, and the nodes of a healthy group read the state once in a minute or more.
+/// missing, and the nodes of a healthy group read the state once in a minute or more. While a
+/// heartbeat is missing, the lease lasts long enough for the renewals at a slow witness to overlap.
 ///
 /// Without a shared coordinator, each node has a local coordinator that always grants the lease. A
 /// primary that was stopped or frozen still contacts the other nodes before it serves again.

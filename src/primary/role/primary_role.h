@@ -34,6 +34,7 @@ class PrimaryRole {
   PrimaryRole(World& world, Coordinator& coordinator, Options options);
   PrimaryRole(PrimaryRole&&) = delete;
 
+  [[nodiscard]] const Coordinator& coordinator() const { return coordinator_; }
   [[nodiscard]] const GroupState& state() const { return state_; }
   [[nodiscard]] const std::string& primary() const { return state_.primary; }
   [[nodiscard]] std::uint32_t epoch() const { return state_.epoch; }

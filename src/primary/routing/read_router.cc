@@ -238,7 +238,13 @@ Task<group::ReadResult> ReadRouter::get(const Context& context, const std::strin
   const auto remote = [&](const Context& call, OtherNode& node) {
     return node.get(call, node_.role.state(), key, options);
   };
-  co_return co_await read<group::ReadResult>(context, key, options, local, remote);
+  auto got = co_await read<group::ReadResult>(context, key, options, local, remote);
+  // The catalog can serve a record, which says nothing about the store.
+  const Member* const primary = lease_.locate_primary().local;
+  if (primary != nullptr && catalog::kind_of(key).is_user_data &&
+      (!got || got->from == primary->name()))
+    node_.detector.record_download(*primary, got ? nullptr : &got.error());
+  co_return got;
 }
 
 Task<Head> ReadRouter::head(const Context& context, const std::string& key,

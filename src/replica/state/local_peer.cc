@@ -19,9 +19,9 @@ Task<catalog::FeedPosition> LocalPeer::feed_end(const Context& context) {
   return catalog_->write(context, step, kv::Durability::later);
 }
 
-Task<void> LocalPeer::probe_catalog() {
+Task<void> LocalPeer::probe_catalog(const Context& context) {
   const auto step = [](catalog::CatalogTables&, catalog::RowBatch&) { return Result<void>(); };
-  return catalog_->write(step, kv::Durability::now);
+  return catalog_->write(context, step, kv::Durability::now);
 }
 
 Task<void> LocalPeer::set_sync_stage(SyncStage stage) {

@@ -32,7 +32,7 @@ class LocalPeer : public Peer {
   /// Returns the end of the change feed after all queued commits.
   [[nodiscard]] Task<catalog::FeedPosition> feed_end(const Context& context);
   /// Checks that the catalog can commit durably.
-  [[nodiscard]] Task<void> probe_catalog();
+  [[nodiscard]] Task<void> probe_catalog(const Context& context);
   /// Durably pauses or resumes replication with all peers.
   [[nodiscard]] Task<void> set_paused(bool is_paused) {
     return catalog_->set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);

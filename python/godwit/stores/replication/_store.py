@@ -122,6 +122,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         """Stops replicating to a target. The target keeps its data.
 
         After a failover, the original primary is a target too, by default named "primary".
+        Raises if the target works, and its replacements do not catch up within 10 seconds.
         """
         self._ask(lambda engine: engine.remove_target(name))
         left = [target for target in self.config.targets if target.name != name]
