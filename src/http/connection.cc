@@ -6,6 +6,8 @@
 #include <boost/asio/error.hpp>
 #include <utility>
 
+#include "world/progress.h"
+
 namespace godwit::http {
 namespace {
 
@@ -16,6 +18,16 @@ constexpr Duration kWatchInterval = 200ms;
 constexpr std::size_t kReceiveBuffer = 16 * kKiB;
 /// A connection to another continent is set up within this time, unless a machine is overloaded.
 constexpr Duration kPromptHandshake = 750ms;
+
+/// Postpones the idle timeout to `idle` if the server has received more of the request's body.
+void credit_upload(Connection& connection, MonoTime idle) {
+  if (!connection.upload || connection.aborted) return;
+  UploadWatch& upload = *connection.upload;
+  const Bytes before = std::exchange(upload.moved, connection.stream->bytes_moved());
+  if (upload.moved <= before) return;
+  connection.expire_at(idle, upload.deadline);
+  if (const auto call = upload.call.lock()) call->advance(upload.moved - before);
+}
 
 }  // namespace
 
@@ -38,6 +50,11 @@ void Connection::abort(Error reason) {
   if (interrupt) interrupt();
 }
 
+void Connection::expire_at(MonoTime idle, MonoTime deadline) {
+  limit = idle < deadline ? TimeoutKind::idle : TimeoutKind::deadline;
+  expires = std::min(idle, deadline);
+}
+
 Lease::Lease(std::shared_ptr<Pool> pool, std::unique_ptr<Connection> connection)
     : pool_(std::move(pool)), connection_(std::move(connection)) {}
 
@@ -53,9 +70,7 @@ void Lease::watch_cancel(const Context& context) {
 }
 
 void Lease::extend(MonoTime deadline) {
-  const MonoTime idle = pool_->world().mono_now() + pool_->options().idle_timeout;
-  connection_->limit = idle < deadline ? TimeoutKind::idle : TimeoutKind::deadline;
-  connection_->expires = std::min(idle, deadline);
+  connection_->expire_at(pool_->world().mono_now() + pool_->options().idle_timeout, deadline);
 }
 
 Error Lease::explain(std::string_view doing, const error_code& error) const {
@@ -248,6 +263,7 @@ asio::awaitable<void> Pool::watch() {
     if (stop_.token().cancelled()) break;
     const MonoTime now = world_.mono_now();
     for (Connection* connection : in_use_) {
+      credit_upload(*connection, now + options_.idle_timeout);
       if (connection->expires > now) continue;
       connection->abort(Error(Code::timed_out, describe(connection->limit)));
     }

@@ -26,6 +26,13 @@ enum class TimeoutKind : std::uint8_t { deadline, connecting, idle };
 
 struct Host;
 
+/// Follows a request's body through the kernel's buffers, which can take long to empty.
+struct UploadWatch {
+  MonoTime deadline;                ///< of the request
+  std::weak_ptr<MeteredCall> call;  ///< see Context::metered_call
+  Bytes moved = 0;                  ///< `Stream::bytes_moved` at the last check
+};
+
 /// A TCP connection to a server, with its read buffer.
 struct Connection {
   Endpoint endpoint;
@@ -41,6 +48,7 @@ struct Connection {
   MonoTime idle_since{};
   MonoTime expires = kNoDeadline;             ///< when the pool's watchdog aborts the connection
   TimeoutKind limit = TimeoutKind::deadline;  ///< the timeout that `expires` represents
+  std::optional<UploadWatch> upload;          ///< set while a large request has no response
   std::optional<Error> aborted;               ///< why the connection was closed during an operation
 
   [[nodiscard]] std::string_view unread() const {
@@ -49,6 +57,8 @@ struct Connection {
   /// Returns the free space after the unread bytes, growing the buffer to fit `min_size` bytes.
   [[nodiscard]] MutableByteSpan space(std::size_t min_size);
   void abort(Error reason);
+  /// Lets the connection expire at `idle` or at `deadline`, whichever comes first.
+  void expire_at(MonoTime idle, MonoTime deadline);
 };
 
 class Pool;

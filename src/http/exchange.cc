@@ -68,6 +68,7 @@ Task<ResponseHead> ClientExchange::run() {
   // Read even if the send failed: a server that rejects the body or the TLS session reports the
   // reason before it closes the connection.
   Result<ResponseHead> response = co_await receive();
+  lease_->upload.reset();
   if (response) {
     // MinIO closes the connection without notice after it has refused a conditional write.
     const bool is_refused_write = response->status == 412 && request_.body != nullptr;
@@ -91,6 +92,7 @@ Task<void> ClientExchange::send() {
 }
 
 Task<void> ClientExchange::send_in_steps() {
+  lease_->upload = {context_.deadline(), context_.metered_call(), lease_->stream->bytes_moved()};
   GODWIT_CO_CHECK(co_await write(as_bytes(out_)));
   if (request_.expect == Expect::continue_100) {
     GODWIT_CO_TRY(const bool may_send, co_await await_continue());

@@ -37,6 +37,8 @@ class ResponseBody final : public Body {
     if (!lease_) co_return std::size_t{0};
     Result<std::size_t> count = co_await read_framed(into);
     if (!count) co_return fail(std::move(count).error().with(outcome_on_error_));
+    // The server is not idle while the reader pauses.
+    if (lease_) (*lease_)->expire_at(kNoDeadline, context_.deadline());
     co_return count;
   }
 

@@ -29,11 +29,13 @@ struct ServerOptions {
   /// Maximum idle time between requests. The wait for the first request uses `head_timeout`.
   Duration keep_alive = std::chrono::seconds(75);
   Duration idle_timeout = std::chrono::seconds(30);  ///< maximum stall of a body or a response
-  std::string certificate_file;                      ///< PEM chain; empty disables TLS
-  std::string key_file;                              ///< PEM; defaults to `certificate_file`
-  std::string client_ca_file;  ///< PEM; if set, clients need a certificate from one of these CAs
-  LogSink* log = &null_log();  ///< for failed logins; must outlive the server
-  std::string name;            ///< names the server in the log
+  /// Replaces `idle_timeout` for a response to a client that has logged in, if set.
+  std::optional<Duration> send_timeout = {};
+  std::string certificate_file;  ///< PEM chain; empty disables TLS
+  std::string key_file;          ///< PEM; defaults to `certificate_file`
+  std::string client_ca_file;    ///< PEM; if set, clients need a certificate from one of these CAs
+  LogSink* log = &null_log();    ///< for failed logins; must outlive the server
+  std::string name;              ///< names the server in the log
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
   std::function<ServerResponse(unsigned status, const std::string& why)> refuse;
 };

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/error.hpp>
 #include <boost/beast/http/status.hpp>
 #include <utility>
@@ -29,6 +30,13 @@ constexpr Duration kMaxCredit = std::chrono::seconds(10);
 constexpr auto kMinBytesPerSecond = static_cast<Duration::rep>(16 * kKiB);
 
 constexpr std::size_t kTypicalResponseHeadSize = 512;
+
+/// A PUT with a larger body gets a ResponsePrelude.
+constexpr Bytes kMaxQuickPut = 256 * kKiB;
+constexpr std::string_view kResponseStart = "HTTP/1.1 ";
+constexpr std::string_view kInterimLine = "HTTP/1.1 100 Continue";
+constexpr std::size_t kMaxInterimLineSize = 2 * kKiB;
+constexpr int kPreludeBytesPerIdleTimeout = 6;
 
 /// Appends `text` with control characters replaced by spaces, to prevent header injection.
 void append_clean(std::string& to, std::string_view text) {
@@ -104,9 +112,15 @@ void ServerConnection::measure_pace(MonoTime now) {
   const Duration elapsed = now - std::exchange(measured_at_, now);
   if (!is_serving || expires == kNoDeadline) return;
   const Bytes before = std::exchange(moved_, stream->bytes_moved());
+  // One write can outlast the timeout, because it waits until much of the kernel's buffer is free.
+  if (is_writing_ && moved_ > before && !has_timed_out) expires = now + send_timeout();
   const auto progress = static_cast<Duration::rep>(std::min(moved_ - before, kMiB));
   const Duration earned = Duration(std::chrono::seconds(progress)) / kMinBytesPerSecond;
   credit_ = std::clamp(credit_ + earned - elapsed, -kMaxCredit, kMaxCredit);
+}
+
+Duration ServerConnection::send_timeout() const {
+  return is_serving ? options.send_timeout.value_or(options.idle_timeout) : options.idle_timeout;
 }
 
 void ServerConnection::evict() {
@@ -191,8 +205,10 @@ Task<bool> ServerConnection::read_head(RequestParser& parser) {
 
 Task<void> ServerConnection::write(ByteSpan bytes) {
   error_code error;
-  expires = world.mono_now() + options.idle_timeout;
+  expires = world.mono_now() + send_timeout();
+  is_writing_ = true;
   co_await stream->write(bytes, error);
+  is_writing_ = false;
   if (!finish_io(error)) co_return fail(Code::timed_out, "timed out writing to the client");
   if (error) co_return fail(Code::unavailable, "the client disconnected: " + error.message());
   co_return Result<void>();
@@ -228,6 +244,35 @@ std::string write_head(const ServerResponse& response, ResponseLength size, Next
   if (next == Next::close) text += "Connection: close\r\n";
   text += "\r\n";
   return text;
+}
+
+void ResponsePrelude::start(const RequestHead& request) {
+  // Some proxies take an interim response that they have not asked for as the final response.
+  const bool is_proxied = std::ranges::any_of(
+      std::array{"Via", "Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP"},
+      [&request](const char* name) { return request.headers.find(name).has_value(); });
+  sender_.spawn(send(is_proxied ? kResponseStart.size() : kMaxInterimLineSize));
+}
+
+asio::awaitable<void> ResponsePrelude::send(std::size_t max_bytes) {
+  const Context context = Context(connection_.world).with_cancel(finished_.token());
+  const Duration pause = connection_.options.idle_timeout / kPreludeBytesPerIdleTimeout;
+  for (; sent_ < max_bytes; ++sent_) {
+    if (!co_await context.sleep(pause)) break;
+    const std::string_view next = sent_ < kInterimLine.size() ? kInterimLine.substr(sent_, 1) : ".";
+    if (co_await connection_.write(as_bytes(next))) continue;
+    connection_.evict();  // the byte may or may not have been sent
+    break;
+  }
+}
+
+asio::awaitable<std::string> ResponsePrelude::finish(std::string head) {
+  GODWIT_ASSERT(head.starts_with(kResponseStart));
+  finished_.cancel();
+  co_await sender_.join();
+  if (sent_ <= kResponseStart.size()) co_return head.substr(sent_);
+  co_return fmt::format("{}\r\n\r\n{}", kInterimLine.substr(std::min(sent_, kInterimLine.size())),
+                        head);
 }
 
 /// Decides whether to keep the connection. A small unread request body is discarded after the
@@ -300,6 +345,9 @@ Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
   if (!was_done && parser_.is_done() && connection_.stream->peer_closed()) {
     co_return fail(Code::unavailable, "the client disconnected before its request was executed");
   }
+  const bool is_large_put = head_.method == "PUT" && received_ > kMaxQuickPut;
+  if (is_large_put && parser_.is_done() && parser_.knows_chunks() && !has_responded() && !prelude_)
+    prelude_.emplace(connection_).start(head_);
   co_return count;
 }
 
@@ -322,6 +370,7 @@ Task<void> ServerExchange::respond(ServerResponse response) {
   std::string text = write_head(response, {response.body.size()}, next_);
   const bool with_body = has_body(response.status);
   state_ = State::broken;
+  if (prelude_) text = co_await prelude_->finish(std::move(text));
   if (with_body && response.body.size() <= kMaxInlineBody) text += std::exchange(response.body, {});
   GODWIT_CO_CHECK(co_await connection_.write(as_bytes(text)));
   if (with_body && !response.body.empty()) {
@@ -337,8 +386,9 @@ Task<void> ServerExchange::begin(ServerResponse response, ResponseLength size) {
   chunked_ = !size.bytes && next_ == Next::keep;
   left_ = size.bytes.value_or(0);
   connection_.awaits_response = false;
-  const std::string text = write_head(response, size, next_);
+  std::string text = write_head(response, size, next_);
   state_ = State::broken;
+  if (prelude_) text = co_await prelude_->finish(std::move(text));
   GODWIT_CO_CHECK(co_await connection_.write(as_bytes(text)));
   state_ = State::streaming;
   co_return Result<void>();

@@ -88,6 +88,7 @@ struct ServerConnection {
 
  private:
   void measure_pace(MonoTime now);
+  [[nodiscard]] Duration send_timeout() const;
   [[nodiscard]] bool finish_io(const boost::system::error_code& error);
   void join_client(const std::string& name);
   void leave_client();
@@ -95,6 +96,7 @@ struct ServerConnection {
   ServerClients& clients_;
   ServerClients::Loads::iterator client_;
   bool is_evicted_ = false;
+  bool is_writing_ = false;
   MonoTime measured_at_{};
   Bytes moved_ = 0;    ///< `Stream::bytes_moved` at the last measurement
   Duration credit_{};  ///< how much longer the client may stall before the request counts as slow
@@ -106,6 +108,29 @@ enum class Next : std::uint8_t { keep, close };
 /// Serializes a response head, including the final empty line.
 [[nodiscard]] std::string write_head(const ServerResponse& response, ResponseLength size,
                                      Next next);
+
+/// Keeps a client's read timeout from expiring while the status of its response is unknown.
+///
+/// Sends one byte at a time, starting with the "HTTP/1.1 " that begins every response. If the wait
+/// outlasts these bytes, they become a single interim response (RFC 9110 section 15.2), whose
+/// reason phrase keeps growing. Several interim responses would exceed the limits of some clients.
+class ResponsePrelude {
+ public:
+  explicit ResponsePrelude(ServerConnection& connection) : connection_(connection) {}
+
+  /// Starts sending. Await `finish` before any other write, and before destruction.
+  void start(const RequestHead& request);
+  /// Stops sending, and returns the bytes that deliver the response head `head`.
+  [[nodiscard]] asio::awaitable<std::string> finish(std::string head);
+
+ private:
+  [[nodiscard]] asio::awaitable<void> send(std::size_t max_bytes);
+
+  ServerConnection& connection_;
+  std::size_t sent_ = 0;
+  CancelSource finished_;
+  TaskGroup sender_{connection_.world.executor()};
+};
 
 class ServerExchange final : public Exchange {
  public:
@@ -168,6 +193,7 @@ class ServerExchange final : public Exchange {
   RequestParser& parser_;
   RequestHead head_;
   CancelToken stopping_;
+  std::optional<ResponsePrelude> prelude_;  // for a large PUT, which may wait for slow targets
   State state_ = State::waiting;
   Next next_ = Next::close;
   bool omits_body_ = false;    // the response has no body (HEAD, 204, 304)

@@ -14,9 +14,11 @@
 #include <thread>
 
 #include "http/client.h"
+#include "http/server_exchange.h"
 #include "support/eventually.h"
 #include "support/http_fetch.h"
 #include "support/run_task.h"
+#include "support/sim/sim_world.h"
 #include "support/test_certificates.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
@@ -480,6 +482,104 @@ TEST_F(ServerTest, a_client_that_does_not_read_times_out_and_does_not_block_stop
   ASSERT_TRUE(test::eventually([&] { return aborted.load(); }));
   const std::string all = client.read_all();
   EXPECT_LT(all.size(), 50'000'000U);
+}
+
+/// Reads the body, and responds once `released` is cancelled.
+asio::awaitable<void> respond_when(World& world, Exchange& exchange, CancelToken released) {
+  EXPECT_TRUE(co_await exchange.read_body(kMiB));
+  EXPECT_FALSE(co_await world.sleep_until(kNoDeadline, released));
+  ServerResponse answer{.status = 503};
+  EXPECT_TRUE(co_await exchange.respond(std::move(answer)));
+}
+
+/// A client whose pace the test controls. With `is_full`, a write waits for `interrupt`.
+struct ScriptedStream final : Stream {
+  using Code = boost::system::error_code;
+  explicit ScriptedStream(World& world) : interrupted(world.executor()) {}
+  asio::awaitable<std::size_t> read(MutableByteSpan into, Code&) override {
+    co_return (co_await request.read(into)).value();
+  }
+  asio::awaitable<std::optional<std::size_t>> read_before(World&, MonoTime, MutableByteSpan,
+                                                          Code&) override {
+    co_return std::nullopt;
+  }
+  asio::awaitable<void> write(ByteSpan bytes, Code& error) override {
+    response += as_text(bytes);
+    if (!is_full) co_return;
+    co_await interrupted.wait();
+    error = asio::error::operation_aborted;
+  }
+  bool is_idle_and_open() override { return true; }
+  bool peer_closed() override { return false; }
+  Bytes bytes_moved() override { return moved; }
+  void interrupt() override { interrupted.notify_all(); }
+  void close() override {}
+
+  MemoryBody request{""};
+  std::string response;
+  bool is_full = false;
+  Bytes moved = 0;
+  Signal interrupted;
+};
+
+/// One connection with the default timeouts, on simulated time.
+class SlowExchange : public testing::Test {
+ protected:
+  SlowExchange() {
+    auto stream = std::make_unique<ScriptedStream>(world_);
+    client_ = stream.get();
+    connection_.stream = std::move(stream);
+  }
+  void wait(Duration duration) {
+    ASSERT_TRUE(test::run_task(world_, Context(world_).sleep(duration)));
+    connection_.check_timeouts(world_.mono_now());
+  }
+  /// Returns the response to a large PUT that takes `delay`, with a '|' at the end of the delay.
+  std::string put(const std::string& headers, Duration delay) {
+    client_->request = MemoryBody("PUT / HTTP/1.1\r\nContent-Length: 300000\r\n" + headers +
+                                  "\r\n" + std::string(300'000, 'x'));
+    RequestParser parser(options_.max_head);
+    EXPECT_TRUE(test::run_task(world_, connection_.read_head(parser)));
+    ServerExchange exchange(connection_, parser, parser.take_head(), {});
+    CancelSource released;
+    tasks_.spawn(respond_when(world_, exchange, released.token()));
+    wait(delay);
+    client_->response += '|';
+    released.cancel();
+    EXPECT_TRUE(world_.run(tasks_.join()));
+    const std::string response = std::exchange(client_->response, "");
+    return response.substr(0, response.find(" Service"));
+  }
+
+  SimWorld world_{1};
+  const ServerOptions options_{};
+  ServerClients clients_{.logins = {null_log(), "test"}};
+  ServerConnection connection_{world_, options_, clients_, "client"};
+  ScriptedStream* client_ = nullptr;
+  TaskGroup tasks_{world_.executor()};
+};
+
+TEST_F(SlowExchange, a_reader_times_out_only_once_it_stops_moving) {
+  ASSERT_TRUE(test::run_task(world_, connection_.log_in({})));
+  client_->is_full = true;
+  Result<void> written;
+  tasks_.spawn(store_result(connection_.write(as_bytes("data")), written));
+  for (int i = 0; i < 10; ++i) {
+    ++client_->moved;
+    wait(20s);
+  }
+  EXPECT_TRUE(written);
+  wait(31s);
+  ASSERT_TRUE(world_.run(tasks_.join()));
+  EXPECT_EQ(written.error().code(), Code::timed_out);
+}
+
+TEST_F(SlowExchange, a_large_put_is_not_silent_and_can_still_fail) {
+  EXPECT_EQ(put("", 4s), "|HTTP/1.1 503");
+  EXPECT_EQ(put("", 16s), "HTT|P/1.1 503");
+  EXPECT_EQ(put("", 51s), "HTTP/1.1 1|00 Continue\r\n\r\nHTTP/1.1 503");
+  EXPECT_EQ(put("", 121s), "HTTP/1.1 100 Continue...|\r\n\r\nHTTP/1.1 503");
+  EXPECT_EQ(put("Via: proxy\r\n", 121s), "HTTP/1.1 |503");
 }
 
 TEST_F(ServerTest, reports_a_port_that_is_in_use) {

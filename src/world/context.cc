@@ -39,6 +39,12 @@ Context Context::with_proxy_permit(std::shared_ptr<ProxyPermit> permit) const {
   return child;
 }
 
+Context Context::with_metered_call(std::weak_ptr<MeteredCall> call) const {
+  Context child = *this;
+  child.metered_call_ = std::move(call);
+  return child;
+}
+
 Context Context::with_request_id(std::string id) const {
   Context child = *this;
   if (!id.empty()) child.request_id_ = std::make_shared<const std::string>(std::move(id));

@@ -11,6 +11,8 @@
 
 namespace godwit {
 
+class MeteredCall;
+
 /// Limits the total retries of all requests in a run, so that an outage does not multiply the load.
 /// Each successful request adds a fraction of a retry to the budget, and each retry spends one.
 class RetryBudget {
@@ -73,6 +75,8 @@ class Context {
   [[nodiscard]] const WritePermit* permit() const { return permit_.get(); }
   /// Returns null unless the request has come through a proxy.
   [[nodiscard]] ProxyPermit* proxy_permit() const { return proxy_permit_.get(); }
+  /// Returns the store call, if any, to which a transport reports moving bytes (progress.h).
+  [[nodiscard]] const std::weak_ptr<MeteredCall>& metered_call() const { return metered_call_; }
   /// Returns the log ID of the client request or background task, such as "job-7", or "" if unset.
   [[nodiscard]] std::string_view request_id() const {
     return request_id_ ? std::string_view(*request_id_) : std::string_view();
@@ -84,6 +88,7 @@ class Context {
   [[nodiscard]] Context with_retry_budget(std::shared_ptr<RetryBudget> budget) const;
   [[nodiscard]] Context with_permit(std::shared_ptr<const WritePermit> permit) const;
   [[nodiscard]] Context with_proxy_permit(std::shared_ptr<ProxyPermit> permit) const;
+  [[nodiscard]] Context with_metered_call(std::weak_ptr<MeteredCall> call) const;
   /// Returns a copy with the request ID `id`. An empty `id` keeps the current ID.
   [[nodiscard]] Context with_request_id(std::string id) const;
 
@@ -100,6 +105,7 @@ class Context {
   std::shared_ptr<const std::string> request_id_;
   std::shared_ptr<const WritePermit> permit_;
   std::shared_ptr<ProxyPermit> proxy_permit_;
+  std::weak_ptr<MeteredCall> metered_call_;
 };
 
 /// Returns the time until the clock reaches the next multiple of `interval`. Periodic tasks use
