@@ -288,5 +288,50 @@ TEST_F(LayersTest, pages_and_uploads_pass_through_every_layer) {
   EXPECT_EQ(to_string(Operation::list_uploads), "list_uploads");
 }
 
+/// A service whose connections break after one read.
+class BreakingReads final : public ForwardingStore {
+ public:
+  using ForwardingStore::ForwardingStore;
+  [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
+    got.body = std::make_unique<Breaking>(std::move(got.body));
+    co_return got;
+  }
+
+ private:
+  struct Breaking final : Body {
+    explicit Breaking(std::unique_ptr<Body> whole) : body(std::move(whole)) {}
+    Task<std::size_t> read(MutableByteSpan into) override {
+      GODWIT_CO_TRY(const std::size_t count, co_await body->read(into));
+      if (count == 0 || !std::exchange(was_read, true)) co_return count;
+      co_return fail(Error(Code::unavailable, "connection reset").with(Retry::later));
+    }
+    std::unique_ptr<Body> body;
+    bool was_read = false;
+  };
+  Capabilities capabilities_;
+};
+
+TEST_F(LayersTest, a_broken_read_resumes_with_a_range_of_the_same_version) {
+  under_ = std::make_unique<BreakingReads>(std::move(under_));
+  Store& store = layered();
+  std::string content;
+  while (content.size() < 300 * kKiB) content += std::to_string(content.size());
+  MemoryBody body(content);
+  ASSERT_TRUE(run(store.put(context_, key_, {&body, content.size()}, {})));
+  const auto open = [&](const GetOptions& options) {
+    return run(store.get(context_, key_, options)).value().body;
+  };
+  EXPECT_TRUE(run(read_all(*open({}), kMiB)) == content);
+  const auto range = open({.range = ByteRange{7, 100 * kKiB}});
+  EXPECT_TRUE(run(read_all(*range, kMiB)) == content.substr(7, 100 * kKiB));
+
+  const auto replaced = open({});
+  ASSERT_TRUE(put(store, key_, content.size()));
+  EXPECT_EQ(run(read_all(*replaced, kMiB)).error().code(), Code::unavailable);
+}
+
 }  // namespace
 }  // namespace godwit

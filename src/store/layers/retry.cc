@@ -12,6 +12,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t kMaxDoublings = 10;
+/// A smaller body fits into the buffers of its connection, and is cheap to request again.
+constexpr Bytes kMinResumedSize = 64 * kKiB;
 
 /// The retry state of one call.
 class Attempts {
@@ -77,6 +79,59 @@ class RetryListing final : public Listing {
   const RetryPolicy& policy_;
 };
 
+/// The body of a get, which continues with a range of the same version when its connection breaks.
+class ResumingBody final : public Body {
+ public:
+  /// Takes the body of `opened`, which delivers `range` of the object `key`.
+  ResumingBody(Context context, Store& store, const RetryPolicy& policy, std::string key,
+               GetResult& opened, ByteRange range)
+      : context_(std::move(context)),
+        store_(store),
+        policy_(policy),
+        key_(std::move(key)),
+        etag_(opened.info.etag),
+        range_(range),
+        body_(std::move(opened.body)) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    if (!body_) co_return fail(Code::unavailable, "the read has already failed");
+    Result<std::size_t> count = co_await body_->read(into);
+    // A connection that breaks before its first byte is not replaced, so every get makes progress.
+    if (!count && is_broken_connection(count.error()) && received_ > 0 && received_ < range_.size) {
+      if (co_await reopen()) count = co_await body_->read(into);
+    }
+    received_ += count.value_or(0);
+    co_return count;
+  }
+
+ private:
+  static bool is_broken_connection(const Error& error) {
+    return error.retry() == Retry::later &&
+           (error.code() == Code::unavailable || error.code() == Code::timed_out);
+  }
+
+  asio::awaitable<bool> reopen() {
+    if (!context_.check()) co_return false;
+    const GetOptions rest{.range = ByteRange{range_.offset + received_, range_.size - received_},
+                          .if_match = etag_};
+    body_.reset();  // frees the connection's place in the pool
+    const auto open = [&] { return store_.get(context_, key_, rest); };
+    Result<GetResult> got = co_await retry<GetResult>(context_, policy_, open);
+    if (!got || got->info.etag != etag_) co_return false;
+    body_ = std::move(got->body);
+    co_return true;
+  }
+
+  Context context_;
+  Store& store_;
+  RetryPolicy policy_;
+  std::string key_;
+  std::string etag_;
+  ByteRange range_;
+  std::unique_ptr<Body> body_;  ///< null if the read could not resume
+  Bytes received_ = 0;
+};
+
 class RetryStore final : public ForwardingStore {
  public:
   RetryStore(std::unique_ptr<Store> inner, RetryPolicy policy)
@@ -88,7 +143,13 @@ class RetryStore final : public ForwardingStore {
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    return retry<GetResult>(context, policy_, [&] { return inner().get(context, key, options); });
+    const auto open = [&] { return inner().get(context, key, options); };
+    GODWIT_CO_TRY(GetResult got, co_await retry<GetResult>(context, policy_, open));
+    const Result<ByteRange> range = resolve_range(options, got.info.size);
+    const bool is_embedded = capabilities().no_late_writes;
+    if (!is_embedded && range && range->size >= kMinResumedSize && !got.info.etag.empty())
+      got.body = std::make_unique<ResumingBody>(context, inner(), policy_, key, got, *range);
+    co_return got;
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,

@@ -26,7 +26,8 @@ struct RetryPolicy {
 /// Wraps a store to retry transient failures, using exponential backoff with full jitter. Honours
 /// the service's Retry-After up to `longest_pause`.
 ///
-/// Retries head, get (until the body starts), listing pages and deletes (see `LostDeletePolicy`).
+/// Retries head, get, listing pages and deletes (see `LostDeletePolicy`). A body whose connection
+/// breaks resumes with a range, and fails with the original error if the object has changed.
 /// Uploads are not retried here, because only the caller can resend the body. Each retry takes
 /// tokens from the context's `RetryBudget`, and each success returns some.
 [[nodiscard]] std::unique_ptr<Store> with_retries(std::unique_ptr<Store> inner,
