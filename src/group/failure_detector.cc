@@ -58,13 +58,16 @@ void FailureDetector::tick(const Context& context, Member& store) {
     return probes.started == 0 || observed_ - probes.latest_start >= config_.check_interval;
   };
   const bool is_stalled = observed_ - write_progress_ >= config_.check_interval;
-  const bool are_writes_suspect = may_repeat(kWrite) && (has_failed_write_ || is_stalled);
+  // A write that waits for its client or for a target is no reason for a billed probe.
+  const bool is_silent = is_stalled && store.progress->silence() >= config_.check_interval / 2;
+  const bool are_writes_suspect = may_repeat(kWrite) && (has_failed_write_ || is_silent);
   if (are_writes_suspect) has_failed_write_ = false;
   if ((are_writes_suspect || is_unconfirmed(kWrite)) && store.replica->readiness().may_be_probed) {
     start(context, kWrite);
   }
   // The catalog may be on the store's disk, and a failover must know whether the catalog works.
-  const bool is_store_suspect = are_writes_suspect || silence(kRead) >= config_.check_timeout;
+  const bool is_store_suspect =
+      are_writes_suspect || is_stalled || silence(kRead) >= config_.check_timeout;
   if ((is_store_suspect && may_repeat(kCommit)) || is_unconfirmed(kCommit)) start(context, kCommit);
   if (has_failed(kWrite)) store.health.record_write(std::unexpected(*error_of(kWrite)));
 }

@@ -447,6 +447,7 @@ Task<void> Follower::replicate_history(const Context& context, const Context& qu
 }
 
 Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
+  const PendingPushes::Entry pending(world_, member_.pushes);
   if (push.history)
     GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
   const replica::PushInbox::Listed listed(applier_.pushes(), push);

@@ -42,7 +42,8 @@ bool HealthTracker::is_broken() const {
 }
 
 Result<void> HealthTracker::check() const {
-  const Result<void>& worst = requests_ ? last_write_ : requests_;
+  const Result<void>& ended = requests_ ? last_write_ : requests_;
+  const Result<void>& worst = progress_ ? ended : progress_;
   if (worst) return {};
   return fail(Error(Code::unavailable, worst.error().to_string()).caused_by(worst.error()));
 }

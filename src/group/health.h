@@ -18,10 +18,14 @@ class HealthTracker {
   /// Records whether the store accepts writes. After an error, the store is unhealthy until a write
   /// succeeds, whatever the results of other requests.
   void record_write(const Result<void>& result) { last_write_ = result; }
+  /// Records whether pending writes make progress. The store is unhealthy while they do not.
+  void record_progress(const Result<void>& result) { progress_ = result; }
   [[nodiscard]] bool fails_writes() const { return !last_write_; }
-  [[nodiscard]] Health health() const { return fails_writes() ? Health::unhealthy : health_; }
   /// Returns true if the store is unhealthy for another reason than throttling.
   [[nodiscard]] bool is_broken() const;
+  [[nodiscard]] Health health() const {
+    return fails_writes() || !progress_ ? Health::unhealthy : health_;
+  }
   /// Returns why the store is not healthy, as an error with the code unavailable.
   [[nodiscard]] Result<void> check() const;
   /// Returns the message of `check`, or an empty string.
@@ -33,6 +37,7 @@ class HealthTracker {
   std::uint32_t successes_ = 0;  ///< consecutive successful requests
   Result<void> requests_;        ///< the last failure, until the store is healthy again
   Result<void> last_write_;
+  Result<void> progress_;
 };
 
 }  // namespace godwit::group

@@ -5,6 +5,7 @@
 
 #include "group/ping.h"
 #include "group/recovery_probe.h"
+#include "group/target_watch.h"
 #include "replica/state/archive.h"
 
 namespace godwit::group {
@@ -68,6 +69,9 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   const replica::StoreTrust& trust = member.replica->trust();
   TaskGroup scans(world_.executor());
   TaskGroup scrubs(world_.executor());
+  CancelSource ended(context_.cancel());
+  TaskGroup watch(world_.executor());
+  watch.spawn(watch_target(context_.with_cancel(ended.token()), replicas_, member));
   while (context_.check() && !member.is_removed) {
     const Duration delay = idle_check_delay(member, options_, world_.mono_now());
     const bool is_due = world_.mono_now() >= next_check + delay || trust.has_failed().cancelled();
@@ -95,6 +99,8 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   maintained_.erase(&member);
   member.replica->applier().kept_bodies().expire(MonoTime::max());
   failures_.forget(member.name());
+  ended.cancel();
+  co_await watch.join();
   co_await scans.join();
   co_await scrubs.join();
 }

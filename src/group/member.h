@@ -12,11 +12,39 @@
 #include "group/metrics.h"
 #include "group/replication_queue.h"
 #include "replica/replica.h"
+#include "world/progress.h"
 
 namespace godwit::group {
 
+/// The pushes that a replica is applying, and for which writes wait. See `watch_target`.
+struct PendingPushes {
+  /// Counts a push as pending until destruction.
+  class Entry {
+   public:
+    Entry(World& world, PendingPushes& pushes) : world_(world), pushes_(pushes) {
+      ++pushes_.pending;
+      pushes_.begun.notify_all();
+    }
+    Entry(Entry&&) = delete;
+    ~Entry() {
+      --pushes_.pending;
+      pushes_.ended_at = world_.mono_now();
+    }
+
+   private:
+    World& world_;
+    PendingPushes& pushes_;
+  };
+
+  std::size_t pending = 0;
+  MonoTime ended_at{};           ///< of the last push
+  bool is_suspect = false;       ///< the pushes have begun to stall
+  ConditionVariable begun = {};  ///< notified by each push
+};
+
 /// A replica that this node serves, with its health and statistics.
 struct Member {
+  std::unique_ptr<ProgressMeter> progress;  ///< of the replica's store
   std::unique_ptr<replica::Replica> replica;
   std::unique_ptr<CatchUp> catch_up = {};
   Bytes part_size = 0;  ///< see replica::ReplicaOptions
@@ -32,6 +60,7 @@ struct Member {
   SyncProgress sync_progress = {};  ///< read this through `sync_progress_of`
   HealthTracker health = {};
   IdleTracker idle = {};
+  PendingPushes pushes = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};
   /// The keys whose copy to this replica, from at least one peer, has failed all its attempts.

@@ -16,6 +16,38 @@ using catalog::Record;
 /// Delay after which a slow request is hedged with a request to another store.
 constexpr Duration kHedgeDelay = std::chrono::milliseconds(250);
 
+/// Follows the progress of the store that a request waits for.
+class ProgressPoll {
+ public:
+  ProgressPoll(World& world, const AckCollector::Request& request, Duration limit)
+      : world_(world), request_(request), limit_(limit) {}
+
+  /// Asks the store, and returns true if it has made no progress for the limit.
+  asio::awaitable<bool> is_stalled(const Context& context) {
+    if (asks_) {
+      const Context bounded = context.with_timeout(limit_ / 4);
+      // A node that does not respond shows no progress.
+      const Result<Bytes> moved = co_await request_.progress(bounded);
+      if (moved && std::exchange(moved_, *moved).value_or(*moved) != *moved) {
+        moved_at_ = world_.mono_now();
+        if (request_.moved_at != nullptr) *request_.moved_at = moved_at_;
+      }
+    }
+    co_return timer_.observe(world_.mono_now() - moved_at_) >= limit_;
+  }
+  /// Ignores all further progress.
+  void stop_asking() { asks_ = false; }
+
+ private:
+  World& world_;
+  const AckCollector::Request& request_;
+  Duration limit_;
+  bool asks_ = request_.progress != nullptr;
+  std::optional<Bytes> moved_;
+  MonoTime moved_at_ = world_.mono_now();
+  StallTimer timer_{world_, limit_ / 2};
+};
+
 /// One replica's response to a quorum read.
 struct Reply {
   std::size_t rank = 0;  ///< index in `QuorumRead::order`
@@ -135,16 +167,16 @@ asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks
 }
 
 Task<void> AckCollector::send(const Context& context, const Request& request) const {
-  if (request.timeout == Duration::zero()) co_return co_await request.send(context);
-  if (!request.progress) {
+  if (request.timeout == Duration::zero()) co_return co_await send_paced(context, request);
+  if (!request.may_copy) {
     const Context bounded = context.with_timeout(request.timeout);
-    co_return co_await request.send(bounded);
+    co_return co_await send_paced(bounded, request);
   }
   CancelSource ended(context.cancel());
   const Context until_ended = context.with_cancel(ended.token());
   TaskGroup watch(context.world().executor());
   watch.spawn(cancel_if_stalled(until_ended, request, ended));
-  Result<void> sent = co_await request.send(until_ended);
+  Result<void> sent = co_await send_paced(until_ended, request);
   if (!sent && ended.token().cancelled() && context.check()) {
     sent = fail(Code::timed_out, "no data was copied for " + format_duration(request.timeout));
   }
@@ -153,23 +185,32 @@ Task<void> AckCollector::send(const Context& context, const Request& request) co
   co_return sent;
 }
 
+/// Sends the write, and repeats it while the store throttles the write but makes progress.
+Task<void> AckCollector::send_paced(const Context& context, const Request& request) const {
+  constexpr int kMaxSends = 60;
+  constexpr Duration kMaxPause = std::chrono::milliseconds(500);
+  Result<void> sent = co_await request.send(context);
+  ProgressPoll poll(context.world(), request, kMaxStall);
+  Duration pause = std::chrono::milliseconds(50);
+  for (int sends = 1; sends < kMaxSends; ++sends, pause = std::min(2 * pause, kMaxPause)) {
+    if (sent || sent.error().code() != Code::throttled || has_quorum()) break;
+    if (!co_await context.sleep(pause)) break;
+    if (co_await poll.is_stalled(context)) break;
+    sent = co_await request.send(context);
+  }
+  co_return sent;
+}
+
 /// Cancels `ended` once `request` has made no progress for its timeout.
 asio::awaitable<void> AckCollector::cancel_if_stalled(const Context& context,
                                                       const Request& request,
                                                       CancelSource& ended) const {
-  constexpr int kChecksPerTimeout = 4;
   World& world = context.world();
-  MonoTime deadline = world.mono_now() + request.timeout;
-  std::optional<Bytes> last;
-  while (true) {
-    const MonoTime next =
-        std::min(world.mono_now() + request.timeout / kChecksPerTimeout, deadline);
-    if (!co_await world.sleep_until(next, context.cancel()) || next == deadline) break;
-    const Context bounded = context.with_deadline(deadline);
-    const Result<Bytes> progress = co_await request.progress(bounded);
-    if (!progress) continue;
-    if (last && *last != *progress && !has_quorum()) deadline = world.mono_now() + request.timeout;
-    last = *progress;
+  const Duration interval = std::min<Duration>(request.timeout / 4, std::chrono::seconds(1));
+  ProgressPoll poll(world, request, request.timeout);
+  while (co_await world.sleep_until(world.mono_now() + interval, context.cancel())) {
+    if (has_quorum()) poll.stop_asking();
+    if (co_await poll.is_stalled(context)) break;
   }
   ended.cancel();
 }

@@ -27,9 +27,12 @@ class AckCollector {
     bool seems_unreachable = false;
     std::function<Task<void>(const Context&)> send;
     Duration timeout{};  ///< 0: none. On timeout, background replication takes over
-    /// If set, returns a counter that grows while the store receives data. `timeout` then limits
-    /// the time without progress, for as long as the write needs acknowledgements.
+    /// The write can take long, so `timeout` limits only the time without progress, for as long as
+    /// the write needs acknowledgements.
+    bool may_copy = false;
+    /// Returns ProgressMeter::moved of the store.
     std::function<Task<Bytes>(const Context&)> progress = {};
+    MonoTime* moved_at = nullptr;  ///< if set, receives the time of each observed progress
   };
 
   /// `needed` is the number of acknowledgements required from `requests`.
@@ -57,6 +60,7 @@ class AckCollector {
   [[nodiscard]] static asio::awaitable<void> hedge(std::shared_ptr<AckCollector> acks,
                                                    TaskGroup& tasks, Context context);
   [[nodiscard]] Task<void> send(const Context& context, const Request& request) const;
+  [[nodiscard]] Task<void> send_paced(const Context& context, const Request& request) const;
   [[nodiscard]] asio::awaitable<void> cancel_if_stalled(const Context& context,
                                                         const Request& request,
                                                         CancelSource& ended) const;

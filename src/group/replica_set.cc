@@ -7,6 +7,7 @@
 
 #include "base/suggest.h"
 #include "store/apart.h"
+#include "store/layers/metered.h"
 
 namespace godwit::group {
 namespace {
@@ -94,6 +95,8 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .is_configured_primary = store.name == options_.configured_primary,
       .is_shared = options_.is_shared};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
+  auto progress = std::make_unique<ProgressMeter>(world_);
+  store.store = with_meter(std::move(store.store), *progress);
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
@@ -101,7 +104,8 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   (*replica)->catalog().watch_records([this](const std::optional<std::string>& key) {
     key ? journal_.add(*key) : journal_.restart();
   });
-  all_members_.push_back({.replica = *std::move(replica),
+  all_members_.push_back({.progress = std::move(progress),
+                          .replica = *std::move(replica),
                           .part_size = options_.part_size,
                           .limits = role_of(store.name).limits,
                           .is_removed = true,

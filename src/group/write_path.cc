@@ -57,7 +57,7 @@ void assert_counted(const ReplicaSet& replicas, const Member& writer, const Vote
   }
 }
 
-Task<Bytes> copied_bytes(const Member& member) { co_return member.replica->status().copied_bytes; }
+Task<Bytes> copied_bytes(const Member& member) { co_return member.progress->moved(); }
 
 }  // namespace
 
@@ -416,9 +416,9 @@ Task<std::vector<AckCollector::Request>> WritePath::ack_requests(const Context& 
   std::vector<AckCollector::Request> requests;
   const auto add = [&](const std::string& store, bool seems_unreachable, auto send, auto progress) {
     if (std::ranges::count(voters.targets, store, &replica::Peer::name) == 0) return;
-    requests.push_back(
-        {store, seems_unreachable, std::move(send), replicas_.role_of(store).sync_timeout});
-    if (change->may_copy()) requests.back().progress = std::move(progress);
+    requests.push_back({store, seems_unreachable, std::move(send),
+                        replicas_.role_of(store).sync_timeout, change->may_copy(),
+                        std::move(progress), &targets_moved_at_});
   };
   for (Follower* const follower : replicas_.followers()) {
     const Member& to = follower->member();

@@ -52,6 +52,8 @@ class WritePath {
   void announce(const std::string& key) { streamed_.announce(key); }
 
   [[nodiscard]] CommitTracker& commits() { return commits_; }
+  /// Returns when a write that waits for a slow target last saw that target make progress.
+  [[nodiscard]] MonoTime targets_moved_at() const { return targets_moved_at_; }
 
  private:
   /// The result of waiting for the acknowledgements of one write.
@@ -110,6 +112,7 @@ class WritePath {
   CommitTracker commits_{world_, replicas_};
   BodyRelay relay_{world_, replicas_};
   StreamedPuts streamed_;
+  MonoTime targets_moved_at_ = MonoTime::min();
   KeyRwLocks locks_{world_};  ///< exclusive for a conditional write, shared for other writes
 };
 

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "godwit/replication_manager.h"
-#include "library/drain.h"
 #include "library/pipe.h"
 #include "library/store_impl.h"
 #include "node/admin.h"
+#include "node/drain.h"
 #include "node/objects.h"
 #include "store/objects.h"
 
@@ -33,8 +33,7 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
 
 Result<CloseReport> ReplicatedStore::Impl::close(std::optional<Duration> limit,
                                                  const std::stop_token& stop) {
-  auto left =
-      library::run_unadmitted(engine, library::drain_and_close(engine, session, limit, stop));
+  auto left = library::run_unadmitted(engine, node::drain_and_close(engine, session, limit, stop));
   if (log) log->summarize_all();
   if (left && !left->drained && session.log().wants(LogLevel::warning)) {
     session.log().write(LogLevel::warning, to_string(*left), {});

@@ -8,6 +8,7 @@
 #include "coordination/etcd_coordinator.h"
 #include "coordination/local_coordinator.h"
 #include "kv/ballast.h"
+#include "node/drain.h"
 #include "node/settings.h"
 #include "node/witness_opener.h"
 #include "world/disk.h"
@@ -202,7 +203,8 @@ Task<CloseReport> Session::close(Duration drain_for) {
     co_await links_->drain(handing_over);
   }
   Result<void> in_time = co_await engine_.wait_until_idle(draining);
-  while (in_time && !is_drained()) in_time = co_await draining.sleep(kDrainPollInterval);
+  if (in_time) co_await drain(draining, engine_, *this);
+  while (in_time && has_writes_in_doubt()) in_time = co_await draining.sleep(kDrainPollInterval);
   cancel_.cancel();
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(world())));
   CloseReport report = close_report_of(group_->status());
@@ -242,20 +244,12 @@ Task<void> Session::release() {
   co_return first;
 }
 
-/// Returns true if `close` need not wait any longer. Targets that failed their last check are not
-/// awaited, because they may be down for days.
-bool Session::is_drained() const {
+/// Returns true if `close` should wait for the outcome of a write.
+bool Session::has_writes_in_doubt() const {
   const GroupStatus status = group_->status();
   // Do not wait if another node has the primary: writes continue there, so the wait may not end.
-  if (with_primary_ != nullptr && !stores_->replicas().find(status.primary)) return true;
-  return status.in_doubt == 0 &&
-         std::ranges::all_of(status.targets, [](const TargetStatus& target) {
-           const bool needs_operator =
-               target.dead_letters > 0 && target.tasks <= target.dead_letters;
-           const bool is_failing =
-               target.health == Health::degraded || target.health == Health::unhealthy;
-           return target.caught_up || needs_operator || target.state == State::paused || is_failing;
-         });
+  if (with_primary_ != nullptr && !stores_->replicas().find(status.primary)) return false;
+  return status.in_doubt > 0;
 }
 
 Context Session::context(Duration timeout, const std::string& request_id) const {

@@ -77,7 +77,7 @@ class Session {
   [[nodiscard]] Result<void> listen_to_nodes(const NodeLink& nodes);
   [[nodiscard]] http::Transport& to_owners(http::Transport& client);
   [[nodiscard]] Task<void> release();
-  [[nodiscard]] bool is_drained() const;
+  [[nodiscard]] bool has_writes_in_doubt() const;
 
   Engine& engine_;
   std::shared_ptr<LogSink> log_;

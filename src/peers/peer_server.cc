@@ -68,6 +68,8 @@ Result<http::ServerOptions> port_options_of(const NodeLink& link, LogSink& log) 
                              .port = url.endpoint.port,
                              .max_head = 2 * kMaxArgumentsSize,
                              .max_connections = kMaxConnections,
+                             // A node that relays a download to a slow client reads in rare bursts.
+                             .send_timeout = std::chrono::minutes(10),
                              .certificate_file = link.certificate_file,
                              .key_file = link.key_file,
                              .client_ca_file = link.client_ca_file,
@@ -218,7 +220,10 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));
   }
   if (call == "take") co_return encoded(co_await apply_pushes(context, replica.name(), arguments));
-  if (call == "copied") co_return encode(Counter{replica.status().copied_bytes});
+  if (call == "copied") {
+    GODWIT_CO_TRY(const auto* const member, served_.stores.replicas().find(replica.name()));
+    co_return encode(Counter{member->progress->moved()});
+  }
   if (call == "last") {
     GODWIT_CO_TRY(const auto writer, decode<WriterRequest>(arguments));
     co_return encode(Counter{replica.self().seen_in_records.of(writer.replica)});

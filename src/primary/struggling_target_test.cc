@@ -217,5 +217,33 @@ TEST_F(StrugglingTarget, a_full_target_keeps_its_copy_of_a_committed_s3_version)
 INSTANTIATE_TEST_SUITE_P(History, AnyVersions,
                          testing::Values(Versions::none, Versions::kept, Versions::s3));
 
+/// A client that sends 64 KiB every two seconds.
+class TricklingBody final : public Body {
+ public:
+  TricklingBody(const Context& context, Bytes size)
+      : context_(context), bytes_(std::string(size, 'x')) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_CHECK(co_await context_.sleep(2s));
+    co_return co_await bytes_.read(into.first(std::min<Bytes>(into.size(), 64 * kKiB)));
+  }
+
+ private:
+  const Context& context_;
+  MemoryBody bytes_;
+};
+
+TEST_F(StrugglingTarget, neither_a_slow_client_nor_a_slow_target_causes_write_probes) {
+  constexpr Bytes kSize = 512 * kKiB;
+  mode_ = Mode::semi_sync;
+  open_pair(Versions::none);
+  limits_.time_per_kib = 20ms;
+  TricklingBody client(context_, kSize);
+  const transfer::Incoming body{
+      .body = &client, .size = kSize, .s3_etag = true, .may_buffer = false};
+  const std::size_t before = requests_["sgp1"].puts;
+  ASSERT_TRUE(run(group_->put(context_, "k", body, {})));
+  EXPECT_EQ(requests_["sgp1"].puts - before, 1U);
+}
+
 }  // namespace
 }  // namespace godwit::group

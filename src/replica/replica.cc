@@ -125,7 +125,6 @@ ReplicaStatus Replica::status() const {
           .archived = fetcher_.archived(),
           .external = importer_.throttle(),
           .lost = core_.lost,
-          .copied_bytes = fetcher_.copied_bytes(),
           .refusal = trust_.refusal(),
           .last_comparison = trust_.last_comparison()};
 }

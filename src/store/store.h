@@ -146,6 +146,7 @@ struct CopySource {
   std::string if_match;            ///< required ETag, or precondition_failed; empty: any
   std::optional<ByteRange> range;  ///< only for `Multipart::copy_part`
   MetadataFrom metadata = MetadataFrom::source;  ///< only for `Store::copy`
+  Bytes size_hint = 0;  ///< the size of the object, which tells how long the copy may take
 };
 
 /// Multipart uploads. The object is invisible until `complete`. Parts may be uploaded in any order,

@@ -15,6 +15,10 @@ constexpr std::size_t kReadBuffer = 128 * kKiB;
 }  // namespace
 
 Task<std::size_t> MeteredBody::read(MutableByteSpan into) {
+  // Small steps keep the bytes visibly moving under a low limit.
+  constexpr Bytes kStepsPerSecond = 4;
+  if (const std::optional<Bytes> limit = limiter_.limit())
+    into = into.first(std::clamp<Bytes>(*limit / kStepsPerSecond, 1, into.size()));
   GODWIT_CO_TRY(const std::size_t count, co_await inner_.read(into));
   if (count > 0 && !limiter_.unlimited()) {
     GODWIT_CO_CHECK(co_await limiter_.take(context_, count));

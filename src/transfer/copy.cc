@@ -87,6 +87,7 @@ struct Copier::Impl {
     CopySource from;
     from.store = &stores.source;
     from.key = entry.key;
+    from.size_hint = entry.size;
     PutOptions put;
     if (info != nullptr) {
       put = put_options_for(stores, *info, resources.annotate);

@@ -10,6 +10,7 @@ namespace {
 constexpr Bytes kSlowestUnseenRate = 64 * kKiB;
 /// The rate at which a copy within a store is presumed to move, until the copy should have ended.
 constexpr Bytes kPresumedCopyRate = kMiB;
+constexpr Duration kMaxLatencyStep = std::chrono::seconds(1);
 constexpr Duration kBufferingTime = std::chrono::milliseconds(500);
 /// The longest silence that any size explains.
 constexpr std::chrono::milliseconds kMaxUnseenTime = std::chrono::minutes(10);
@@ -81,9 +82,13 @@ void MeteredCall::advance(Bytes count) {
 
 void MeteredCall::succeed() {
   const MonoTime now = meter_.world_.mono_now();
-  const Duration silence = now - std::exchange(moved_at_, now);
+  moved_at_ = now;
   if (size() == 0) return;
-  if (size() <= kSlowestUnseenRate) meter_.latency_ = silence;
+  if (size() <= kSlowestUnseenRate) {
+    // The calls that outlast one outage raise the latency only once, and only by a step.
+    const Duration step = begun_ >= meter_.written_at_ ? kMaxLatencyStep : Duration();
+    meter_.latency_ = std::min(now - begun_, meter_.latency_ + step);
+  }
   meter_.written_at_ = now;
   meter_.moved_ += size();
 }

@@ -36,7 +36,7 @@ class ProgressMeter {
   [[nodiscard]] Duration stall() const;
   /// Returns true if a call with data is in flight.
   [[nodiscard]] bool is_writing() const;
-  /// Returns the final silence of the last successful small write.
+  /// Returns the duration of recent small writes. The value falls at once, and rises gradually.
   [[nodiscard]] Duration latency() const { return latency_; }
 
  private:

@@ -52,6 +52,15 @@ TEST_F(ProgressTest, one_stuck_call_does_not_stall_a_store_that_finishes_writes)
   EXPECT_EQ(meter_.stall(), 0s);
 }
 
+TEST_F(ProgressTest, an_outage_does_not_count_as_latency) {
+  MeteredCall first(meter_, {.sent = 1});
+  MeteredCall second(meter_, {.sent = 1});
+  wait(1min);
+  first.succeed();
+  second.succeed();
+  EXPECT_EQ(meter_.latency(), 1s);
+}
+
 TEST_F(ProgressTest, waiting_for_the_source_is_not_silence) {
   MeteredCall call(meter_, {.sent = 2});
   call.await_source();

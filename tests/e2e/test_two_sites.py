@@ -2,10 +2,12 @@
 import json
 import re
 import secrets
+import tomllib
 
 import pytest
 
 from support.commands import unwrapped
+from support.sick_disk import SickDisk
 from support.wait import eventually
 
 MAIN = "/api/v1/groups/main"
@@ -30,15 +32,15 @@ def witness_keys(minio):
     return {"WITNESS_ACCESS_KEY": minio.ACCESS_KEY, "WITNESS_SECRET_KEY": minio.SECRET_KEY}
 
 
-def launch(*sites):
+def launch(*sites, env=None):
     for site in sites:
         site.trust(site.home / "ca.pem")
         site.token = (site.home / "secrets/api_token").read_text().strip()
-        site.launch("--node", site.name, env={"no_proxy": "*"})
+        site.launch("--node", site.name, env={"no_proxy": "*", **(env or {})})
 
 
-def start(*sites):
-    launch(*sites)
+def start(*sites, env=None):
+    launch(*sites, env=env)
     for site in sites:
         site.wait_ready()
 
@@ -100,6 +102,21 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
 
     minio.kill()
     eventually(lambda: "because the witness fails" in cli(a, "status", expect=None))
+
+
+def test_writes_drop_a_target_whose_data_dir_hangs(sites, minio, tmp_path):
+    a, b = sites
+    disk = SickDisk(tmp_path)
+    init(sites, "--witness", minio.store_url, env=witness_keys(minio))
+    start(a, b, env=disk.environment)
+    write(a, "first")
+    wait_in_sync(sites)
+    config = tomllib.loads((b.home / "godwit.toml").read_text())
+    with disk.fault("hung", b.home / config["node"]["data_dir"].format(node="b")):
+        write(a, "second")
+        assert a.status(MAIN)["targets"][0]["standing"] == "behind"
+        eventually(lambda: "catalog have made no progress" in repr(a.status(MAIN)["targets"]))
+    wait_in_sync(sites)
 
 
 def test_both_sites_report_why_a_lost_disk_is_not_failed_over(sites, minio):

@@ -211,11 +211,15 @@ Result<void> PrimaryMonitor::check_speed() const {
     return fail(Code::throttled, "the primary is throttled, so some requests are refused");
   }
   if (node_.detector.is_slow()) return fail(Code::timed_out, "the primary responds slowly");
-  constexpr Duration kMaxStall = std::chrono::seconds(4);
-  if (node_.detector.client_writes().stall() >= kMaxStall) {
+  constexpr Duration kMaxWait = std::chrono::seconds(4);
+  // A slow target delays a write, and also the reads of that write's key.
+  if (node_.group.writes().targets_moved_at() > node_.world.mono_now() - kMaxWait) return {};
+  const ProgressMeter& meter = *node_.group.replicas().home().progress;
+  const auto is_moving = [&meter] { return meter.is_writing() && meter.stall() < kMaxStall; };
+  if (node_.detector.client_writes().stall() >= kMaxWait && !is_moving()) {
     return fail(Code::timed_out, "writes get no response");
   }
-  if (node_.detector.client_reads().stall() >= kMaxStall) {
+  if (node_.detector.client_reads().stall() >= kMaxWait) {
     return fail(Code::timed_out, "reads get no response");
   }
   return {};

@@ -25,6 +25,8 @@ asio::awaitable<void> LocalReads::run(Context context, AskPrimary ask) {
     const Member& store = node_.group.replicas().home();
     const bool may_lease = members_.is_required(node_.role.state(), store.name());
     if (max_staleness_ == Duration::zero() && !may_lease) continue;
+    // The primary would have to wait for a new lease to expire before it drops this store.
+    if (may_lease && store.pushes.is_suspect) continue;
     advance(store, primary);
     const std::uint32_t epoch = node_.role.epoch();
     const catalog::ReplicaId feed = primary.self().id;

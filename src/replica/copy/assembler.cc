@@ -34,12 +34,12 @@ struct PartSource {
   std::string md5 = {};  ///< empty: not verified
 };
 
-/// A body that concatenates parts, and adds the bytes read to `counter`. A damaged part is deleted
+/// A body that concatenates parts. A damaged part is deleted
 /// before its last bytes are returned, and is reported as not_found like any other lost part.
 class JoinedParts final : public Body {
  public:
-  JoinedParts(const Context& context, Store& store, std::deque<PartSource> parts, Bytes& counter)
-      : context_(context), store_(store), parts_(std::move(parts)), counter_(counter) {
+  JoinedParts(const Context& context, Store& store, std::deque<PartSource> parts)
+      : context_(context), store_(store), parts_(std::move(parts)) {
     std::erase_if(parts_, [](const PartSource& part) { return part.size == 0; });
   }
 
@@ -55,7 +55,6 @@ class JoinedParts final : public Body {
       left_ = part.size;
     }
     GODWIT_CO_TRY(const std::size_t count, co_await hashed_->upload().body->read(into));
-    counter_ += count;
     left_ -= count;
     if (left_ > 0) co_return count;
     GODWIT_CO_CHECK(co_await expect_end(hashed_->upload()));
@@ -77,15 +76,14 @@ class JoinedParts final : public Body {
   const Context& context_;
   Store& store_;
   std::deque<PartSource> parts_;
-  Bytes& counter_;
   std::unique_ptr<Body> body_;          ///< of the first element of `parts_`
   std::optional<HashedUpload> hashed_;  ///< reads `body_`
   Bytes left_ = 0;                      ///< unread bytes of `body_`
 };
 
 /// Reads a part only to check its MD5. Errors: as for JoinedParts.
-Task<void> verify_part(const Context& context, Store& store, PartSource part, Bytes& counter) {
-  JoinedParts body(context, store, {std::move(part)}, counter);
+Task<void> verify_part(const Context& context, Store& store, PartSource part) {
+  JoinedParts body(context, store, {std::move(part)});
   std::vector<std::byte> buffer(kMiB);
   while (true) {
     GODWIT_CO_TRY(const std::size_t count, co_await body.read(buffer));
@@ -95,13 +93,12 @@ Task<void> verify_part(const Context& context, Store& store, PartSource part, By
 
 /// Writes the object of `upload` by reading the parts, in a layout that suits the store.
 Task<PutResult> rewrite_upload(const Context& context, Store& store, const std::string& key,
-                               const transfer::Uploaded& upload, const PutOptions& options,
-                               Bytes& counter) {
+                               const transfer::Uploaded& upload, const PutOptions& options) {
   std::deque<PartSource> parts;
   for (const transfer::UploadedPart& part : upload.parts) {
     parts.push_back({part_key(upload.id, part), part.size, part.etag});
   }
-  JoinedParts joined(context, store, std::move(parts), counter);
+  JoinedParts joined(context, store, std::move(parts));
   const Capabilities& can = store.capabilities();
   const Bytes size = upload.size();
   // With S3's ETags, a single PUT is best: its MD5 can be verified without knowing any part sizes.
@@ -194,7 +191,7 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   const bool fits =
       upload.parts.empty() || upload.parts.back().number <= store.capabilities().max_parts;
   if (!fits || (!can_copy && !drafts_early(store))) {
-    co_return co_await rewrite_upload(context, store, key, upload, options, copied_bytes_);
+    co_return co_await rewrite_upload(context, store, key, upload, options);
   }
   GODWIT_CO_TRY(const Held held, co_await locks_.acquire(context, upload.id));
   const bool has_draft = drafts_.contains(upload.id);
@@ -210,7 +207,7 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   if (!stored) core_.report("discard a draft", co_await discard_draft(context, held));
   if (stored || !transfer::is_refusal(stored.error())) co_return stored;
   core_.report("keep the parts of an upload, which is therefore rewritten", stored);
-  co_return co_await rewrite_upload(context, store, key, upload, options, copied_bytes_);
+  co_return co_await rewrite_upload(context, store, key, upload, options);
 }
 
 /// Copies the parts that the upload's draft lacks, and turns the draft into the object.
@@ -240,14 +237,14 @@ Task<void> Assembler::ensure_part(const Context& context, Draft& draft, const st
   const PartSource source{part_key(id, part), part.size, part.etag};
   // The part may have rested on the disk for days. S3 reports the MD5 of each copy instead.
   if (drafts_early(core_.store) && draft.parts[part.number].source != source.key) {
-    GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source, copied_bytes_));
+    GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source));
   }
   GODWIT_CO_CHECK(co_await copy_part(context, draft, source.key, source.size));
   PartInfo& copy = draft.parts.at(part.number).info;
   if (!core_.store.capabilities().put_returns_md5 || copy.etag == part.etag)
     co_return Result<void>();
   // The part is damaged, or the ETag of a copy is not an MD5, as in SeaweedFS. Streaming tells.
-  JoinedParts body(context, core_.store, {source}, copied_bytes_);
+  JoinedParts body(context, core_.store, {source});
   const PartPosition position{part.number, PartPosition::kAnyOffset};
   const Upload data{&body, part.size};
   GODWIT_CO_TRY(copy,
@@ -264,16 +261,15 @@ Task<void> Assembler::copy_part(const Context& context, Draft& draft, std::strin
   if (part.source == source) co_return Result<void>();
   part = {};
   if (!drafts_early(store) && store.capabilities().server_side_copy && size > 0) {
-    const CopySource from{.store = &store, .key = source};
+    const CopySource from{.store = &store, .key = source, .size_hint = size};
     auto copied = co_await store.multipart()->copy_part(context, draft.native, position, from);
     if (copied) {
-      copied_bytes_ += size;
       part = {std::move(source), {position.number, size, std::move(copied->etag)}};
       co_return Result<void>();
     }
     core_.report("copy a part server-side, which is therefore streamed", copied);
   }
-  JoinedParts body(context, store, {PartSource{source, size}}, copied_bytes_);
+  JoinedParts body(context, store, {PartSource{source, size}});
   const Upload data{&body, size};
   GODWIT_CO_TRY(part.info,
                 co_await store.multipart()->put_part(context, draft.native, position, data));

@@ -38,8 +38,6 @@ class Assembler {
   [[nodiscard]] Task<UploadRecord> find_upload(const std::string& id) const;
   /// Reads a small object, such as a part list, from the store. Errors: also not_found.
   [[nodiscard]] Task<std::string> read_state(const Context& context, std::string key) const;
-  /// Returns a counter that grows while parts are being copied.
-  [[nodiscard]] Bytes copied_bytes() const { return copied_bytes_; }
 
  private:
   struct Draft {
@@ -67,7 +65,6 @@ class Assembler {
   const ReplicaCore& core_;
   KeyLocks locks_{core_.world};          ///< by upload ID; taken after the locks of keys
   std::map<std::string, Draft> drafts_;  ///< by upload ID
-  Bytes copied_bytes_ = 0;
 };
 
 }  // namespace godwit::replica

@@ -31,8 +31,6 @@ class Fetcher {
 
   /// Returns the limit on copies from other stores, which applies while this replica is a target.
   [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return bandwidth_; }
-  /// Returns the bytes that all copies to this replica have transferred, including unfinished ones.
-  [[nodiscard]] Bytes copied_bytes() const { return copies_.bytes() + assembler_.copied_bytes(); }
   [[nodiscard]] Assembler& assembler() { return assembler_; }
   [[nodiscard]] KeptBodies& kept_bodies() { return kept_; }
 

@@ -103,7 +103,7 @@ class RemoteReplica : public Peer {
   [[nodiscard]] virtual Duration round_trip() const = 0;
   /// Makes the remote replica apply `push` now, and returns what that replica then durably holds.
   [[nodiscard]] virtual Task<Holding> take(const Context& context, const Push& push) = 0;
-  /// Returns the remote replica's `ReplicaStatus::copied_bytes`.
+  /// Returns ProgressMeter::moved of the remote replica's store.
   [[nodiscard]] virtual Task<Bytes> copied_bytes(const Context& context) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,

@@ -166,7 +166,6 @@ struct ReplicaStatus {
   std::uint64_t archived = 0;  ///< objects archived since the replica was opened
   const ExternalChanges& external;
   const catalog::VersionVector& lost;   ///< see ReplicaCore::lost
-  Bytes copied_bytes = 0;               ///< grows while the replica receives object data
   const std::optional<Error>& refusal;  ///< see StoreTrust
   const std::optional<LastComparison>& last_comparison;
 };

@@ -12,7 +12,7 @@ godwit_use_precompiled(godwit_swarm_client)
 
 godwit_add_test(scripted_test
   SOURCES deposed_primary_test.cc epochs_test.cc events_test.cc forwarding_test.cc
-          interrupted_return_test.cc members_test.cc script_fixture.cc
+          interrupted_return_test.cc members_test.cc progress_test.cc script_fixture.cc
   DEPS swarm_client)
 set_tests_properties(scripted_test PROPERTIES COST 2000)  # The longest test must start first.
 godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc script_fixture.cc

@@ -1,4 +1,4 @@
-#include "library/drain.h"
+#include "node/drain.h"
 
 #include <algorithm>
 #include <array>
@@ -9,9 +9,8 @@
 #include <vector>
 
 #include "node/stop_scope.h"
-#include "transfer/copy.h"
 
-namespace godwit::library {
+namespace godwit::node {
 namespace {
 
 /// The status partly comes from other nodes, so it is polled. The interval doubles.
@@ -25,8 +24,6 @@ constexpr Duration kCallStallTimeout = std::chrono::seconds(10);
 constexpr Duration kDefaultStallTimeout = std::chrono::seconds(30);
 /// Applies to the running copies of an unhealthy store. A saturated link can fail health checks.
 constexpr Duration kUnhealthyStallTimeout = std::chrono::seconds(5);
-/// Applies to copies within one service, which report no bytes until they end.
-constexpr Duration kServerSideStallTimeout = std::chrono::minutes(10);
 /// How long the status of a store may take to reflect the store's last copy.
 constexpr Duration kStatusDelay = std::chrono::milliseconds(300);
 
@@ -35,7 +32,7 @@ class ProgressWatch {
  public:
   explicit ProgressWatch(MonoTime now) : progressed_at_(now) {}
 
-  /// Takes a sample. `bytes` counts the data that the store has received, in any attempt.
+  /// Takes a sample. `bytes` is ProgressMeter::moved, which includes attempts that fail.
   void observe(MonoTime now, const TargetStatus& store, Bytes bytes, Duration stall_timeout) {
     const TargetCounts& counts = store.counts;
     const SyncProgress sync = store.sync.value_or(SyncProgress());
@@ -73,7 +70,7 @@ bool is_out_of_service(const TargetStatus& store) {
 /// Decides how long a closing group waits.
 class Drain {
  public:
-  Drain(node::Engine& engine, node::Session& session) : engine_(engine), session_(session) {}
+  Drain(Engine& engine, Session& session) : engine_(engine), session_(session) {}
 
   /// Returns when no more work can be expected to finish, or when `context` ends.
   asio::awaitable<void> run(const Context& context) {
@@ -118,7 +115,7 @@ class Drain {
 
   Task<Bytes> received_bytes(const Context& context, const TargetStatus& target) const {
     const auto member = replicas_.find(target.name);
-    if (member) co_return (*member)->replica->status().copied_bytes;
+    if (member) co_return (*member)->progress->moved();
     const auto& remotes = replicas_.options().remote;
     const auto remote = std::ranges::find(remotes, target.name, &replica::Peer::name);
     if (remote == remotes.end() || target.caught_up || is_out_of_service(target)) {
@@ -138,18 +135,7 @@ class Drain {
       return target.active > 0 ? kUnhealthyStallTimeout : Duration();
     }
     if (is_blocked(target)) return kStatusDelay;
-    const Duration timeout = stall_timeout_of(target);
-    return may_copy_server_side(target) ? std::max(timeout, kServerSideStallTimeout) : timeout;
-  }
-
-  /// Returns true if a first attempt to copy from a store of the same service is running.
-  [[nodiscard]] bool may_copy_server_side(const TargetStatus& target) const {
-    const auto member = replicas_.find(target.name);
-    if (!member) return false;
-    return std::ranges::any_of(replicas_.followers_of(**member), [&](const auto* follower) {
-      return follower->queue().active() > 0 && !follower->last_error() &&
-             transfer::same_service({follower->peer().store(), (*member)->replica->store()});
-    });
+    return stall_timeout_of(target);
   }
 
   /// Returns true if `target` only lacks dead letters, or writes of stores that are out of service.
@@ -181,8 +167,8 @@ class Drain {
   }
   [[nodiscard]] MonoTime now() const { return session_.world().mono_now(); }
 
-  node::Engine& engine_;
-  node::Session& session_;
+  Engine& engine_;
+  Session& session_;
   const group::ReplicaSet& replicas_ = session_.stores().replicas();
   std::map<std::string, ProgressWatch> watches_;
   std::set<std::string> rechecked_;  ///< see `confirm_refill`
@@ -191,7 +177,7 @@ class Drain {
 };
 
 /// Waits until the catalogs list all acknowledged writes, so that the report counts them.
-Task<void> commit_catalogs(node::Session& session) {
+Task<void> commit_catalogs(Session& session) {
   const Context bounded = session.context(kCallStallTimeout);
   const std::vector<group::Member*> members = session.stores().replicas().members();
   for (group::Member* const member : members) {
@@ -203,13 +189,17 @@ Task<void> commit_catalogs(node::Session& session) {
 
 }  // namespace
 
-Task<CloseReport> drain_and_close(node::Engine& engine, node::Session& session,
-                                  std::optional<Duration> limit, std::stop_token stop) {
+asio::awaitable<void> drain(const Context& context, Engine& engine, Session& session) {
+  Drain waiting(engine, session);
+  co_await waiting.run(context);
+}
+
+Task<CloseReport> drain_and_close(Engine& engine, Session& session, std::optional<Duration> limit,
+                                  std::stop_token stop) {
   GODWIT_ASSERT(engine.is_refusing());
   const Context unlimited(session.world());
-  const node::StopScope scope(limit ? unlimited.with_timeout(*limit) : unlimited, stop);
-  Drain drain(engine, session);
-  co_await drain.run(scope.context());
+  const StopScope scope(limit ? unlimited.with_timeout(*limit) : unlimited, stop);
+  co_await drain(scope.context(), engine, session);
   if (const Result<void> committed = co_await commit_catalogs(session); !committed) {
     session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
                         {{"error", committed.error().to_string()}});
@@ -217,4 +207,4 @@ Task<CloseReport> drain_and_close(node::Engine& engine, node::Session& session,
   co_return co_await session.close(Duration::zero());
 }
 
-}  // namespace godwit::library
+}  // namespace godwit::node

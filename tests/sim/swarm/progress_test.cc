@@ -1,0 +1,117 @@
+// Writes drop a target that makes no progress, and wait for a target that is merely slow.
+
+#include "sim/swarm/script_fixture.h"
+#include "store/layers/around.h"
+#include "store/traffic.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// How a store delays the puts and copies of objects.
+struct WritePace {
+  Duration delay{};
+  int refusals = 0;  ///< so many of the next writes are throttled
+};
+
+class PacedWritesStore final : public Around {
+ public:
+  PacedWritesStore(std::unique_ptr<Store> store, WritePace& pace)
+      : Around(std::move(store)), pace_(pace) {}
+
+ protected:
+  Task<Context> before(const Context& context, StoreCall call) override {
+    const bool is_write =
+        call.operation == godwit::Operation::put || call.operation == godwit::Operation::copy;
+    if (!is_write || is_health_check_key(call.key)) co_return context;
+    if (pace_.refusals > 0) {
+      --pace_.refusals;
+      co_return fail(Error(Code::throttled, "slow down").with(Outcome::not_applied));
+    }
+    GODWIT_CO_CHECK(co_await context.sleep(pace_.delay));
+    co_return context;
+  }
+
+ private:
+  WritePace& pace_;
+};
+
+class TargetProgress : public ScriptedTest {
+ protected:
+  TargetProgress() {
+    cluster_.options().wrap = [this](const std::string& name, std::unique_ptr<Store> store) {
+      return std::make_unique<PacedWritesStore>(std::move(store), paces_[name]);
+    };
+  }
+
+  Standing standing() { return primary_node().stores().replicas().roster().of("b").standing; }
+  group::Member& target() { return *cluster_.node_of("b").stores().replicas().find("b").value(); }
+
+  void expect_write_drops_target(const std::string& content) {
+    const MonoTime begun = world_.mono_now();
+    put(content);
+    EXPECT_LT(world_.mono_now() - begun, 6s) << "simulated time";
+    EXPECT_EQ(standing(), Standing::behind);
+  }
+  void expect_write_awaits_target(const std::string& content) {
+    put(content);
+    EXPECT_TRUE(holds("b", "docs/k", content));
+    EXPECT_EQ(standing(), Standing::in_sync);
+  }
+
+  std::map<std::string, WritePace> paces_;
+  const std::string large_ = std::string(kMiB, 'x');
+};
+INSTANTIATE_TEST_SUITE_P(
+    , TargetProgress,
+    testing::Values(Variant{.stores = 2, .degrades = true, .coordination = Coordination::witness},
+                    Variant{.stores = 2,
+                            .has_node_per_store = false,
+                            .versioning = "Enabled",
+                            .degrades = true}),
+    testing::PrintToStringParamName());
+
+TEST_P(TargetProgress, a_target_whose_writes_hang_is_dropped_and_returns) {
+  for (const std::string& content : {std::string("small"), large_}) {
+    cluster_.set_stalled("b", true);
+    expect_write_drops_target(content);
+    cluster_.set_stalled("b", false);
+    settle();
+  }
+}
+
+TEST_P(TargetProgress, a_target_that_only_passes_probes_is_dropped) {
+  paces_["b"].delay = 20s;
+  expect_write_drops_target("small");
+  paces_["b"] = {};
+}
+
+TEST_P(TargetProgress, a_slow_or_throttling_target_paces_the_client) {
+  paces_["b"] = {.refusals = 4};
+  expect_write_awaits_target("throttled");
+  paces_["b"] = {.delay = 2s};
+  expect_write_awaits_target("slow");
+  expect_write_awaits_target("still slow");
+  paces_["b"] = {.delay = 4s};
+  expect_write_awaits_target("slower");
+}
+
+TEST_P(TargetProgress, a_large_write_may_be_silent_at_a_working_target) {
+  paces_["b"].delay = 15s;
+  expect_write_awaits_target(large_);
+}
+
+TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) {
+  primary_node().stores().replicas().set_role("b", {.sync_timeout = 30s});
+  target().replica->set_bandwidth(transfer::BandwidthTimetable::parse("24KiB").value());
+  start({Verb::put, "docs", "k", "", large_});
+  const auto has_problem = [this] { return !primary_node().group->status().primary_error.empty(); };
+  EXPECT_FALSE(until(has_problem, 35s));
+  EXPECT_FALSE(holds("b", "docs/k", large_));
+  EXPECT_EQ(finish().status, Status::ok);
+  EXPECT_TRUE(holds("b", "docs/k", large_));
+}
+
+}  // namespace
+}  // namespace godwit::swarm
