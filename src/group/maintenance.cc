@@ -24,10 +24,10 @@ constexpr Duration kScanRetryInterval = std::chrono::minutes(10);
 constexpr Duration kStatusInterval = std::chrono::seconds(1);
 /// Minimum interval between two listings of a store's archive of versions that lost a conflict.
 constexpr Duration kConflictCountInterval = std::chrono::milliseconds(250);
-/// Schedule for deleting expired archived versions that lost a conflict. The first run comes early,
+/// Schedule for deleting expired conflicts and the stores' garbage. The first run comes early,
 /// because a process that restarts daily would otherwise never run the deletion.
-constexpr Duration kFirstConflictExpiry = std::chrono::hours(1);
-constexpr Duration kConflictExpiryInterval = std::chrono::days(1);
+constexpr Duration kFirstCleanup = std::chrono::hours(1);
+constexpr Duration kCleanupInterval = std::chrono::days(1);
 /// Lower and upper limit of the interval between two deletions of expired older versions.
 constexpr Duration kMinVersionExpiryInterval = std::chrono::seconds(1);
 constexpr Duration kMaxVersionExpiryInterval = std::chrono::hours(1);
@@ -46,6 +46,7 @@ Duration idle_check_delay(const Member& member, const GroupOptions& options, Mon
 void Maintenance::start(StartupCheck& startup) {
   tasks_.spawn(verify_then_maintain(startup));
   tasks_.spawn(watch_status());
+  tasks_.spawn(collect_garbage());
   if (options_.archive_retention != Duration::zero()) tasks_.spawn(expire_conflicts());
   // With a merger, the archive holds the inputs of merged values, which need no review.
   if (!options_.merger) tasks_.spawn(count_conflicts());
@@ -195,7 +196,7 @@ asio::awaitable<void> Maintenance::watch_status() {
 }
 
 asio::awaitable<void> Maintenance::expire_conflicts() {
-  Duration pause = kFirstConflictExpiry;
+  Duration pause = kFirstCleanup;
   while (co_await context_.sleep(pause)) {
     const WallTime oldest = world_.wall_now() - options_.archive_retention;
     const std::vector<Member*> members = replicas_.members();
@@ -205,7 +206,19 @@ asio::awaitable<void> Maintenance::expire_conflicts() {
           {"expire archived conflicts", member->name()},
           co_await replica::drop_archived_before(context_, store, oldest, options_.policy));
     }
-    pause = kConflictExpiryInterval;
+    pause = kCleanupInterval;
+  }
+}
+
+asio::awaitable<void> Maintenance::collect_garbage() {
+  for (Duration pause = kFirstCleanup; co_await context_.sleep(pause); pause = kCleanupInterval) {
+    const std::vector<Member*> members = replicas_.members();
+    for (Member* const member : members) {
+      if (member->is_removed || member->health.health() != Health::healthy) continue;
+      if (!member->replica->readiness().may_be_probed) continue;
+      failures_.record({"delete unused side objects", member->name()},
+                       co_await member->replica->store().collect_garbage(context_));
+    }
   }
 }
 

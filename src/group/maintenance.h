@@ -38,6 +38,7 @@ class Maintenance {
   [[nodiscard]] asio::awaitable<void> probe_if_idle(Member& member);
   [[nodiscard]] asio::awaitable<void> watch_status();
   [[nodiscard]] asio::awaitable<void> expire_conflicts();
+  [[nodiscard]] asio::awaitable<void> collect_garbage();
   [[nodiscard]] asio::awaitable<void> count_conflicts();
   [[nodiscard]] asio::awaitable<void> expire_versions();
 

@@ -19,6 +19,10 @@ class LockingStore final : public ForwardingStore {
     }
     co_return co_await inner().remove(context, keys, options);
   }
+  Task<void> collect_garbage(const Context& /*context*/) override {
+    if (*locked_ == "garbage") co_return fail(Code::permission_denied, "garbage is locked");
+    co_return Result<void>();
+  }
 
  private:
   const std::string* locked_;
@@ -36,6 +40,13 @@ class MaintenanceTest : public GroupFixture {
 
   std::string locked_;
 };
+
+TEST_F(MaintenanceTest, the_garbage_of_a_store_is_collected_and_a_failure_is_counted) {
+  locked_ = "garbage";
+  open({"sgp1"});
+  ASSERT_TRUE(run(context_.sleep(61min)));
+  EXPECT_EQ(group_->status().background_errors, 1U);
+}
 
 TEST_F(MaintenanceTest, a_version_that_cannot_expire_is_reported_and_does_not_block_the_others) {
   options_.keep_versions = 10s;

@@ -19,6 +19,8 @@ std::unexpected<Error> no_key(const char* why) {
 
 }  // namespace
 
+Task<void> Store::collect_garbage(const Context& /*context*/) { co_return Result<void>(); }
+
 Result<void> check_key(std::string_view key) {
   const std::string_view name = internal_name(key);
   const std::size_t shard_folder = name.empty() ? 0 : key.size() - name.size() - kOwnKeys.size();

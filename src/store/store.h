@@ -241,6 +241,9 @@ class Store {
   [[nodiscard]] virtual MountPoint* mount_point() { return nullptr; }
   /// Makes all earlier puts durable if the store defers its fsyncs. Otherwise does nothing.
   [[nodiscard]] virtual Task<void> flush(const Context& context) = 0;
+  /// Deletes the helper objects that the store has written and no longer uses. Can take hours, and
+  /// may run concurrently with all other calls. Continues after errors, and returns the first.
+  [[nodiscard]] virtual Task<void> collect_garbage(const Context& context);
   /// Stops background work. No call may be in flight or follow.
   [[nodiscard]] virtual Task<void> close() = 0;
   /// Returns the backend itself, without the wrappers for retries, metrics and so on.

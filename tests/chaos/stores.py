@@ -210,8 +210,8 @@ class BucketStore:
 def escaped_name(key):
     """Returns the name that src/store/escaping/escaped_name.h defines for a key."""
     raw = key.encode()
-    segments = re.findall(rb"[^/]{0,79}/|[^/]{1,80}", raw[:200])
-    digest = hashlib.sha256(raw).hexdigest() if len(raw) > 200 else ""
+    segments = re.findall(rb"[^/]{0,79}/|[^/]{1,80}", raw[:120])
+    digest = hashlib.sha256(raw).hexdigest() if len(raw) > 120 else ""
     return f".godwit/escaped/{'/'.join(segment.hex() for segment in segments)}-{digest}"
 
 

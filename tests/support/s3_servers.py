@@ -22,8 +22,6 @@ KNOWN_FAILURES = {
     "minio": {
         "concurrent_changes_to_neighbouring_keys_do_not_interfere":
             "a PUT sometimes gets 403 while other keys of its folder are deleted",
-        "metadata_up_to_the_s3_limit_is_kept": "the limit on metadata is reached earlier",
-        "tags_are_kept_with_odd_characters": "some characters are refused in a tag's name",
         "put_if_match_does_not_create_an_object": "If-Match is ignored if the key is absent",
         "remove_if_match_removes_just_that_version": "If-Match is ignored by DeleteObject",
         "prefix_start_and_end_bound_the_listing": "the object a hides a/b",
@@ -40,18 +38,15 @@ KNOWN_FAILURES = {
          "exactly_one_racing_replace_wins", "completing_keeps_conditions_or_is_refused"),
         "the broken conditions show only with the first overwrite"),
     "garage": {
-        "odd_values_are_kept": "a header with two adjacent spaces fails the signature check",
         "undersized_middle_parts_are_rejected_if_there_is_a_minimum_size": "there is no minimum",
         "two_uploads_of_one_key_do_not_mix": "a completion aborts the key's earlier uploads",
-        "the_longest_keys": "LMDB limits the length of keys",
-        "multipart_uploads_accept_unusual_keys": "LMDB limits the length of keys"},
+        "multipart_uploads_accept_unusual_keys": "a long key is listed under its escaped name"},
     "seaweedfs": {
         "remove_if_match_removes_just_that_version": "412 for a missing object",
-        "keeps_or_replaces_metadata": "a copy with new metadata also keeps the source's",
-        "a_missing_source_is_not_found_and_creates_nothing": "400 instead of 404",
+        **dict.fromkeys(
+            ("keeps_or_replaces_metadata", "onto_itself_changes_metadata_and_no_byte"),
+            "a copy with new metadata would keep the source's too, so callers must stream it"),
         "deleted_keys_leave_no_empty_prefix": "empty folders are deleted later",
-        "prefix_start_and_end_bound_the_listing": "a/b hides the object a",
-        "header_breaking_values_are_kept_or_rejected": "a tab fails the signature check",
         "reordered_and_repeated_parts_form_one_object": "a repeated part is listed twice",
         "a_part_that_was_replaced_does_not_count": "a replaced part can still be completed",
         "are_not_copied_from_another_version_or_from_nothing": "400 instead of 404",

@@ -149,6 +149,8 @@ Result<http::Headers> metadata_headers(const PutOptions& options) {
     if (!is_property(name) || (metadata.*field).empty()) continue;
     headers.add(fmt::format("x-ms-blob-{}", name), encode_value(metadata.*field));
   }
+  // Use S3's default, so that the object reads back the same from every service.
+  if (metadata.content_type.empty()) headers.add("x-ms-blob-content-type", "binary/octet-stream");
   std::size_t size = 0;
   const auto add = [&](std::string_view name, const std::string& value) {
     headers.add(fmt::format("{}{}", kMetadataHeader, name), encode_value(value));

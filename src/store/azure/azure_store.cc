@@ -8,6 +8,7 @@
 #include "store/driver.h"
 #include "store/errors.h"
 #include "store/escaping/escaping_store.h"
+#include "store/escaping/overflow.h"
 #include "store/receive.h"
 #include "store/s3/s3_download.h"
 #include "store/s3/s3_errors.h"
@@ -105,7 +106,9 @@ class AzureStore final : public Store {
 
   Task<GetResult> get_blob(const Context& context, const std::string& key,
                            const GetOptions& options) {
-    Call call{.lane = http::Lane::first};
+    // The GETs that wait for their side objects could exhaust the first connection pool.
+    const bool is_side_object = key.starts_with(escaping::kSideObjects);
+    Call call{.lane = is_side_object ? http::Lane::second : http::Lane::first};
     GODWIT_CO_TRY(call.blob, client_.blob_of(context, key));
     if (options.range) {
       if (options.range->size == 0) co_return fail(Code::invalid_argument, "the range is empty");
@@ -181,6 +184,7 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
   GODWIT_TRY(const Config config, read_config(world, spec));
   std::unique_ptr<Store> store = std::make_unique<AzureStore>(world, transport, config, spec);
   if (!escapes) return store;
+  store = escaping::with_overflow(world, std::move(store));
   return escaping::with_escaping(std::move(store), [prefix = config.prefix](std::string_view key) {
     return check_name(prefix + std::string(key)) ? escaping::KeyFit::always
                                                  : escaping::KeyFit::never;

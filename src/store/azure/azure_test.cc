@@ -84,6 +84,8 @@ TEST(AzureFormat, any_metadata_round_trips_through_identifiers_and_ascii) {
                            {"1st", "gr\u00fcn"}, {"_godwit_tags", "\n"}, {"a.b", "a  b"}};
   options.metadata.tags = {{"a=&%", "%26"}, {"empty", ""}};
   http::Response response{.status = 200, .headers = metadata_headers(options).value()};
+  EXPECT_EQ(response.headers.find("x-ms-blob-content-type"), "binary/octet-stream");
+  response.headers.remove("x-ms-blob-content-type");
   for (const auto& [name, value] : response.headers.fields()) {
     EXPECT_EQ(name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_", 10), name.npos);
   }

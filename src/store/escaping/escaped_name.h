@@ -21,7 +21,8 @@
 namespace godwit::escaping {
 
 inline constexpr std::string_view kEscapedNames = ".godwit/escaped/";
-inline constexpr std::size_t kMaxSpelledBytes = 200;
+/// Limits a name to 440 bytes. Garage accepts 479, including the store's prefix.
+inline constexpr std::size_t kMaxSpelledBytes = 120;
 
 [[nodiscard]] inline bool is_escaped_name(std::string_view name) {
   return name.starts_with(kEscapedNames);

@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "store/escaping/key_mapper.h"
+#include "store/escaping/placement.h"
 #include "store/spec.h"
 
 namespace godwit::escaping {
@@ -14,12 +14,12 @@ inline constexpr const char* kEscapeKeys = "escape_keys";
 /// that messages show the user's URL. Errors: invalid_argument.
 [[nodiscard]] Result<bool> take_escape_keys(StoreSpec& spec);
 
-/// Wraps `backend` so that it holds every valid key. A key that does not fit according to `rule` is
-/// stored under its escaped name. Calls for all other keys are forwarded unchanged. Each write
-/// remains a single write of the backend, with the same atomicity and preconditions.
+/// Wraps `backend` so that it holds every valid key. A key that does not fit according to `rule` or
+/// `limits` is stored under its escaped name. Calls for all other keys are forwarded unchanged.
+/// Each write remains a single write of the backend, with the same atomicity and preconditions.
 /// `Multipart::list` returns an upload with a truncated name under that name.
 /// REQUIRES: `backend` supports user metadata.
 [[nodiscard]] std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule,
-                                                   LockTest test_lock = {});
+                                                   LockTest test_lock = {}, NameLimits limits = {});
 
 }  // namespace godwit::escaping

@@ -19,9 +19,9 @@ TEST(EscapedName, keeps_its_persistent_format) {
   EXPECT_EQ(escaped_name("a/"), ".godwit/escaped/612f-");
   EXPECT_EQ(escaped_name("a//b"), ".godwit/escaped/612f/2f/62-");
   const std::string segment(160, '3');
-  EXPECT_EQ(escaped_name(std::string(201, '3')),
-            ".godwit/escaped/" + segment + "/" + segment + "/" + segment.substr(80) + "-" +
-                "8050e12108f55827bd85fe2cfe1ca1ef6e445b4f1e7d9fb64fd42611c18f98fa");
+  EXPECT_EQ(escaped_name(std::string(121, '3')),
+            ".godwit/escaped/" + segment + "/" + segment.substr(80) + "-" +
+                "7d9ed822b87b468c8f3fd0a4bf41e4692a6b25a7dc0375898ff4a487c2affc39");
 }
 
 TEST(EscapedName, other_names_are_not_parsed) {
@@ -36,7 +36,7 @@ class Escaping : public testing::Test {
  protected:
   /// Returns a key whose length is often close to the end of a segment or of the spelled bytes.
   std::string random_key() {
-    std::string key(std::vector<std::size_t>{0, 0, 78, 198}[world_.random() % 4], 'a');
+    std::string key(std::vector<std::size_t>{0, 0, 78, 118}[world_.random() % 4], 'a');
     for (auto left = 1 + world_.random() % 5; left > 0; --left) key += "!/a"[world_.random() % 3];
     return key;
   }

@@ -132,11 +132,14 @@ class EscapedEntries {
   Task<void> read_truncated(const Context& context, const std::string& spelled) {
     if (unsorted_.size() >= kMaxUnsortedKeys) {
       co_return fail(
-          Error(Code::limit_exceeded, "too many escaped keys share their first 200 bytes")
+          Error(Code::limit_exceeded, "too many escaped keys share their first 120 bytes")
               .at(location_of(backend_, "list", names_.front().key)));
     }
-    GODWIT_CO_TRY(const auto object,
-                  co_await head_if_exists(context, backend_, names_.front().key));
+    auto head = co_await head_if_exists(context, backend_, names_.front().key);
+    // The loss of one object's overflow must not end the listing.
+    if (!head && head.error().code() == Code::corrupted && head.error().retry() == Retry::never)
+      head = ObjectInfo();
+    GODWIT_CO_TRY(const auto object, std::move(head));
     if (auto key = object.and_then(key_of_truncated)) {
       unsorted_.push_back(std::move(names_.front()));
       unsorted_.back().key = *std::move(key);

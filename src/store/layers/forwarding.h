@@ -42,6 +42,9 @@ class ForwardingStore : public Store, public Multipart {
   }
   [[nodiscard]] MountPoint* mount_point() override { return inner_->mount_point(); }
   [[nodiscard]] Task<void> flush(const Context& context) override { return inner_->flush(context); }
+  [[nodiscard]] Task<void> collect_garbage(const Context& context) override {
+    return inner_->collect_garbage(context);
+  }
   [[nodiscard]] Task<void> close() override { return inner_->close(); }
   [[nodiscard]] Store& driver() override { return inner_->driver(); }
 

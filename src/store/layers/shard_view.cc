@@ -128,6 +128,11 @@ class ShardView final : public ForwardingStore {
   std::unique_ptr<Listing> list(const ListOptions& options) override {
     return std::make_unique<ShardListing>(inner(), names_, options);
   }
+  /// Shard 0 collects for the whole store.
+  Task<void> collect_garbage(const Context& context) override {
+    if (names_.shard.index != 0) co_return Result<void>();
+    co_return co_await inner().collect_garbage(context);
+  }
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override {

@@ -102,6 +102,7 @@ class AdaptedCall {
       if (!is_refusal(response.error())) co_return response;
       co_await learn(call, response.error());
       used.is_probed = dialect_.is_probed;
+      used.software = dialect_.software;
       if (used == dialect_ || tries == kMaxAdaptations) co_return response;
       if (!buffered_ && !body_.rewind()) {
         co_return not_sent(

@@ -6,6 +6,12 @@ namespace godwit::s3 {
 
 void Dialect::observe(const http::Headers& headers) {
   if (has_opaque_etag(headers)) has_opaque_etags = true;
+  const bool is_ceph = headers.find("x-amz-request-id").value_or("").starts_with("tx0");
+  if (is_ceph) software = Software::ceph;
+  // A proxy may replace the first header.
+  const bool is_seaweed = headers.find("Server").value_or("").starts_with("SeaweedFS") ||
+                          headers.find("seaweed-x-amz-etag");
+  if (is_seaweed) software = Software::seaweedfs;
   const bool is_google = headers.find("x-guploader-uploadid").has_value();
   if (!is_google) return;
   if (conditions != Conditions::disabled) conditions = Conditions::generations;

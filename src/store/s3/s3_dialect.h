@@ -20,6 +20,9 @@ enum class Conditions : std::uint8_t {
   disabled,     ///< by the URL option
 };
 
+/// The servers that alter data without a refusal, and are therefore recognized by their headers.
+enum class Software : std::uint8_t { other, ceph, seaweedfs };
+
 /// The user metadata that records an object's content ETag in a bucket with opaque ETags.
 inline constexpr std::string_view kRecordedEtag = "x-amz-meta-godwit-content-etag";
 /// Precedes an ETag that looks like an MD5 but is none.
@@ -38,7 +41,14 @@ struct Dialect {
   std::optional<bool> keeps_tags;  ///< nullopt until the first tagged write
   bool versions_own_keys = false;  ///< the bucket that holds the internal objects is versioned
   bool refuses_purges = false;     ///< those versions cannot be listed or deleted
+  Software software = Software::other;
 
+  /// Returns true if '_' in the names of user metadata becomes '-'.
+  [[nodiscard]] bool replaces_underscores() const { return software == Software::ceph; }
+  /// Returns true if folders exist as in a file system, so that "a/b" destroys an object "a".
+  [[nodiscard]] bool has_real_folders() const { return software == Software::seaweedfs; }
+  /// Returns true if a copy with new metadata also keeps the metadata of its source.
+  [[nodiscard]] bool copies_keep_metadata() const { return software == Software::seaweedfs; }
   [[nodiscard]] bool has_conditions() const { return conditions <= Conditions::generations; }
   /// Learns from the headers of any response.
   void observe(const http::Headers& headers);

@@ -6,8 +6,10 @@
 #include <array>
 #include <utility>
 
+#include "base/integer.h"
 #include "base/percent.h"
 #include "base/text.h"
+#include "http/server.h"
 #include "store/objects.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_probe_object.h"
@@ -33,6 +35,50 @@ constexpr std::array<std::string_view, 7> kTemporaryPrefixes = {
 bool is_own_key_below(std::string_view key, std::span<const std::string_view> prefixes) {
   const std::string_view name = internal_name(key);
   return std::ranges::any_of(prefixes, [name](auto prefix) { return name.starts_with(prefix); });
+}
+
+bool is_alphanumeric_or(std::string_view others, std::string_view text) {
+  return std::ranges::all_of(text, [others](char c) {
+    return (lower(c) >= 'a' && lower(c) <= 'z') || (c >= '0' && c <= '9') || others.contains(c);
+  });
+}
+
+/// Services disagree on how to sign white space, and on the encoding of text that is not ASCII.
+/// SeaweedFS drops an empty value, and `read_info` decodes a value in the form of RFC 2047.
+bool is_portable_value(std::string_view value) {
+  const bool is_ascii = std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; });
+  return is_ascii && !value.empty() && trim(value) == value && !value.contains("  ") &&
+         !value.starts_with("=?");
+}
+
+/// SeaweedFS parses the header, and refuses a directive with a missing or unexpected argument.
+bool is_portable_cache_control(std::string_view value) {
+  constexpr std::array<std::string_view, 6> kWithSeconds = {
+      "max-age", "s-maxage", "max-stale", "min-fresh", "stale-if-error", "stale-while-revalidate"};
+  return std::ranges::all_of(split(value, ','), [&](std::string_view directive) {
+    std::string_view argument = trim(directive);
+    const std::string name = lower(take_until(argument, '='));
+    if (std::ranges::count(kWithSeconds, name) == 0)
+      return is_alphanumeric_or("-", trim(directive));
+    return parse_integer<std::uint32_t>(argument).has_value();
+  });
+}
+
+bool is_portable_header(std::string_view name, std::string_view value) {
+  if (!is_portable_value(value)) return false;
+  if (name == "cache-control") return is_portable_cache_control(value);
+  if (name == "content-encoding") return !value.contains("aws-chunked");
+  // MinIO formats the date anew.
+  if (name == "expires") return parse_http_date(value).transform(http::http_date) == value;
+  return true;
+}
+
+/// MinIO allows the fewest characters, and AWS reserves the prefix.
+bool is_portable_tag(std::string_view name, std::string_view value) {
+  constexpr std::string_view kPunctuation = " +-=._:/@";
+  return is_alphanumeric_or(kPunctuation, name) && is_alphanumeric_or(kPunctuation, value) &&
+         !name.empty() && name.size() <= 128 && value.size() <= 256 && trim(name) == name &&
+         trim(value) == value && !lower(name).starts_with("aws:");
 }
 
 bool is_denied(const Error& error) {
@@ -74,6 +120,28 @@ Task<void> purge_versions(const Context& context, Client& client, const std::str
 }
 
 }  // namespace
+
+Metadata take_unportable_fields(const Dialect& dialect, Metadata& metadata) {
+  constexpr std::size_t kMaxTags = 10;
+  Metadata taken;
+  for (const auto& [name, field] : kFields) {
+    if (!is_portable_header(name, metadata.*field)) std::swap(taken.*field, metadata.*field);
+  }
+  for (const auto& [name, value] : metadata.user) {
+    // MinIO drops some names that look like its own headers.
+    const bool has_portable_name =
+        !name.empty() && !name.starts_with("x-amz-unencrypted-") &&
+        is_alphanumeric_or(dialect.replaces_underscores() ? "-." : "-._", name);
+    if (!has_portable_name || !is_portable_value(value)) taken.user.emplace(name, value);
+  }
+  for (const auto& [name, value] : metadata.tags) {
+    if (metadata.tags.size() > kMaxTags || !is_portable_tag(name, value))
+      taken.tags.emplace(name, value);
+  }
+  for (const auto& [name, value] : taken.user) metadata.user.erase(name);
+  for (const auto& [name, value] : taken.tags) metadata.tags.erase(name);
+  return taken;
+}
 
 Task<void> fit_to_service(const Context& context, Client& client, Call& call) {
   http::Headers& headers = call.headers;

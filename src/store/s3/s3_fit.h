@@ -8,6 +8,10 @@
 /// Adapts new objects to the service, so that each object reads back the same from every service.
 namespace godwit::s3 {
 
+/// Removes and returns the fields of `metadata` that some S3 service refuses or alters. This is the
+/// `escaping::FieldRule` of S3 stores.
+[[nodiscard]] Metadata take_unportable_fields(const Dialect& dialect, Metadata& metadata);
+
 /// Adjusts the headers that `add_metadata` has added to `call`:
 /// - Moves the tags into the user metadata if the service does not keep tags. The first tagged
 ///   write to a service tests that with a temporary object.

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "store/objects.h"
+#include "store/s3/s3_fit.h"
 #include "support/s3_fixture.h"
 
 namespace godwit::s3 {
@@ -65,6 +66,28 @@ class FitTest : public test::S3Fixture {
   std::string versions;  ///< the response to ListObjectVersions; empty in an unversioned bucket
   test::Asked last_put;
 };
+
+TEST(UnportableFields, common_metadata_stays_visible_to_other_programs) {
+  Metadata common{.content_type = "text/html; charset=utf-8",
+                  .cache_control = "public, max-age=60",
+                  .content_disposition = "attachment; filename=\"a b.txt\"",
+                  .expires = "Tue, 01 Jan 2030 00:00:00 GMT",
+                  .user = {{"file_name", "a, b"}},
+                  .tags = {{"Cost Center", "a/b"}, {"empty", ""}}};
+  EXPECT_EQ(take_unportable_fields({}, common), Metadata());
+  EXPECT_EQ(take_unportable_fields({.software = Software::ceph}, common).user.size(), 1);
+}
+
+TEST(UnportableFields, what_any_service_refuses_or_alters_is_taken) {
+  const Metadata odd{.content_type = "tëxt",
+                     .cache_control = "max-age=soon",
+                     .expires = "Mon, 01 Jan 2030 00:00:00 GMT",
+                     .user = {{"a", ""}, {"b", "a  b"}, {"c", "a\tb"}, {"d", "=?UTF-8?B?YQ==?="}},
+                     .tags = {{"city", "Zürich"}, {"teams", "a,b"}, {"aws:a", "b"}}};
+  Metadata rest = odd;
+  EXPECT_EQ(take_unportable_fields({}, rest), odd);
+  EXPECT_EQ(rest, Metadata());
+}
 
 TEST_F(FitTest, tags_are_kept_in_metadata_if_the_service_refuses_or_drops_them) {
   for (const unsigned status : {501U, 400U, 200U}) {

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "http/url.h"
 #include "store/escaping/escaping_store.h"
+#include "store/escaping/overflow.h"
 #include "store/etag.h"
 #include "store/receive.h"
 #include "store/s3/s3_adapter.h"
@@ -27,6 +28,8 @@ namespace godwit::s3 {
 namespace {
 
 constexpr std::size_t kKeysPerRemove = 1000;
+/// The longest key that Garage accepts with its default database.
+constexpr std::size_t kMaxPortableKey = 479;
 constexpr const char* kCredentialSourcesHelp =
     "Credentials are read from: `godwit.toml`; `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, "
     "`AWS_SESSION_TOKEN`;\n`~/.aws/credentials` and `~/.aws/config`; the container's and the "
@@ -102,6 +105,8 @@ class S3Store final : public Store {
                       const GetOptions& options) override {
     Call call{.operation = "get", .key = &key};
     GODWIT_CO_CHECK(client_.check_key(call));
+    // The GETs that wait for their side objects could exhaust the first connection pool.
+    if (key.starts_with(escaping::kSideObjects)) call.lane = http::Lane::second;
     if (options.range) {
       if (options.range->size == 0) {
         co_return fail(
@@ -116,6 +121,8 @@ class S3Store final : public Store {
     GODWIT_CO_TRY(http::Response response, co_await client_.send(context, call));
     Result<ObjectInfo> info = read_info(key, response.headers);
     if (!info) co_return fail(std::move(info).error().at(client_.error_location(call)));
+    const bool is_folder = client_.dialect().has_real_folders() && info->etag.empty();
+    if (is_folder) co_return fail(no_such_object().error().at(client_.error_location(call)));
     const Result<void> right = check_range(response, options.range);
     if (!right) co_return fail(Error(right.error()).at(client_.error_location(call)));
     GODWIT_CO_CHECK(co_await add_tags(context, tag_count(response.headers), *info));
@@ -164,10 +171,15 @@ class S3Store final : public Store {
     }
     GODWIT_CO_CHECK(add_copy_source(client_, source, call));
     const bool replace = source.metadata == MetadataFrom::options;
+    if (replace && client_.dialect().copies_keep_metadata()) {
+      co_return fail(Error(Code::unsupported, "the service cannot replace the metadata of a copy")
+                         .at(client_.error_location(call)));
+    }
     call.headers.add("x-amz-metadata-directive", replace ? "REPLACE" : "COPY");
     const PutOptions none;
     add_metadata(call.headers, replace ? options : none, client_.config());
     GODWIT_CO_CHECK(co_await fit_to_service(context, client_, call));
+    if (call.headers.find("x-amz-tagging")) call.headers.add("x-amz-tagging-directive", "REPLACE");
     GODWIT_CO_TRY(const std::string response_text, co_await client_.send_for_text(context, call));
     std::string etag = unquote(find_text(response_text, "ETag"));
     if (etag.empty()) co_return fail(no_etag().at(client_.error_location(call)));
@@ -305,6 +317,8 @@ class S3Store final : public Store {
   Task<http::Response> send_head(const Context& context, const std::string& key,
                                  std::string query) {
     Call call{.operation = "head", .method = "HEAD", .key = &key, .query = std::move(query)};
+    // Such a service gets HEADs before each PUT, whose body may come from a GET in the first pool.
+    if (client_.dialect().has_real_folders()) call.lane = http::Lane::second;
     GODWIT_CO_CHECK(client_.check_key(call));
     co_return co_await client_.send(context, call);
   }
@@ -380,8 +394,11 @@ escaping::KeyFit fit_of(const Config& config, std::string_view key) {
   const bool is_reserved_bucket = is_service && key.starts_with("minio/");
   if (is_reserved_bucket || !is_plain_path(key)) return escaping::KeyFit::if_verbatim;
   if (is_service) key.remove_prefix(key.find('/') + 1);
-  return key.ends_with('/') || key.contains('\\') ? escaping::KeyFit::unless_normalized
-                                                  : escaping::KeyFit::always;
+  const bool is_hidden_by_seaweed =
+      key.starts_with(".uploads/") || key.contains("/.uploads/") || key.contains(".versions/");
+  return key.ends_with('/') || key.contains('\\') || is_hidden_by_seaweed
+             ? escaping::KeyFit::unless_normalized
+             : escaping::KeyFit::always;
 }
 
 /// Returns false also if the credentials may not read the setting.
@@ -423,7 +440,15 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
   escaping::LockTest test_lock;
   if (Client* const client = client_of(store.get()))
     test_lock = std::bind_front(has_object_lock, client);
-  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config), test_lock);
+  const std::shared_ptr<const Dialect> dialect = config.dialect;
+  store = escaping::with_overflow(world, std::move(store), [dialect](Metadata& metadata) {
+    return take_unportable_fields(*dialect, metadata);
+  });
+  const escaping::NameLimits limits{
+      .safe_length = kMaxPortableKey - std::min(config.prefix.size(), kMaxPortableKey),
+      .paths_collide = [dialect] { return dialect->has_real_folders(); }};
+  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config), test_lock,
+                                 limits);
 }
 
 }  // namespace

@@ -11,8 +11,6 @@ namespace {
 constexpr std::array kRgw = {Kind::s3_a, Kind::s3_b, Kind::s3_signed};
 constexpr std::array kAzure = {Kind::azure};
 
-constexpr std::array kService = {Kind::service};
-
 struct Row {
   std::span<const Kind> stores;
   Law law;
@@ -22,8 +20,6 @@ struct Row {
 constexpr std::array kDeviations = {
     Row{kAzure, Law::uploads_of_one_key_coexist,
         "a write discards the uncommitted blocks of its blob"},
-    Row{kService, Law::metadata_keep_spaces_at_their_ends,
-        "metadata is sent in HTTP headers, which lose surrounding spaces"},
     Row{kRgw, Law::complete_keeps_conditions,
         "the service ignores the conditions of CompleteMultipartUpload"},
     Row{kRgw, Law::complete_knows_its_uploads,

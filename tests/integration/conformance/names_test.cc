@@ -33,8 +33,11 @@ class Names : public Conformance {
       const auto info = head(key);
       EXPECT_TRUE(info && info->key == key) << key;
       if (can().server_side_copy) {
-        EXPECT_TRUE(copy(key, "copy")) << key;
-        EXPECT_EQ(get("copy").value_or("nothing"), "of " + key) << key;
+        const auto copied = copy(key, "copy");
+        // The copy of an escaped object has new metadata, which SeaweedFS cannot set.
+        const bool must_stream =
+            GetParam() == Kind::service && !copied && copied.error().code() == Code::unsupported;
+        EXPECT_TRUE(must_stream || (copied && get("copy") == "of " + key)) << key;
       }
       ListOptions options;
       options.prefix = key;
