@@ -4,13 +4,12 @@
 Usage: tests/vendor_conformance.py BUILD_FOLDER [NAME...]
 
 A NAME is a profile of support/vendors.py, "garage" or "seaweedfs". The default is every profile,
-and each server whose program (`garage`, `weed`) is on the PATH; conda-forge has both. The profiles
-need MinIO. Takes several minutes, so CI runs only a subset. GTEST_FILTER selects tests.
+and each server that scripts/setup has installed. The profiles need MinIO.
+Takes several minutes, so CI runs only a subset. GTEST_FILTER selects tests.
 The KNOWN_FAILURES of support/s3_servers.py are skipped.
 """
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -18,12 +17,13 @@ import tempfile
 sys.dont_write_bytecode = True
 
 from support.s3_servers import PROGRAMS, conformance_environment, conformance_filter
+from support.tools import find_tool
 from support.vendors import PROFILES
 
 
 def main(build, *names):
     program = pathlib.Path(build, "tests/integration/conformance_test")
-    installed = [name for name, server in PROGRAMS.items() if shutil.which(server)]
+    installed = [name for name, server in PROGRAMS.items() if find_tool(server)]
     failures = 0
     for name in names or [*PROFILES, *installed]:
         with (tempfile.TemporaryDirectory(prefix="godwit-vendors-") as home,

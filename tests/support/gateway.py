@@ -88,6 +88,9 @@ class _Signer(botocore.auth.SigV4Auth):
     def _normalize_url_path(self, path):
         return path
 
+    def _header_value(self, value):
+        return re.sub(" +", " ", value.strip())  # botocore would also replace tabs.
+
 
 class Gateway:
     """The S3 gateway of a daemon. The bucket `bucket` maps to the group `g`.

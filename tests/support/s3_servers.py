@@ -9,6 +9,7 @@ import botocore.exceptions
 from support.gateway import client_of
 from support.minio import Minio
 from support.ports import reserve_port
+from support.tools import find_tool
 from support.vendors import KMS_ENVIRONMENT, PROFILES, Vendor
 from support.wait import eventually
 
@@ -82,7 +83,7 @@ def _garage(home):
         f'rpc_bind_addr = "127.0.0.1:{rpc}"\nrpc_public_addr = "127.0.0.1:{rpc}"\n'
         f'rpc_secret = "{SECRET}"\n'
         f'[s3_api]\ns3_region = "us-east-1"\napi_bind_addr = "127.0.0.1:{port}"\n')
-    program = [PROGRAMS["garage"], "-c", home / "garage.toml"]
+    program = [find_tool(PROGRAMS["garage"]), "-c", home / "garage.toml"]
 
     def admin(words):
         return subprocess.run(program + words.split(), capture_output=True, text=True,
@@ -108,7 +109,7 @@ def _seaweedfs(home):
     s3 = client_of(endpoint, KEY, SECRET)
     errors = (botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError)
     try:
-        with _running(home, PROGRAMS["seaweedfs"], "-logtostderr", "server", f"-dir={home}",
+        with _running(home, find_tool(PROGRAMS["seaweedfs"]), "-logtostderr", "server", f"-dir={home}",
                       "-ip=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=1024",
                       "-volume.max=32", "-filer", "-s3", f"-s3.config={home}/s3.json",
                       "-s3.port.iceberg=0", f"-s3.localSocket={home}/s3.sock",
@@ -124,6 +125,10 @@ def _seaweedfs(home):
                 left.unlink()
 
 
+# Each context manager runs a server in a folder, and yields its endpoint.
+SERVERS = {"garage": _garage, "seaweedfs": _seaweedfs}
+
+
 @contextlib.contextmanager
 def _profile(name, home):
     minio = Minio(home, KMS_ENVIRONMENT)
@@ -137,7 +142,7 @@ def _profile(name, home):
 @contextlib.contextmanager
 def conformance_environment(name, home):
     """Runs a server of PROGRAMS or a vendor profile, and yields the suite's environment."""
-    server = {"garage": _garage, "seaweedfs": _seaweedfs}.get(name)
+    server = SERVERS.get(name)
     with server(home) if server else _profile(name, home) as endpoint:
         yield {"GODWIT_TEST_ENDPOINT": endpoint,
                "AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET,
