@@ -22,9 +22,10 @@ constexpr Duration kOwnershipTick = 100ms;
 constexpr Duration kFirstRefusal = 1s;
 /// How long a node keeps even a surplus shard. An interrupted first start would cost a scan.
 constexpr Duration kMinTenure = 3s;
-/// The probation doubles between these limits while a node keeps failing to open shards.
+/// The probation doubles between these limits while a node keeps failing to open or serve shards.
 constexpr Duration kMinProbation = 2s;
 constexpr Duration kMaxProbation = 5min;
+constexpr Duration kSelfTestInterval = 1s;
 /// How long a leaving node waits to learn which other nodes are leaving at the same time.
 constexpr Duration kNoticePeriod = 500ms;
 
@@ -34,7 +35,7 @@ void Ownership::start() {
   tasks_.spawn(follow());
   if (options_.region.empty()) return;
   tasks_.spawn(keep_lease());
-  tasks_.spawn(close_ended_tenures());
+  tasks_.spawn(watch_tenures());
 }
 
 asio::awaitable<void> Ownership::leave() {
@@ -76,8 +77,9 @@ asio::awaitable<void> Ownership::keep_lease() {
   } while (co_await context_.sleep(kLeaseRenewalInterval));
 }
 
-asio::awaitable<void> Ownership::close_ended_tenures() {
+asio::awaitable<void> Ownership::watch_tenures() {
   while (co_await context_.sleep(until_next(world_, kOwnershipTick))) {
+    if (is_failing() && !is_unhealthy_) tasks_.spawn(withdraw_until_healthy());
     for (auto& [shard, held] : held_) {
       if (held.tenure->is_valid() || held.stop.token().cancelled()) continue;
       log_.write(LogLevel::warning, "this node has lost its lease or a catalog, and closes a shard",
@@ -109,6 +111,7 @@ Task<void> Ownership::step() {
   if (has_lease()) {
     Rows rows;
     for (const etcd::KeyValue& row : snapshot.keys) rows[row.key] = row;
+    arrange_handover(rows);
     if (const auto row = next_correction(rows)) co_return co_await etcd_.replace(limited, *row);
     if (const auto shard = balance(rows))
       co_return co_await claim(limited, *shard, rows[key_of("owners", *shard)].changed);
@@ -142,7 +145,10 @@ void Ownership::publish(const etcd::Snapshot& snapshot) {
 std::optional<etcd::KeyValue> Ownership::next_correction(Rows& rows) const {
   const std::string key = key_of("nodes", lease_);
   const std::string value = is_candidate() ? own_value() : "";
-  if (rows[key].value != value) return etcd::KeyValue{key, value, lease_, rows[key].changed};
+  const bool has_answer =
+      is_candidate() && answered_ > rows[key].changed && answered_ == newest_withdrawal(rows);
+  if (rows[key].value != value || has_answer)
+    return etcd::KeyValue{key, value, lease_, rows[key].changed};
   for (std::uint32_t shard = 0; shard < options_.shards; ++shard) {
     const etcd::KeyValue& row = rows[key_of("owners", shard)];
     // A shard whose database hangs takes long to close, and is harmless meanwhile.
@@ -150,6 +156,46 @@ std::optional<etcd::KeyValue> Ownership::next_correction(Rows& rows) const {
       return etcd::KeyValue{.key = row.key, .changed = row.changed};
   }
   return std::nullopt;
+}
+
+/// Returns the last revision at which another node of the region asked for shards, or 0.
+std::int64_t Ownership::newest_candidacy(const Rows& rows) const {
+  std::int64_t newest = 0;
+  for (const auto& [key, row] : rows) {
+    if (!row.value.empty() && row.lease != lease_ && key == key_of("nodes", row.lease))
+      newest = std::max(newest, row.changed);
+  }
+  return newest;
+}
+
+/// Returns the last revision at which a node that still owns a shard has withdrawn, or 0.
+std::int64_t Ownership::newest_withdrawal(Rows& rows) const {
+  std::int64_t newest = 0;
+  for (std::uint32_t shard = 0; shard < options_.shards; ++shard) {
+    const etcd::KeyValue& owner = rows[key_of("nodes", rows[key_of("owners", shard)].lease)];
+    if (owner.value.empty()) newest = std::max(newest, owner.changed);
+  }
+  return newest;
+}
+
+/// Takes this node's next step in the handover that ownership.h describes.
+void Ownership::arrange_handover(Rows& rows) {
+  const etcd::KeyValue& own = rows[key_of("nodes", lease_)];
+  if (is_candidate()) {
+    const std::int64_t withdrawal = newest_withdrawal(rows);
+    if (withdrawal > own.changed && withdrawal != answered_)
+      tasks_.spawn(answer_withdrawal(withdrawal));
+  } else if (is_failing() && own.value.empty() && newest_candidacy(rows) > own.changed) {
+    log_.write(LogLevel::warning,
+               "this node cannot use its store or a catalog, and leaves its shards to another node",
+               {{"shards", held_.size()}});
+    // The shards share the store and the database, and an idle shard would notice the fault late.
+    for (auto& [shard, held] : held_) {
+      held.tenure->end();
+      held.stop.cancel();
+    }
+    begin_probation();  // the self-test may be blind to the fault
+  }
 }
 
 /// Returns the shard that this node should claim, if any. Starts closing a surplus shard.
@@ -172,7 +218,7 @@ std::optional<std::uint32_t> Ownership::balance(Rows& rows) {
   }
   const bool is_next = load[lease_] == fewest && is_candidate();
   for (const auto& [shard, since] : free_since_) {
-    if (is_leaving_ || is_probing_) break;
+    if (is_leaving_ || is_probing_ || (is_unhealthy_ && newest_candidacy(rows) != 0)) break;
     if (!held_.contains(shard) && (is_next || now >= since + kFirstRefusal)) return shard;
   }
   const auto busiest = std::ranges::max_element(load, {}, [](auto& node) { return node.second; });
@@ -200,12 +246,10 @@ Task<void> Ownership::claim(const Context& context, std::uint32_t shard, std::in
 asio::awaitable<void> Ownership::hold(std::uint32_t shard) {
   const Held& held = held_.at(shard);
   const Result<void> served = co_await options_.serve(shard, held.tenure, held.stop.token());
-  if (const MonoTime now = world_.mono_now(); !served && now > probation_until_) {
-    const bool is_repeated = now < probation_until_ + kMaxProbation;
-    probation_ = is_repeated ? std::min(2 * probation_, kMaxProbation) : kMinProbation;
-    probation_until_ = now + probation_;
+  if (!served) {
+    begin_probation();
+    tasks_.spawn(probe_until_fit());
   }
-  if (!served) tasks_.spawn(probe_until_fit());
   held.tenure->end();
   held_.erase(shard);
   changed_.cancel();
@@ -223,8 +267,52 @@ asio::awaitable<void> Ownership::probe_until_fit() {
   changed_.cancel();
 }
 
+asio::awaitable<void> Ownership::answer_withdrawal(std::int64_t revision) {
+  if (std::exchange(is_answering_, true)) co_return;
+  if (co_await passes_self_test()) {
+    answered_ = revision;
+  } else {
+    co_await withdraw_until_healthy();
+  }
+  is_answering_ = false;
+  changed_.cancel();
+}
+
+asio::awaitable<void> Ownership::withdraw_until_healthy() {
+  if (std::exchange(is_unhealthy_, true)) co_return;
+  changed_.cancel();
+  while (co_await context_.sleep(kSelfTestInterval)) {
+    if (!is_failing() && co_await passes_self_test()) break;
+  }
+  is_unhealthy_ = false;
+  changed_.cancel();
+}
+
+asio::awaitable<bool> Ownership::passes_self_test() {
+  const Result<void> tested = co_await options_.self_test(context_);
+  if (!tested && context_.check()) {
+    log_.write(LogLevel::error, "this node cannot take shards",
+               {{"error", tested.error().to_string()}});
+  }
+  co_return tested.has_value();
+}
+
+void Ownership::begin_probation() {
+  const MonoTime now = world_.mono_now();
+  if (now <= probation_until_) return;
+  const bool is_repeated = now < probation_until_ + 2 * kMaxProbation;
+  probation_ = is_repeated ? std::min(2 * probation_, kMaxProbation) : kMinProbation;
+  probation_until_ = now + probation_;
+}
+
+bool Ownership::is_failing() const {
+  return std::ranges::any_of(held_, [](const auto& shard) {
+    return shard.second.tenure->is_valid() && shard.second.tenure->is_failing();
+  });
+}
+
 bool Ownership::is_candidate() const {
-  return !is_leaving_ && !is_probing_ && world_.mono_now() > probation_until_;
+  return !is_leaving_ && !is_probing_ && !is_unhealthy_ && world_.mono_now() > probation_until_;
 }
 
 std::string Ownership::key_of(std::string_view folder, std::int64_t name) const {

@@ -15,7 +15,16 @@ namespace godwit {
 /// Decision 69 has the rules, and tests/model/ownership their model.
 ///
 /// The keys PREFIX/REGION/nodes/LEASE and PREFIX/REGION/owners/SHARD have the value "NODE URL", and
-/// end with the node's lease. An empty value counts as no key.
+/// end with the node's lease. A node that wants no shards *withdraws* by emptying its key in
+/// nodes/.
+///
+/// An owner that cannot serve (Tenure::report_failure) releases its shards only to a node that can:
+///
+///   t=0.0  Node A has lost the store. A withdraws, but keeps its shards.
+///   t=0.1  Node B sees a withdrawn owner, tests the store, and writes its own key again.
+///   t=0.2  A sees a key that is newer than its own, and releases its shards. B claims them.
+///
+/// If B's test fails, B withdraws too, so an outage of the store itself moves no shard.
 /// Thread safety: event loop thread only.
 class Ownership {
  public:
@@ -33,6 +42,8 @@ class Ownership {
     Serve serve;
     /// Checks that this node could open a shard. After a failure, no claim is made until it passes.
     std::function<Task<void>()> probe;
+    /// Checks that this node could serve a shard, which also needs a store that accepts writes.
+    std::function<Task<void>(const Context&)> self_test;
   };
 
   /// The references must outlive this object.
@@ -60,16 +71,24 @@ class Ownership {
   using Rows = std::map<std::string, etcd::KeyValue>;
 
   [[nodiscard]] asio::awaitable<void> keep_lease();
-  [[nodiscard]] asio::awaitable<void> close_ended_tenures();
+  [[nodiscard]] asio::awaitable<void> watch_tenures();
   [[nodiscard]] asio::awaitable<void> follow();
   [[nodiscard]] Task<void> step();
   void publish(const etcd::Snapshot& snapshot);
   [[nodiscard]] std::optional<etcd::KeyValue> next_correction(Rows& rows) const;
+  [[nodiscard]] std::int64_t newest_candidacy(const Rows& rows) const;
+  [[nodiscard]] std::int64_t newest_withdrawal(Rows& rows) const;
+  void arrange_handover(Rows& rows);
   [[nodiscard]] std::optional<std::uint32_t> balance(Rows& rows);
   [[nodiscard]] Task<void> claim(const Context& context, std::uint32_t shard,
                                  std::int64_t revision);
   [[nodiscard]] asio::awaitable<void> hold(std::uint32_t shard);
   [[nodiscard]] asio::awaitable<void> probe_until_fit();
+  [[nodiscard]] asio::awaitable<void> answer_withdrawal(std::int64_t revision);
+  [[nodiscard]] asio::awaitable<void> withdraw_until_healthy();
+  [[nodiscard]] asio::awaitable<bool> passes_self_test();
+  void begin_probation();
+  [[nodiscard]] bool is_failing() const;
   [[nodiscard]] bool is_candidate() const;
   [[nodiscard]] std::string key_of(std::string_view folder, std::int64_t name) const;
   [[nodiscard]] std::string own_value() const { return options_.node + " " + options_.url; }
@@ -83,6 +102,9 @@ class Ownership {
   std::int64_t lease_ = 0;
   MonoTime lease_until_{};
   bool is_probing_ = false;
+  bool is_unhealthy_ = false;  ///< `withdraw_until_healthy` is running
+  bool is_answering_ = false;  ///< `answer_withdrawal` is running
+  std::int64_t answered_ = 0;  ///< the revision of the last withdrawal that a passed test followed
   /// During its probation, a node takes only the shards that no other node wants.
   MonoTime probation_until_ = MonoTime::min();
   Duration probation_{};

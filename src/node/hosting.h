@@ -27,6 +27,9 @@ struct Hosting {
 
   /// Returns true if another node serves the shard, or will do so once this node closes it.
   [[nodiscard]] bool has_successor() const;
+  /// Tells Ownership whether this node has lost the shard's store or catalog. Returns true while
+  /// another node of the region may take the shard over, for which a failover must wait.
+  [[nodiscard]] bool offer_shard(bool is_failing) const;
   /// Returns how much of `wanted` a closing session may wait for its targets. The clients of a
   /// successor wait that long too.
   [[nodiscard]] Duration limit_drain(Duration wanted) const;
@@ -40,5 +43,10 @@ struct Hosting {
 /// Errors: those of `replica::check_marker_names` and `check_place`.
 [[nodiscard]] Task<void> check_sharding(const Context& context, const GroupConfig& config,
                                         std::uint32_t shards);
+
+/// Like `check_sharding`, but also writes and deletes a small object in each store.
+/// Additional errors: those of the stores, except no_space.
+[[nodiscard]] Task<void> test_storage(const Context& context, const GroupConfig& config,
+                                      std::uint32_t shards);
 
 }  // namespace godwit::node

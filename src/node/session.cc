@@ -142,9 +142,7 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
     roles.expects_takeover = [owners = hosting_.owners](const std::string& region) {
       return !owners->candidates_in(region).empty();
     };
-    roles.on_catalog_failure = [this] {
-      if (hosting_.has_successor()) hosting_.tenure->end();  // another node may reach the database
-    };
+    roles.offer_to_region = std::bind_front(&Hosting::offer_shard, &hosting_);
   }
   roles.on_change = std::bind_front(update_settings, std::ref(*links_));
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(

@@ -67,7 +67,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       role_(world, coordinator, role_options()),
       saved_epoch_(world, role_, group_->options().group),
       detector_(world, options_.failover, role_.availability()),
-      node_{world, *group_, role_, detector_, options_.failover, options_.on_catalog_failure},
+      node_{world, *group_, role_, detector_, options_.failover, options_.offer_to_region},
       lease_(options_.nodes.empty() ? make_single_node_lease(node_)
                                     : make_multi_node_lease(node_, {options_.nodes, coordinator,
                                                                     options_.has_shared_coordinator,

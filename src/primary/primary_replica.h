@@ -24,8 +24,9 @@ struct PrimaryReplicaOptions {
   std::function<void(const GroupState&)> on_change = {};  ///< called with each new group state
   /// If set, returns true if `region` has a live node that would take its replica over.
   std::function<bool(const std::string& region)> expects_takeover = {};
-  /// Is called, ahead of any failover, while this node cannot commit to its catalog.
-  std::function<void()> on_catalog_failure = [] {};
+  /// Is told after each check whether this node has lost its store or its catalog. A failover waits
+  /// while the result is true, because another node of the region may still reach both.
+  std::function<bool(bool is_failing)> offer_to_region = [](bool) { return false; };
 };
 
 /// The primary-replica topology: one store accepts writes and the others follow it. Built on a

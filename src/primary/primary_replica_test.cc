@@ -72,7 +72,7 @@ TEST_F(PrimaryReplicaTest, a_read_that_outlasts_a_switchover_does_not_fetch_from
   ASSERT_TRUE(role.learn({.epoch = 2, .primary = "nyc3"}));
   FailureDetector detector(world_, options_.failover, role.availability());
   const LocalNode node{world_,   stores(),          role,
-                       detector, options_.failover, options_.on_catalog_failure};
+                       detector, options_.failover, options_.offer_to_region};
   const auto lease = make_single_node_lease(node);
   Takeover takeover(world_, stores().replicas(), role, *lease);
   EXPECT_TRUE(run(takeover.ensure_key(context_, *stores().replicas().find("sgp1").value(), "k")));

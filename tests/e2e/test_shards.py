@@ -13,6 +13,7 @@ import pytest
 from support import relay
 from support.commands import unwrapped
 from support.daemon import GROUP
+from support.fake_s3 import FakeS3, refuse
 from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
 from support.minio import Minio
 from support.ports import reserve_port
@@ -398,6 +399,26 @@ class TestSeveralNodes:
         assert not survivor.get_json("/api/v1/jobs")["jobs"][0]["all_well"]
         link.heal()
         group.wait_settled()
+
+    def test_an_owner_that_loses_the_store_leaves_its_shards_to_another(self, make_group):
+        group = make_group(shards=2, group=f'{SEMI_SYNC}\non_insufficient_acks = "degrade"')
+        victim, survivor = group.fra
+        # The nodes must share the store's URL, so the store tells them apart by their access keys.
+        store = group.enter_context(FakeS3())
+        group.store_url = store.url()
+        group.configure()
+        victim.write_config(group.config_of(victim).replace(f'"{Minio.ACCESS_KEY}"', '"victim"'))
+        buckets = group.start().create_buckets()
+        store.rules.append(lambda request: "=victim/" in request.headers["authorization"]
+                           and refuse(500, "InternalError"))
+        write_everywhere(victim.s3(), b"1", buckets)
+        assert set(group.owners()) == {survivor} and survivor.status()["epoch"] == 1
+        store.rules.clear()
+        group.wait_settled()
+
+        store.rules.append(lambda _: refuse(500, "InternalError"))
+        write_everywhere(victim.s3(), b"2", buckets)
+        assert set(group.owners()) == {victim, survivor} and victim.status()["primary"] == "nyc"
 
     def test_a_region_that_stops_as_a_whole_replicates_its_last_writes(self, make_group):
         group = make_group().start()

@@ -108,6 +108,8 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
     std::optional<Ownership> ownership;
     std::size_t shards = 0;
     bool can_open = true;
+    bool can_serve = true;
+    bool passes_self_test = true;
   };
 
   void SetUp() override {
@@ -120,7 +122,8 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
                                  "http://" + name,
                                  kShards,
                                  std::bind_front(&OwnershipTest::serve, this, std::ref(node)),
-                                 std::bind_front(probe, std::cref(node))};
+                                 std::bind_front(probe, std::cref(node)),
+                                 std::bind_front(self_test, std::cref(node))};
       node.ownership.emplace(node.world, node.etcd, node.directory, null_log(), options).start();
     }
     wait(15s);
@@ -132,14 +135,22 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
   static Task<void> probe(const Node& node) {
     co_return node.can_open ? Result<void>() : fail(Code::unavailable, "no database");
   }
+  static Task<void> self_test(const Node& node, const Context& context) {
+    GODWIT_CO_CHECK(co_await context.sleep(node.passes_self_test ? 50ms : 5s));
+    co_return node.passes_self_test ? Result<void>() : fail(Code::timed_out, "no store");
+  }
   Task<void> serve(Node& node, std::uint32_t shard, std::shared_ptr<Tenure> tenure,
                    CancelToken stop) {
     for (const auto& earlier : tenures_[shard]) EXPECT_FALSE(earlier->is_valid()) << "two owners";
-    tenures_[shard].push_back(std::move(tenure));
+    tenures_[shard].push_back(tenure);
     ++claims_;
     GODWIT_CO_CHECK(co_await probe(node));
     ++node.shards;
-    std::ignore = co_await node.world.sleep_until(kNoDeadline, stop);
+    const Context serving = Context(node.world).with_cancel(stop);
+    while (co_await serving.sleep(250ms)) {
+      if (node.can_serve) tenure->report_success();
+      if (!node.can_serve) tenure->report_failure();
+    }
     (co_await Context(node.world).sleep(up_to(world_, 1s))).value();
     --node.shards;
     co_return Result<void>();
@@ -166,10 +177,12 @@ TEST_P(OwnershipTest, a_shard_never_has_two_owners_and_the_load_evens_out) {
     node.etcd.loss = std::array{0.0, 0.0, 0.3, 1.0}[world_.random() % 4];
     node.etcd.latency = happens(world_, 0.3) ? 1500ms : 50ms;
     if (happens(world_, 0.4) && !node.world.is_frozen()) node.world.freeze_for(up_to(world_, 6s));
+    node.can_serve = node.passes_self_test = fault % 10 != 0;
     wait(up_to(world_, 4s));
   }
+  for (Node& node : nodes_) node.can_serve = node.passes_self_test = true;
   for (Node& node : nodes_) std::tie(node.etcd.loss, node.etcd.latency) = std::pair(0, 50ms);
-  wait(25s);
+  wait(40s);
   EXPECT_EQ(loads(), (std::multiset<std::size_t>{2, 2, 3}));
   const std::size_t settled = claims_;
   wait(10s);
@@ -185,6 +198,40 @@ TEST_P(OwnershipTest, a_node_that_cannot_open_shards_does_not_keep_them_from_oth
   wait(20s);
   EXPECT_EQ(nodes_[2].shards, kShards - kept);
   EXPECT_EQ(claims_, settled);
+}
+
+TEST_P(OwnershipTest, an_owner_without_the_store_leaves_its_shards_to_a_node_that_has_it) {
+  for (Node* const node : {&nodes_[0], &nodes_[1]})
+    node->can_serve = node->passes_self_test = false;
+  wait(3s);
+  EXPECT_EQ(nodes_[2].shards, kShards);
+  const std::size_t settled = claims_;
+  wait(20s);
+  EXPECT_EQ(claims_, settled);
+  for (Node& node : nodes_) node.can_serve = node.passes_self_test = true;
+  wait(25s);
+  EXPECT_EQ(loads(), (std::multiset<std::size_t>{2, 2, 3}));
+}
+
+TEST_P(OwnershipTest, an_outage_of_the_store_moves_no_shard_and_leaves_none_without_an_owner) {
+  const std::size_t settled = claims_;
+  for (Node& node : nodes_) node.passes_self_test = false;
+  for (Node& node : nodes_) {  // Idle owners notice the outage later.
+    node.can_serve = false;
+    wait(10s);
+  }
+  EXPECT_EQ(claims_, settled);
+  ASSERT_TRUE(world_.run(nodes_[0].ownership->leave()));
+  wait(5s);
+  EXPECT_EQ(nodes_[1].shards + nodes_[2].shards, kShards);
+}
+
+TEST_P(OwnershipTest, a_fault_that_the_self_test_misses_moves_shards_ever_more_rarely) {
+  nodes_[0].can_serve = false;
+  wait(150s);
+  const std::size_t settled = claims_;
+  wait(60s);
+  EXPECT_LE(claims_, settled + 4);  // at most one more attempt, with two shards
 }
 
 }  // namespace

@@ -123,6 +123,11 @@ Task<void> Front::check_storage() {
   co_return co_await node::check_sharding(Context(world_), group, config_.layout.shards);
 }
 
+Task<void> Front::test_storage(const Context& context) {
+  const GroupConfig group = config_.groups.front();
+  co_return co_await node::test_storage(context, group, config_.layout.shards);
+}
+
 Result<void> Front::open_ports() {
   GODWIT_CHECK(renew_credentials(config_));
   GODWIT_TRY(http::ServerOptions options, peers::port_options_of({.listen = "127.0.0.1:1"}, log_));
@@ -164,7 +169,8 @@ Result<void> Front::join_etcd() {
       .url = addresses_.url,
       .shards = layout.shards,
       .serve = std::bind_front(&LocalShards::run, &local_),
-      .probe = std::bind_front(&Front::check_storage, this)};
+      .probe = std::bind_front(&Front::check_storage, this),
+      .self_test = std::bind_front(&Front::test_storage, this)};
   ownership_.emplace(world_, *etcd_, addresses_.owners, log_, std::move(options)).start();
   return {};
 }

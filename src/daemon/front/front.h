@@ -36,6 +36,7 @@ class Front final : public ApiService {
 
  private:
   [[nodiscard]] Task<void> check_storage();
+  [[nodiscard]] Task<void> test_storage(const Context& context);
   [[nodiscard]] Result<void> open_ports();
   [[nodiscard]] Result<void> join_etcd();
   [[nodiscard]] asio::awaitable<void> track_problems();

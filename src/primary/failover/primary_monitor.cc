@@ -71,7 +71,10 @@ asio::awaitable<void> PrimaryMonitor::run(Context context, PrimaryMover& mover) 
     if (!role_.is_reconfiguring()) record_move({.from = monitored_.primary, .exact = true});
     check_primary(context);
     if (!is_lost_) hold_.reset();
-    if (is_lost_ && !role_.is_reconfiguring()) co_await fail_over(context, mover);
+    const bool awaits_takeover =
+        node_.offer_to_region(node_.detector.is_lost() || node_.detector.catalog_failure());
+    if (is_lost_ && !awaits_takeover && !role_.is_reconfiguring())
+      co_await fail_over(context, mover);
     // A heartbeat can show that the primary's node has died, which ends the pause early.
     const auto has_died = [this] {
       return !is_lost_ && lease_.locate_primary().remote != nullptr && lease_.is_primary_lost();
@@ -175,7 +178,6 @@ void PrimaryMonitor::check_primary(const Context& context) {
   if (role_.has_writes()) node_.detector.record_pending_write();
   node_.detector.tick(context,
                       local != nullptr ? *local : *node_.group.replicas().members().front());
-  if (node_.detector.catalog_failure()) node_.on_catalog_failure();
   if (const auto result = lease_.assess_primary()) health_.record(*result);
   check_coordinator();
   check_blockage(local);

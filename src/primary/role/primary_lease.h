@@ -129,7 +129,8 @@ struct LocalNode {
   /// Checks the primary's store if it is local, and otherwise this node's own store.
   group::FailureDetector& detector;
   const FailoverConfig& failover;
-  std::function<void()> on_catalog_failure = [] {};  ///< see PrimaryReplicaOptions
+  /// See PrimaryReplicaOptions.
+  std::function<bool(bool is_failing)> offer_to_region = [](bool) { return false; };
 
   /// Pings the local targets, or just the target `only`, and returns those that do not respond.
   [[nodiscard]] asio::awaitable<StoreNames> ping_targets(const Context& context,
