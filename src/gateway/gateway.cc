@@ -206,7 +206,10 @@ asio::awaitable<void> Gateway::respond(http::Exchange& exchange,
   if (!reply) {
     record.error = reply.error().code.name;
     cause = reply.error().to_error().to_string();
+    // A proxy or DNS can direct only a new connection to a node that serves.
+    const bool is_down = reply.error().code == kUnavailable && is_ready_ && !is_ready_();
     reply = error_response(world_, reply.error(), record.request_id);
+    reply->closes_connection = is_down;
     for (const auto& [name, value] : headers.fields()) reply->headers.add(name, value);
   }
   record.status = reply->status;

@@ -15,6 +15,7 @@ struct ServerResponse {
   unsigned status = 200;
   Headers headers;  ///< must not include Content-Length, Transfer-Encoding or Connection
   std::string body;
+  bool closes_connection = false;  ///< makes the client connect again for its next request
 };
 
 /// Server settings. Timeouts are polled, so they fire up to 0.25 s late.

@@ -277,7 +277,8 @@ asio::awaitable<std::string> ResponsePrelude::finish(std::string head) {
 
 /// Decides whether to keep the connection. A small unread request body is discarded after the
 /// response; a large one closes the connection.
-Next ServerExchange::next() const {
+Next ServerExchange::next(const ServerResponse& response) const {
+  if (response.closes_connection) return Next::close;
   const bool is_small = parser_.length().value_or(kMaxInlineBody + 1) <= kMaxInlineBody;
   const bool is_being_sent = !parser_.expects_continue() || continued_;
   const bool at_end = parser_.is_done() || (is_small && is_being_sent);
@@ -366,7 +367,7 @@ Task<std::string> ServerExchange::read_body(Bytes limit) {
 }
 
 Task<void> ServerExchange::respond(ServerResponse response) {
-  next_ = next();
+  next_ = next(response);
   std::string text = write_head(response, {response.body.size()}, next_);
   const bool with_body = has_body(response.status);
   state_ = State::broken;
@@ -381,7 +382,7 @@ Task<void> ServerExchange::respond(ServerResponse response) {
 }
 
 Task<void> ServerExchange::begin(ServerResponse response, ResponseLength size) {
-  next_ = parser_.knows_chunks() || size.bytes ? next() : Next::close;
+  next_ = parser_.knows_chunks() || size.bytes ? next(response) : Next::close;
   omits_body_ = !has_body(response.status);
   chunked_ = !size.bytes && next_ == Next::keep;
   left_ = size.bytes.value_or(0);

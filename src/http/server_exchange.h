@@ -186,7 +186,7 @@ class ServerExchange final : public Exchange {
   [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration limit);
   /// Discards the unread request body, within time and size limits. See `ServerConnection::drain`.
   [[nodiscard]] asio::awaitable<void> discard_body();
-  [[nodiscard]] Next next() const;
+  [[nodiscard]] Next next(const ServerResponse& response) const;
   [[nodiscard]] bool has_body(unsigned status) const;
 
   ServerConnection& connection_;

@@ -281,6 +281,10 @@ std::map<std::string, Fields> Buckets::records() const {
   return all;
 }
 
+bool Buckets::is_loaded() const {
+  return std::ranges::all_of(records_, [](const auto& group) { return group.second.is_loaded(); });
+}
+
 bool Buckets::is_recent(const std::string& name) const {
   const auto found = records_.find(location_of(name).group);
   return found != records_.end() && found->second.is_recent();

@@ -73,6 +73,8 @@ class Buckets {
                                                                 BucketSetting setting) const;
   /// Returns this node's copies of the records of all buckets, by bucket name.
   [[nodiscard]] std::map<std::string, Fields> records() const;
+  /// Returns true once the settings of all buckets have been loaded.
+  [[nodiscard]] bool is_loaded() const;
   /// Returns RecordFolder::is_recent for the settings of a bucket.
   [[nodiscard]] bool is_recent(const std::string& name) const;
   /// Refreshes those copies now.

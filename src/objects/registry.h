@@ -47,6 +47,8 @@ class Registry {
   [[nodiscard]] const Groups& groups() const { return groups_; }
   [[nodiscard]] Buckets& buckets() { return buckets_; }
   [[nodiscard]] AccessKeys& keys() { return keys_; }
+  /// Returns true once the bucket settings and access keys are loaded. Earlier requests wait.
+  [[nodiscard]] bool is_loaded() const { return buckets_.is_loaded() && keys_.is_loaded(); }
 
   /// Checks this node's copy of the records against the cluster secret. Does no I/O.
   [[nodiscard]] SecretUse secret_use();

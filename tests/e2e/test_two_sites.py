@@ -1,48 +1,21 @@
 """Two sites from `godwit init --nodes`, as docs/guides/two-sites.md shows. Default timeouts."""
 import json
 import re
-import secrets
+import shutil
 import tomllib
 
 import pytest
 
 from support.commands import unwrapped
 from support.sick_disk import SickDisk
+from support.sites import MAIN, client_at, init, launch, place, start, wait_in_sync, witness_keys
 from support.wait import eventually
-
-MAIN = "/api/v1/groups/main"
 
 
 @pytest.fixture
 def sites(make_daemon):
     """The daemons `a` and `b`, on loopback addresses of their own."""
-    network = f"127.{1 + secrets.randbelow(250)}.{secrets.randbelow(250)}"
-    daemons = make_daemon("a"), make_daemon("b")
-    for number, site in enumerate(daemons, start=1):
-        site.host, site.port = f"{network}.{number}", 7070
-    return daemons
-
-
-def init(sites, *options, **more):
-    nodes = ",".join(f"{site.name}={site.host}" for site in sites)
-    return sites[0].godwit("init", "--nodes", nodes, "{node}/objects", *options, **more).stdout
-
-
-def witness_keys(minio):
-    return {"WITNESS_ACCESS_KEY": minio.ACCESS_KEY, "WITNESS_SECRET_KEY": minio.SECRET_KEY}
-
-
-def launch(*sites, env=None):
-    for site in sites:
-        site.trust(site.home / "ca.pem")
-        site.token = (site.home / "secrets/api_token").read_text().strip()
-        site.launch("--node", site.name, env={"no_proxy": "*", **(env or {})})
-
-
-def start(*sites, env=None):
-    launch(*sites, env=env)
-    for site in sites:
-        site.wait_ready()
+    return place(make_daemon("a"), make_daemon("b"))
 
 
 def cli(site, *arguments, **options):
@@ -58,18 +31,6 @@ def assert_serves(site, *keys):
         path = f"{MAIN}/objects/docs/{key}"
         status, body = eventually(lambda: (got := site.request("GET", path))[0] != 503 and got)
         assert (status, body) == (200, key.encode())
-
-
-def wait_in_sync(sites):
-    def is_in_sync():
-        for site in sites:
-            status = site.status(MAIN)
-            [target] = status["targets"]
-            assert (target["standing"], target["caught_up"]) == ("in_sync", True), status
-            assert site.name != status["primary"] or status["copies_written"] == 2, status
-        return True
-
-    eventually(is_in_sync)
 
 
 def test_with_a_witness_either_site_can_be_lost(sites, minio):
@@ -167,6 +128,24 @@ def test_a_new_witness_does_not_promote_a_site_that_has_missed_a_write(sites, mi
     wait_in_sync(sites)
     assert b.status(MAIN)["primary"] == "a"
     assert_serves(b, "first", "without-b")
+
+
+def test_a_site_is_not_ready_before_it_knows_its_buckets_and_keys(sites, minio):
+    a, b = sites
+    init(sites, "--witness", minio.store_url, env=witness_keys(minio))
+    start(a, b)
+    write(a, "first")
+    wait_in_sync(sites)
+    b.kill()
+    a.kill()
+    shutil.rmtree(a.home / "a/data")  # Now only b can tell whether the store of a is complete.
+    start(a)
+    eventually(lambda: a.status(MAIN)["primary_health"] == "healthy")
+    assert a.request("GET", "/readyz")[0] == 503
+    assert b"godwit_ready 0" in a.request("GET", "/metrics")[1]
+    start(b)
+    eventually(lambda: a.request("GET", "/readyz")[0] == 200)
+    assert client_at(a).get_object(Bucket="docs", Key="first")["Body"].read() == b"first"
 
 
 def test_an_azure_container_is_a_witness(sites, azurite, monkeypatch):

@@ -43,11 +43,11 @@ _TEMPLATE_FRAME = re.compile(r"^ +#\d+ .*/include/(boost|c\+\+)/.*\n", re.MULTIL
 
 
 def is_started(status, body):
-    """Returns True if a response of /readyz means ready, or waiting only for other daemons."""
+    """Returns True if a response of /readyz means ready, or waiting only for stores or daemons."""
     if status != 503:
         return status == 200
     states = set(json.loads(body).get("groups", {}).values()) - {"open"}
-    return bool(states) and states <= {"no_primary", "no_quorum"}
+    return bool(states) and states <= {"starting", "no_primary", "no_quorum"}
 
 
 def crash_report_in(text):

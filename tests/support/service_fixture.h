@@ -96,6 +96,10 @@ class ServiceTest : public testing::Test {
     const auto opened = try_open();
     ASSERT_TRUE(opened) << opened.error().to_string();
   }
+  void open_until_ready() {
+    open();
+    ASSERT_TRUE(test::eventually(world_, [this] { return ask("GET", "/readyz").status == 200; }));
+  }
   void close() {
     if (client_) (void)test::run_task(world_, client_->close());
     client_.reset();

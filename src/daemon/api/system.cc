@@ -14,16 +14,27 @@ namespace {
 
 Task<Reply> healthz(Call&) { co_return alive_reply(); }
 
+/// Returns true if the service is open, and its S3 endpoint, if any, can look up buckets and keys.
+asio::awaitable<bool> has_started(Service& service) {
+  if (!service.is_ready()) co_return false;
+  if (service.s3() == nullptr) co_return true;
+  const Result<bool> is_loaded = co_await service.s3()->is_loaded();
+  co_return is_loaded && *is_loaded;
+}
+
 Task<Reply> readyz(Call& call) {
   Service& service = call.service;
-  bool ready = service.is_ready();
+  const bool is_open = service.is_ready();
+  const bool is_started = co_await has_started(service);
+  bool ready = is_started;
   Json groups = Json::object();
   for (const auto& [name, group] : service.groups().all()) {
     groups[name] = group.failure ? "not_served" : "opening";
     if (!group.host) continue;
     const Result<GroupStatus> status = co_await group.host->status();
-    const std::string_view readiness = status ? readiness_of(*status, *group.config) : "no_store";
-    groups[name] = readiness;
+    std::string_view readiness = status ? readiness_of(*status, *group.config) : "no_store";
+    if (readiness == "open" && !is_started) readiness = "starting";
+    groups[name] = readiness == "starting" && !is_open ? "opening" : readiness;
     ready = ready && readiness == "open";
   }
   Json body{{"ready", ready}, {"groups", std::move(groups)}};
@@ -72,7 +83,8 @@ Task<Reply> metrics(Call& call) {
   Service& service = call.service;
   service.record_scrape();
   std::vector<GroupMetricsInput> groups;
-  ProcessMetricsInput process{.ready = service.is_ready() && service.groups().all_open(),
+  const bool is_started = co_await has_started(service);
+  ProcessMetricsInput process{.ready = is_started && service.groups().all_open(),
                               .connections = service.connections(),
                               .jobs_running = service.jobs().running()};
   process.node = co_await service.node_state();

@@ -100,6 +100,7 @@ asio::awaitable<void> respond_if_silent(ApiService& front, Door door, http::Exch
   http::ServerResponse response{.status = 503, .body = dump(error_reply(error, id).body)};
   if (door == Door::s3)
     response = gateway::error_response(front.world(), {objects::kUnavailable, error.message()}, id);
+  response.closes_connection = true;  // the client's next connection may reach a node that serves
   std::ignore = co_await exchange.respond(std::move(response));  // nobody is left to notify
 }
 

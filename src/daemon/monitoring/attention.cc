@@ -446,13 +446,13 @@ std::string_view readiness_of(const GroupStatus& status, const GroupConfig& conf
     const auto available = std::ranges::count_if(status.targets, works, &TargetStatus::health);
     return std::cmp_less(available, status.read_quorum) ? "no_quorum" : "open";
   }
+  if (works(status.primary_health)) return "open";
   // With a daemon per region, even a read from the local store needs the primary's node.
-  const bool is_single_daemon = config.nodes.listen.empty();
-  const bool is_starting = is_single_daemon && status.primary_health == Health::unknown;
-  if (works(status.primary_health) || is_starting) return "open";
-  if (!has_store) return "no_store";
-  const bool reads_targets = is_single_daemon && config.read_preference != ReadPreference::primary;
-  return reads_targets ? "open" : "no_primary";
+  if (config.nodes.listen.empty()) {
+    if (has_store && config.read_preference != ReadPreference::primary) return "open";
+    if (status.primary_health == Health::unknown) return "starting";
+  }
+  return has_store ? "no_primary" : "no_store";
 }
 
 std::string role_of(const GroupStatus& status, const std::string& store) {

@@ -18,7 +18,7 @@ namespace godwit::daemon {
                                                   const std::string& last_scan_error = {});
 
 /// Returns "open" if this node can serve the group's reads. Otherwise returns what is missing:
-/// "no_store", "no_primary" or "no_quorum".
+/// "no_store", "no_primary" or "no_quorum", or "starting" before the primary's first response.
 [[nodiscard]] std::string_view readiness_of(const GroupStatus& status, const GroupConfig& config);
 
 /// Returns "primary" if `store` accepts writes, "away" if it should but is unreachable, "target" if

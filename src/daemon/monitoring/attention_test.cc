@@ -241,6 +241,8 @@ TEST(Attention, a_node_is_ready_without_a_primary_only_if_its_reads_need_none) {
   GroupStatus status{.primary = "a", .primary_health = Health::degraded, .targets = {target("b")}};
   GroupConfig config;
   EXPECT_EQ(readiness_of(status, config), "open");
+  status.primary_health = Health::unknown;
+  EXPECT_EQ(readiness_of(status, config), "starting");
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(readiness_of(status, config), "no_primary");
   config.read_preference = ReadPreference::nearest;

@@ -34,17 +34,17 @@ objects::Groups open_groups(const objects::Config& config, const Groups& groups)
 }
 
 /// Returns a function that applies the rule of /readyz to the gateway's groups, on their thread.
-std::function<bool()> readiness_check(const objects::Config& config, const Groups& groups) {
+std::function<bool()> readiness_check(const objects::Registry& registry, const Groups& groups) {
   std::vector<std::pair<group::GroupInterface*, GroupConfig>> used;
   for (const auto& [name, served] : groups.all()) {
-    if (!config.uses(name)) continue;
+    if (!registry.config().uses(name)) continue;
     if (!served.host) return [] { return false; };
     used.emplace_back(&served.host->session().group(), *served.config);
   }
-  return [used = std::move(used)] {
-    return std::ranges::all_of(used, [](const auto& group) {
-      return readiness_of(group.first->status(), group.second) == "open";
-    });
+  return [&registry, used = std::move(used)] {
+    return registry.is_loaded() && std::ranges::all_of(used, [](const auto& group) {
+             return readiness_of(group.first->status(), group.second) == "open";
+           });
   };
 }
 
@@ -69,7 +69,7 @@ S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, Log
       gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
                log),
       adopted_(adopted_service(config.gateway, groups)) {
-  gateway_->set_readiness(readiness_check(config.gateway, groups));
+  gateway_->set_readiness(readiness_check(gateway_->registry(), groups));
   gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
 }
 
@@ -126,6 +126,11 @@ Task<void> S3Endpoint::set_cluster_secret(const std::string& secrets) {
 Task<gateway::RequestMetrics> S3Endpoint::metrics() {
   return engine_.call(
       node::deferred([this] { return Result<gateway::RequestMetrics>(gateway_->metrics()); }));
+}
+
+Task<bool> S3Endpoint::is_loaded() {
+  return engine_.call(
+      node::deferred([this] { return Result<bool>(gateway_->registry().is_loaded()); }));
 }
 
 Task<Imports> S3Endpoint::imports() {

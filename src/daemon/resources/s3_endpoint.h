@@ -56,6 +56,8 @@ class S3Endpoint {
   /// See `objects::Registry::set_cluster_secret`.
   [[nodiscard]] Task<void> set_cluster_secret(const std::string& secrets);
   [[nodiscard]] Task<gateway::RequestMetrics> metrics();
+  /// See `objects::Registry::is_loaded`.
+  [[nodiscard]] Task<bool> is_loaded();
   [[nodiscard]] Task<Imports> imports();
   /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);

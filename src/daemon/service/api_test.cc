@@ -360,7 +360,7 @@ TEST_F(ApiTest, a_disconnected_event_subscriber_logs_no_warning) {
 
 TEST_F(ApiTest, metrics_use_the_prometheus_format_with_optional_aliases) {
   api = "metrics_alias = \"genesis_replication_\"\n";
-  open();
+  open_until_ready();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "12345").status, 200U);
   ASSERT_TRUE(settled());
   const Response page = ask("GET", "/metrics");

@@ -9,7 +9,7 @@ class RateLimitOfService : public ServiceTest {};
 
 TEST_F(RateLimitOfService, excess_calls_are_refused_until_the_budget_refills) {
   api = "rate_limit = 2\n";
-  open();
+  open_until_ready();
   const std::string path = "/api/v1/groups/g";
   Response got;
   ASSERT_TRUE(test::eventually(world_, [&] {

@@ -360,7 +360,7 @@ TEST_F(ResponsesTest, every_response_matches_the_openapi_document) {
   node_settings = kClusterSecret;
   token = "the-operate-token";
   api = "operate_token = \"the-operate-token\"\n";
-  open();
+  open_until_ready();
   get_all("", {"/", "/console/app.js", "/healthz", "/readyz", "/metrics"});
   get_all("/api/v1", {"/openapi.json", "/role", "/login", "/doctor", "/groups"});
   succeed("POST", "/api/v1/doctor");

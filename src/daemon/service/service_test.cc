@@ -11,7 +11,7 @@ namespace {
 bool mentions(const Response& got, const std::string& text) { return got.body.contains(text); }
 
 TEST_F(ServiceTest, the_service_is_ready_once_its_groups_are_open) {
-  open();
+  open_until_ready();
   const Response ready = ask("GET", "/readyz");
   EXPECT_EQ(ready.status, 200U);
   EXPECT_EQ(ready.json()["groups"]["g"], "open");
