@@ -10,6 +10,7 @@
 #include "cli/common/run_command.h"
 #include "cli/service_view.h"
 #include "config/cluster_starter.h"
+#include "config/proxy_config.h"
 #include "daemon/daemon.h"
 #include "daemon/setup.h"
 #include "world/disk.h"
@@ -260,7 +261,9 @@ int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& opt
   std::vector<std::vector<std::string>> rows = {{"NODE", "S3", "CONSOLE", "ETCD"}};
   nlohmann::ordered_json json{{"config", file.string()},
                               {"access_key", config::Starter::kAccessKey},
-                              {"coordinator", coordinator}};
+                              {"coordinator", coordinator},
+                              {"proxy_config", (file.parent_path() / config::kProxyFile).string()},
+                              {"proxy_endpoint", fmt::format("https://{}", config::kProxyAddress)}};
   for (const config::StartedNode& node : *nodes) {
     rows.push_back(
         {node.name, node.s3_url, node.api_url, node.runs_etcd ? node.name + "/etcd.env" : "-"});
@@ -284,11 +287,14 @@ Wrote {1}/{2}. For each node:
 
 Clients trust ca.pem. The access key '{4}' has the secret in secrets/s3_secret, and the console's
 token is in secrets/api_token. Keep ca.key off the nodes: `godwit config certificate` uses it.
+To let applications survive the loss of a site, run HAProxy with {8} beside them, and give
+them the endpoint https://{9}.
 {7})",
                              table(rows), directory, file.filename().string(),
                              starter.install_dir.empty() ? directory : starter.install_dir,
                              config::Starter::kAccessKey, etcd_step, runs_etcd ? 3 : 2,
-                             coordinator_advice(coordinator));
+                             coordinator_advice(coordinator), config::kProxyFile,
+                             config::kProxyAddress);
   return kDone;
 }
 
@@ -415,7 +421,7 @@ stores, the config keeps the state and the credentials of godwit serve.
 With --nodes, all nodes share the config. Its folder also gets a CA, certificates, secrets and etcd
 settings. Give one STORE per region, or one for all in which {region} stands for the region's name.
 The defaults become /var/lib/godwit and TLS on all addresses. Each further node on the same HOST
-adds 10 to the ports.
+adds 10 to the ports. HAProxy with the generated haproxy.cfg directs clients to a node that serves.
 
 A node without REGION is a region of its own, whose STORE may also contain {node}. The nodes of a
 REGION share an S3 or Azure store and a --catalog, which may contain {region}, and they need etcd.

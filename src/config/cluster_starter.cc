@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/integer.h"
+#include "config/proxy_config.h"
 #include "http/certificates.h"
 #include "world/disk.h"
 
@@ -435,6 +436,31 @@ std::string render_etcd(const ClusterPlan& plan, const PlannedNode& node,
                      fmt::arg("dir", directory));
 }
 
+std::string render_proxy(const ClusterPlan& plan, const std::string& directory) {
+  std::vector<ProxiedNode> nodes;
+  for (const PlannedNode& node : plan.nodes) {
+    // "localhost" can also resolve to ::1, where the node does not listen.
+    const std::string host = node.is_loopback() ? listen_for(node.host, 0).address : node.host;
+    nodes.push_back({.name = node.name, .s3 = {host, node.port_for(plan.s3.port)}});
+  }
+  return render_proxy_config(nodes, directory + "/ca.pem");
+}
+
+/// Checks that neither the config `file` nor a proxy config of another origin would be replaced.
+Result<void> check_destination(World& world, const ClusterStarter& starter,
+                               const std::string& file) {
+  const auto exists = [](const std::string& path) {
+    return fail(Error(Code::precondition_failed, path + " already exists")
+                    .with_hint("nothing was written; choose another folder with --config"));
+  };
+  if (world.disk().stat(file)) return exists(file);
+  const std::string proxy_file = std::filesystem::path(file).replace_filename(kProxyFile);
+  GODWIT_TRY(const auto proxy, read_file_if_there(world.disk(), proxy_file, kMiB));
+  if (proxy && !is_proxy_config(*proxy)) return exists(proxy_file);
+  if (starter.install_dir.empty() || starter.install_dir.starts_with('/')) return {};
+  return fail(Code::invalid_argument, "--install-dir must be an absolute path");
+}
+
 Result<void> save_text(World& world, const std::string& path, const std::string& text,
                        Access access) {
   GODWIT_CHECK(
@@ -492,14 +518,9 @@ Result<void> issue_for(World& world, const std::string& directory, const Planned
 Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarter& starter,
                                                const std::string& file,
                                                const std::string& working_directory) {
-  if (world.disk().stat(file)) {
-    return fail(Error(Code::precondition_failed, file + " already exists")
-                    .with_hint("nothing was written; choose another folder with --config"));
-  }
+  GODWIT_CHECK(check_destination(world, starter, file));
   const std::string directory = std::filesystem::path(file).parent_path();
   const std::string& installed = starter.install_dir.empty() ? directory : starter.install_dir;
-  if (!installed.starts_with('/'))
-    return fail(Code::invalid_argument, "--install-dir must be an absolute path");
   GODWIT_TRY(const ClusterPlan plan, plan_cluster(world, starter, working_directory));
   GODWIT_CHECK(create_ca(world, directory));
   if (!starter.shared_name.empty()) {
@@ -530,6 +551,8 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
                        .s3_url = node.url_at(plan.s3.port),
                        .runs_etcd = node.runs_etcd});
   }
+  GODWIT_CHECK(save_text(world, fmt::format("{}/{}", directory, kProxyFile),
+                         render_proxy(plan, installed), Access::shared));
   GODWIT_CHECK(save_text(world, file, render_cluster(plan, installed), Access::shared));
   return started;
 }
