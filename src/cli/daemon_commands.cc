@@ -192,47 +192,6 @@ std::string recovery_text(const daemon::Recovery& recovery) {
   return text;
 }
 
-Result<void> recover_service(config::Starter starter, const RecoverArguments& arguments,
-                             const GlobalOptions& options, const Streams& streams) {
-  const std::filesystem::path directory = streams.working_directory;
-  std::string secret;
-  if (!arguments.secret_file.empty()) {
-    GODWIT_TRY(secret, daemon::read_cluster_secret(directory / arguments.secret_file));
-  } else if (!arguments.has_new_secret) {
-    return usage_error("the cluster secret is missing",
-                       "pass --secret-file FILE, or --new-secret if the secret is lost");
-  }
-  const std::string path = generated_path(options, streams);
-  GODWIT_CHECK(check_absent(path));
-  GODWIT_TRY(daemon::Recovery recovery, daemon::plan_recovery(starter, secret, directory));
-  if (recovery.is_from_vault && !arguments.dry_run) {
-    GODWIT_CHECK(daemon::restore_vault(starter, directory));
-    GODWIT_TRY(recovery, daemon::plan_recovery(starter, secret, directory));
-  }
-  nlohmann::ordered_json json = recovery_json(recovery);
-  json["dry_run"] = arguments.dry_run;
-  const bool is_json = options.format == Format::json;
-  if (arguments.dry_run) {
-    streams.out << (is_json ? dump(json)
-                            : recovery_text(recovery) + "Dry run: nothing was written.")
-                << "\n";
-    return {};
-  }
-  GODWIT_TRY(const SavedStarter saved,
-             save_setup(daemon::set_up_recovery(starter, recovery, directory), path, streams));
-  json.update(access_json(saved));
-  if (is_json) {
-    streams.out << dump(json) << "\n";
-    return {};
-  }
-  streams.out << recovery_text(recovery)
-              << fmt::format(
-                     "Start the daemon, which rebuilds the catalog: godwit run --config '{}'\n",
-                     path);
-  print_access(saved, options, streams);
-  return {};
-}
-
 /// Returns what the operator must know or do about the coordinator of a generated config.
 std::string coordinator_advice(const std::string& coordinator) {
   if (coordinator == "etcd") return "";
@@ -249,30 +208,35 @@ failover, use --witness s3://BUCKET with a bucket at a third location.
 )";
 }
 
-int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& options,
-                 const Streams& streams) {
-  RealWorld world;
-  const std::filesystem::path file = generated_path(options, streams);
-  const auto nodes = config::write_cluster(world, starter, file, streams.working_directory);
-  if (!nodes) return report_failure(nodes.error(), streams);
-  const bool runs_etcd = std::ranges::any_of(*nodes, &config::StartedNode::runs_etcd);
-  std::string coordinator = starter.witness.empty() ? "none" : "witness";
-  if (runs_etcd || !starter.etcd.empty()) coordinator = "etcd";
-  std::vector<std::vector<std::string>> rows = {{"NODE", "S3", "CONSOLE", "ETCD"}};
+using StartedNodes = std::vector<config::StartedNode>;
+
+std::string coordinator_of(const config::ClusterStarter& starter, const StartedNodes& nodes) {
+  if (!starter.etcd.empty() || std::ranges::any_of(nodes, &config::StartedNode::runs_etcd))
+    return "etcd";
+  return starter.witness.empty() ? "none" : "witness";
+}
+
+nlohmann::ordered_json cluster_json(const config::ClusterStarter& starter,
+                                    const StartedNodes& nodes, const std::filesystem::path& file) {
   nlohmann::ordered_json json{{"config", file.string()},
                               {"access_key", config::Starter::kAccessKey},
-                              {"coordinator", coordinator},
+                              {"coordinator", coordinator_of(starter, nodes)},
                               {"proxy_config", (file.parent_path() / config::kProxyFile).string()},
                               {"proxy_endpoint", fmt::format("https://{}", config::kProxyAddress)}};
-  for (const config::StartedNode& node : *nodes) {
-    rows.push_back(
-        {node.name, node.s3_url, node.api_url, node.runs_etcd ? node.name + "/etcd.env" : "-"});
+  for (const config::StartedNode& node : nodes) {
     json["nodes"][node.name] = {
         {"endpoint", node.s3_url}, {"console", node.api_url}, {"runs_etcd", node.runs_etcd}};
   }
-  if (options.format == Format::json) {
-    streams.out << json.dump() << "\n";
-    return kDone;
+  return json;
+}
+
+std::string cluster_text(const config::ClusterStarter& starter, const StartedNodes& nodes,
+                         const std::filesystem::path& file) {
+  const bool runs_etcd = std::ranges::any_of(nodes, &config::StartedNode::runs_etcd);
+  std::vector<std::vector<std::string>> rows = {{"NODE", "S3", "CONSOLE", "ETCD"}};
+  for (const config::StartedNode& node : nodes) {
+    rows.push_back(
+        {node.name, node.s3_url, node.api_url, node.runs_etcd ? node.name + "/etcd.env" : "-"});
   }
   if (!runs_etcd) {
     for (auto& row : rows) row.pop_back();
@@ -280,7 +244,7 @@ int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& opt
   const char* const etcd_step =
       runs_etcd ? "  2. If the node has an etcd.env, start etcd with those variables.\n" : "";
   const std::string directory = file.parent_path();
-  streams.out << fmt::format(R"({0}
+  return fmt::format(R"({0}
 Wrote {1}/{2}. For each node:
   1. Copy {2}, ca.pem, secrets/ and NODE/ to {3} on its machine.
 {5}  {6}. Start the daemon: godwit run --config '{3}/{2}' --node NODE
@@ -290,13 +254,122 @@ token is in secrets/api_token. Keep ca.key off the nodes: `godwit config certifi
 To let applications survive the loss of a site, run HAProxy with {8} beside them, and give
 them the endpoint https://{9}.
 {7})",
-                             table(rows), directory, file.filename().string(),
-                             starter.install_dir.empty() ? directory : starter.install_dir,
-                             config::Starter::kAccessKey, etcd_step, runs_etcd ? 3 : 2,
-                             coordinator_advice(coordinator), config::kProxyFile,
-                             config::kProxyAddress);
+                     table(rows), directory, file.filename().string(),
+                     starter.install_dir.empty() ? directory : starter.install_dir,
+                     config::Starter::kAccessKey, etcd_step, runs_etcd ? 3 : 2,
+                     coordinator_advice(coordinator_of(starter, nodes)), config::kProxyFile,
+                     config::kProxyAddress);
+}
+
+int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& options,
+                 const Streams& streams) {
+  RealWorld world;
+  const std::filesystem::path file = generated_path(options, streams);
+  const auto nodes = config::write_cluster(world, starter, file, streams.working_directory);
+  if (!nodes) return report_failure(nodes.error(), streams);
+  streams.out << (options.format == Format::json ? dump(cluster_json(starter, *nodes, file)) + "\n"
+                                                 : cluster_text(starter, *nodes, file));
   return kDone;
 }
+
+/// One run of `godwit recover`.
+class RecoverRun {
+ public:
+  RecoverRun(const RecoverArguments& arguments, const GlobalOptions& options,
+             const Streams& streams)
+      : arguments_(arguments), options_(options), streams_(streams) {}
+
+  Result<void> recover_node(config::Starter starter) {
+    GODWIT_CHECK(check_absent(file_));
+    GODWIT_CHECK(plan(starter));
+    if (arguments_.dry_run) {
+      print(kDryRunNotice);
+      return {};
+    }
+    GODWIT_CHECK(restore_if_vault(starter));
+    GODWIT_TRY(
+        const SavedStarter saved,
+        save_setup(daemon::set_up_recovery(starter, recovery_, directory_), file_, streams_));
+    print(fmt::format("Start the daemon, which rebuilds the catalog: godwit run --config '{}'\n",
+                      file_),
+          access_json(saved));
+    if (options_.format != Format::json) print_access(saved, options_, streams_);
+    return {};
+  }
+
+  Result<void> recover_sites(config::ClusterStarter cluster) {
+    // This machine sees only the first site's store, and a vault that precedes that store.
+    config::Starter local{.ca_file = cluster.group.ca_file};
+    std::vector<std::string>& stores = cluster.group.stores;
+    const Result<StoreSpec> first = parse_store_url(stores.front(), directory_.string());
+    if (first && first->options.contains("as_of")) {
+      local.stores.push_back(stores.front());
+      stores.erase(stores.begin());
+    }
+    RealWorld world;
+    GODWIT_TRY(const config::FirstSite site,
+               config::plan_first_site(world, cluster, file_, directory_));
+    local.stores.push_back(site.store);
+    local.data_dir = site.data_dir;
+    GODWIT_CHECK(plan(local));
+    GODWIT_CHECK(daemon::check_first_site(site, recovery_, local.ca_file));
+    if (arguments_.dry_run) {
+      print(kDryRunNotice);
+      return {};
+    }
+    GODWIT_CHECK(restore_if_vault(local));
+    GODWIT_TRY(const StartedNodes nodes,
+               daemon::set_up_site_recovery(cluster, site, recovery_, file_, directory_));
+    constexpr std::string_view kText = R"(
+{0}
+Also wrote {1}, the data_dir of '{2}'.
+That node must start with this directory, so let the daemon's user own it. The other nodes must
+start with an empty store and an empty data_dir. Requests succeed once all nodes have started.
+)";
+    print(fmt::format(kText, cluster_text(cluster, nodes, file_), site.data_dir, site.name),
+          cluster_json(cluster, nodes, file_));
+    return {};
+  }
+
+ private:
+  static constexpr const char* kDryRunNotice = "Dry run: nothing was written.\n";
+
+  Result<void> plan(const config::Starter& starter) {
+    std::string secret;
+    if (!arguments_.secret_file.empty()) {
+      GODWIT_TRY(secret, daemon::read_cluster_secret(directory_ / arguments_.secret_file));
+    } else if (!arguments_.has_new_secret) {
+      return usage_error("the cluster secret is missing",
+                         "pass --secret-file FILE, or --new-secret if the secret is lost");
+    }
+    GODWIT_TRY(recovery_, daemon::plan_recovery(starter, secret, directory_));
+    return {};
+  }
+
+  Result<void> restore_if_vault(config::Starter& starter) {
+    if (!recovery_.is_from_vault) return {};
+    GODWIT_CHECK(daemon::restore_vault(starter, directory_));
+    GODWIT_TRY(recovery_, daemon::plan_recovery(starter, recovery_.cluster_secret, directory_));
+    return {};
+  }
+
+  /// Prints what the store holds, followed by `text` or `fields`, depending on the format.
+  void print(const std::string& text,
+             const nlohmann::ordered_json& fields = nlohmann::ordered_json::object()) const {
+    nlohmann::ordered_json json = recovery_json(recovery_);
+    json["dry_run"] = arguments_.dry_run;
+    json.update(fields);
+    streams_.out << (options_.format == Format::json ? dump(json) + "\n"
+                                                     : recovery_text(recovery_) + text);
+  }
+
+  const RecoverArguments& arguments_;
+  const GlobalOptions& options_;
+  const Streams& streams_;
+  const std::filesystem::path directory_ = streams_.working_directory;
+  const std::string file_ = generated_path(options_, streams_);
+  daemon::Recovery recovery_;
+};
 
 int issue_node_certificate(const std::string& text, const GlobalOptions& options,
                            const Streams& streams) {
@@ -359,13 +432,26 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
   return command;
 }
 
-void add_cluster_options(CLI::App& command, config::ClusterStarter& cluster) {
-  CLI::Option* const nodes =
-      command
-          .add_option("--nodes", cluster.nodes,
-                      "[REGION/]NAME=HOST[:PORT],...; the first region is the primary")
-          ->delimiter(',')
-          ->allow_extra_args(false);
+void add_site_options(CLI::App& command, config::ClusterStarter& cluster, const char* nodes_help) {
+  CLI::Option* const nodes = command.add_option("--nodes", cluster.nodes, nodes_help)
+                                 ->delimiter(',')
+                                 ->allow_extra_args(false);
+  command
+      .add_option("--witness", cluster.witness,
+                  "URL of a bucket at a third location, for automatic failover without etcd")
+      ->needs(nodes);
+  command
+      .add_option("--install-dir", cluster.install_dir,
+                  "where the nodes will find the files (default: the folder of the config)")
+      ->needs(nodes);
+  command
+      .add_option("--shared-name", cluster.shared_name,
+                  "a DNS name that every node's certificate also covers, such as a load balancer's")
+      ->needs(nodes);
+}
+
+void add_region_options(CLI::App& command, config::ClusterStarter& cluster) {
+  CLI::Option* const nodes = command.get_option("--nodes");
   command
       .add_option(
           "--catalog", cluster.catalogs,
@@ -384,20 +470,17 @@ void add_cluster_options(CLI::App& command, config::ClusterStarter& cluster) {
                   "URL,... of an existing etcd (default for three or more regions: a new one)")
       ->delimiter(',')
       ->allow_extra_args(false)
-      ->needs(nodes);
-  command
-      .add_option("--witness", cluster.witness,
-                  "URL of a bucket at a third location, for automatic failover without etcd")
       ->needs(nodes)
-      ->excludes("--etcd");
-  command
-      .add_option("--install-dir", cluster.install_dir,
-                  "where the nodes will find the files (default: the folder of the config)")
-      ->needs(nodes);
-  command
-      .add_option("--shared-name", cluster.shared_name,
-                  "a DNS name that every node's certificate also covers, such as a load balancer's")
-      ->needs(nodes);
+      ->excludes("--witness");
+}
+
+/// Returns `cluster` with `group`, whose ports default to all addresses unless `command` sets them.
+config::ClusterStarter with_group(config::ClusterStarter cluster, const config::Starter& group,
+                                  const CLI::App& command) {
+  cluster.group = group;
+  if (command.count("--listen") == 0) cluster.group.s3_listen = "0.0.0.0:9000";
+  if (command.count("--api-listen") == 0) cluster.group.api_listen = "0.0.0.0:7070";
+  return cluster;
 }
 
 void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
@@ -405,15 +488,14 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
   const auto run = [&app, cluster](const config::Starter& starter, const GlobalOptions& options,
                                    const Streams& streams) {
     if (cluster->nodes.empty()) return write_starter(starter, options, streams);
-    const CLI::App& given = *find_subcommand(app, "init");
-    cluster->group = starter;
-    if (given.count("--listen") == 0) cluster->group.s3_listen = "0.0.0.0:9000";
-    if (given.count("--api-listen") == 0) cluster->group.api_listen = "0.0.0.0:7070";
-    return init_cluster(*cluster, options, streams);
+    return init_cluster(with_group(*cluster, starter, *find_subcommand(app, "init")), options,
+                        streams);
   };
   CLI::App& command = add_starter_command(
       app, chosen, "init", "write a godwit.toml for one node or for several regions", run);
-  add_cluster_options(command, *cluster);
+  add_site_options(command, *cluster,
+                   "[REGION/]NAME=HOST[:PORT],...; the first region is the primary");
+  add_region_options(command, *cluster);
   command.footer(R"(
 Writes ./godwit.toml or the file given by --config, and never replaces a config. With the same
 stores, the config keeps the state and the credentials of godwit serve.
@@ -442,9 +524,15 @@ Examples:
 
 void add_recover_command(CLI::App& app, StandaloneCommand& chosen) {
   const auto arguments = std::make_shared<RecoverArguments>();
-  const auto run = [arguments](const config::Starter& starter, const GlobalOptions& options,
-                               const Streams& streams) -> int {
-    const Result<void> recovered = recover_service(starter, *arguments, options, streams);
+  const auto cluster = std::make_shared<config::ClusterStarter>();
+  const auto run = [&app, arguments, cluster](const config::Starter& starter,
+                                              const GlobalOptions& options,
+                                              const Streams& streams) -> int {
+    RecoverRun recovery(*arguments, options, streams);
+    const Result<void> recovered = cluster->nodes.empty()
+                                       ? recovery.recover_node(starter)
+                                       : recovery.recover_sites(with_group(
+                                             *cluster, starter, *find_subcommand(app, "recover")));
     return recovered ? kDone : report_failure(recovered.error(), streams);
   };
   CLI::App& command = add_starter_command(
@@ -458,6 +546,8 @@ void add_recover_command(CLI::App& app, StandaloneCommand& chosen) {
       ->excludes(secret);
   command.add_flag("-n,--dry-run", arguments->dry_run,
                    "check the store and the secret, and write nothing");
+  add_site_options(command, *cluster,
+                   "NAME=HOST[:PORT],...; the first node has the surviving store");
   command.footer(R"(
 Checks the store and the secret, then writes a new data_dir and ./godwit.toml, or the file given by
 --config. Changes neither the store nor an existing data_dir. The store may have been a primary or a
@@ -467,6 +557,10 @@ At its first start, the daemon rebuilds the catalog from the store: objects, ver
 settings and access keys. A store does not hold the config, so repeat --mode and --keep-versions.
 The access key 'admin' gets a new secret.
 
+With --nodes, rebuilds several sites, and writes the files of godwit init --nodes. Run the command
+on the first node's machine, and name that node after the surviving store. Give one STORE per node,
+or one for all. The other nodes' stores must be empty, and the witness's folder unused.
+
 If the first store is a versioned bucket with the option as_of, its state at that time is first
 copied to the second store, which takes its place. All other stores must be empty. Repeat the
 command to resume an interrupted copy.
@@ -474,6 +568,8 @@ command to resume an interrupted copy.
 Examples:
   godwit recover /mnt/disk2/objects --secret-file cluster_secret --dry-run
   godwit recover /mnt/disk2/objects /mnt/disk3/objects --secret-file cluster_secret && godwit run
+  godwit recover /srv/objects --secret-file cluster_secret --install-dir /etc/godwit \
+      --nodes b=10.0.2.5,a=10.0.1.5 --witness s3://my-witness/recovered/
   godwit recover 's3://copy?endpoint=https://s3.example.com' --secret-file cluster_secret
   godwit recover 's3://vault?as_of=2026-11-21T05:00:00Z' /mnt/new --secret-file cluster_secret)");
 }

@@ -30,7 +30,7 @@ constexpr std::string_view kClusterTemplate =
     R"(# All nodes use this file. Start each with: godwit run --node NAME
 # {{node}} stands for that name.
 
-{nodes}[groups.main]
+{nodes}[groups.{group_key}]
 primary = "{primary}"
 targets = [{targets}]
 {shards}{write_settings}nodes_token = "file:{dir}/secrets/nodes_token"
@@ -50,7 +50,7 @@ operate_token = "file:{dir}/secrets/api_token"
 [s3]
 listen = {s3_listen}
 certificate_file = "{dir}/{{node}}/node.pem"
-new_buckets_in = "main"
+new_buckets_in = {group}
 
 [s3.keys.{key}]
 secret_key = "file:{dir}/secrets/s3_secret"
@@ -122,6 +122,11 @@ struct ClusterPlan {
 
   [[nodiscard]] bool has_shared_machine() const {
     return std::ranges::any_of(nodes, &PlannedNode::shares_machine);
+  }
+  /// Returns the setting `data_dir`, which may contain "{node}", for files that are in `directory`.
+  [[nodiscard]] std::string data_dir_for(const std::string& directory) const {
+    if (!data_dir.empty()) return data_dir;
+    return has_shared_machine() ? directory + "/{node}/data" : NodeConfig().data_dir;
   }
 };
 
@@ -400,9 +405,6 @@ std::string render_cluster(const ClusterPlan& plan, const std::string& directory
     if (!nodes.empty()) targets.push_back(fmt::format(R"({{ store = "{}" }})", region.name));
     nodes += render_region(plan, region);
   }
-  std::string data_dir =
-      plan.has_shared_machine() ? directory + "/{node}/data" : NodeConfig().data_dir;
-  if (!plan.data_dir.empty()) data_dir = plan.data_dir;
   const std::string quoted = toml_string(directory);
   const std::string dir = quoted.substr(1, quoted.size() - 2);
   return fmt::format(
@@ -410,7 +412,9 @@ std::string render_cluster(const ClusterPlan& plan, const std::string& directory
       fmt::arg("shards", shards), fmt::arg("targets", fmt::to_string(fmt::join(targets, ", "))),
       fmt::arg("write_settings", render_write_settings(group, plan.regions.size())),
       fmt::arg("dir", dir), fmt::arg("coordinator", render_coordinator(plan, dir)),
-      fmt::arg("data_dir", toml_string(data_dir)),
+      fmt::arg("data_dir", toml_string(plan.data_dir_for(directory))),
+      fmt::arg("group", toml_string(plan.starter.group_name)),
+      fmt::arg("group_key", toml_key(plan.starter.group_name)),
       fmt::arg("api_listen", toml_string(group.api_listen)),
       fmt::arg("s3_listen", toml_string(group.s3_listen)), fmt::arg("key", Starter::kAccessKey));
 }
@@ -555,6 +559,21 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
                          render_proxy(plan, installed), Access::shared));
   GODWIT_CHECK(save_text(world, file, render_cluster(plan, installed), Access::shared));
   return started;
+}
+
+Result<FirstSite> plan_first_site(World& world, const ClusterStarter& starter,
+                                  const std::string& file, const std::string& working_directory) {
+  for (const std::string& node : starter.nodes) GODWIT_CHECK(parse_node(node));
+  GODWIT_CHECK(check_destination(world, starter, file));
+  GODWIT_TRY(const ClusterPlan plan, plan_cluster(world, starter, working_directory));
+  const std::string directory = std::filesystem::path(file).parent_path();
+  const std::string& installed = starter.install_dir.empty() ? directory : starter.install_dir;
+  const PlannedRegion& first = plan.regions.front();
+  return FirstSite{.name = first.name,
+                   .store = first.store,
+                   .data_dir = with_node_name(plan.data_dir_for(installed), first.name),
+                   .secrets_dir = directory + "/secrets",
+                   .witness = plan.witness};
 }
 
 Result<StartedNode> write_node_certificate(World& world, const std::string& directory,

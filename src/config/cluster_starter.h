@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,7 @@ struct ClusterStarter {
   std::string install_dir;  ///< where the nodes will find the files; empty: where they are written
   /// A DNS name that every node's certificate also covers, such as that of a load balancer.
   std::string shared_name;
+  std::string group_name = "main";
 };
 
 /// A node of a generated config.
@@ -47,6 +49,21 @@ struct StartedNode {
                                                              const ClusterStarter& starter,
                                                              const std::string& file,
                                                              const std::string& working_directory);
+
+/// The places that a config of `write_cluster` gives to its initial primary.
+struct FirstSite {
+  std::string name;  ///< of the node and of its store
+  std::string store;
+  std::string data_dir;
+  std::string secrets_dir;  ///< next to the config
+  std::optional<StoreSpec> witness;
+};
+
+/// Checks the arguments as `write_cluster` does, but writes nothing.
+/// Errors: those of `write_cluster`; invalid_argument for a region of several nodes.
+[[nodiscard]] Result<FirstSite> plan_first_site(World& world, const ClusterStarter& starter,
+                                                const std::string& file,
+                                                const std::string& working_directory);
 
 /// Issues or renews the certificates of `node` (NAME=HOST[:PORT]) with the CA in `directory`.
 /// The node's certificate covers the shared name that `write_cluster` has saved there.

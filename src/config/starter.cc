@@ -36,13 +36,12 @@ secret_key = {secret_key}
 all = ["*"]
 )";
 
-/// Returns `name` as a TOML key.
+}  // namespace
+
 std::string toml_key(const std::string& name) {
   const auto is_bare = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; };
   return std::ranges::all_of(name, is_bare) ? name : toml_string(name);
 }
-
-}  // namespace
 
 std::string toml_string(const std::string& text) {
   std::ostringstream out;

@@ -42,6 +42,8 @@ struct StarterConfig {
 
 /// Returns the lines of the group's table from `mode` on, for a group of `stores` stores.
 [[nodiscard]] std::string render_write_settings(const Starter& starter, std::size_t stores);
+/// Returns `name` as a TOML key.
+[[nodiscard]] std::string toml_key(const std::string& name);
 /// Returns `text` as a quoted TOML string.
 [[nodiscard]] std::string toml_string(const std::string& text);
 /// Writes a random secret to `path` in the private `directory`, unless the file exists. Blocks.

@@ -294,7 +294,7 @@ class Witness final : public Coordinator {
 
   const std::unique_ptr<Store> store_;
   const std::string group_;
-  const std::string key_ = group_ + ".state";
+  const std::string key_ = witness_key(group_);
   bool is_probed_ = false;
   Duration latency_{};
   std::optional<KeyLocks> updating_;

@@ -27,4 +27,7 @@ namespace godwit {
 [[nodiscard]] std::unique_ptr<Coordinator> make_witness(std::unique_ptr<Store> store,
                                                         std::string group);
 
+/// Returns the key of the object in which a witness keeps the state of `group`.
+[[nodiscard]] inline std::string witness_key(const std::string& group) { return group + ".state"; }
+
 }  // namespace godwit

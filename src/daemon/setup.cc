@@ -97,14 +97,27 @@ Result<void> check_inventory(const std::string& url, const objects::Inventory& i
                   .with_hint("pass the original secret, or --new-secret if that secret is lost"));
 }
 
+bool has_other_secret(Disk& disk, const std::string& directory, const Recovery& recovery) {
+  const std::string file = config::cluster_secret_path(directory);
+  return disk.stat(file) && read_cluster_secret(file).value_or("") != recovery.cluster_secret;
+}
+
+/// Does nothing if the service gets a new secret.
+Result<void> save_cluster_secret(Disk& disk, const std::string& directory,
+                                 const Recovery& recovery) {
+  if (recovery.cluster_secret.empty()) return {};
+  const std::string path = config::cluster_secret_path(directory);
+  GODWIT_CHECK(make_private_directory(disk, directory, std::array{path}));
+  GODWIT_CHECK(replace_file(disk, path, as_bytes(recovery.cluster_secret + "\n"),
+                            godwit::Access::owner_only));
+  return {};
+}
+
 /// Checks that a recovery would neither find old catalogs in `data_dir` nor replace a secret.
 Result<void> check_unused(Disk& disk, const Recovery& recovery) {
   const std::string& data_dir = recovery.placement.data_dir;
-  const std::string secret_file = config::cluster_secret_path(data_dir);
-  const bool has_other_secret =
-      disk.stat(secret_file) &&
-      read_cluster_secret(secret_file).value_or("") != recovery.cluster_secret;
-  if (!has_other_secret && !disk.stat(data_dir + "/" + recovery.placement.manifest.group))
+  if (!has_other_secret(disk, data_dir, recovery) &&
+      !disk.stat(data_dir + "/" + recovery.placement.manifest.group))
     return {};
   return fail(Error(Code::precondition_failed, data_dir + " already holds the state of a service")
                   .with_hint("move that directory aside, or choose another --data-dir"));
@@ -117,6 +130,20 @@ std::uint32_t epoch_after(const objects::Inventory& inventory, WallTime now) {
   using namespace std::chrono;
   const minutes elapsed = floor<minutes>(now - WallTime(sys_days(2026y / January / 1)));
   return static_cast<std::uint32_t>(std::max<std::int64_t>(inventory.epoch + 1, elapsed.count()));
+}
+
+/// Records in `data_dir` that the recovered store is the primary, and the only store in sync.
+Result<void> begin_later_epoch(const Recovery& recovery, WallTime now) {
+  const auto& [data_dir, manifest, shards] = recovery.placement;
+  for (Shard shard{.count = shards}; shard.index < shard.count; ++shard.index) {
+    const node::Lineup lineup{
+        .data_dir = fmt::format("{}/{}{}", data_dir, manifest.group, shard.path()),
+        .group = manifest.group,
+        .stores = manifest.members,
+        .successor = manifest.primary};
+    GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_after(recovery.inventory, now)));
+  }
+  return {};
 }
 
 }  // namespace
@@ -187,22 +214,51 @@ Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& re
                               const std::string& working_directory) {
   RealWorld world;
   const config::Placement& placement = recovery.placement;
-  if (!recovery.cluster_secret.empty()) {
-    const std::string path = config::cluster_secret_path(placement.data_dir);
-    GODWIT_CHECK(make_private_directory(world.disk(), placement.data_dir, std::array{path}));
-    GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(recovery.cluster_secret + "\n"),
-                              godwit::Access::owner_only));
-  }
+  GODWIT_CHECK(save_cluster_secret(world.disk(), placement.data_dir, recovery));
   Setup setup;
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
-  for (Shard shard{.count = placement.shards}; shard.index < shard.count; ++shard.index) {
-    node::Lineup lineup = lineup_of(setup, placement.manifest, placement.manifest.primary);
-    lineup.data_dir += shard.path();
-    GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_after(recovery.inventory, world.wall_now())));
-  }
+  GODWIT_CHECK(begin_later_epoch(recovery, world.wall_now()));
   GODWIT_CHECK(config::save_manifest(world, placement));
   return setup;
+}
+
+Result<void> check_first_site(const config::FirstSite& site, const Recovery& recovery,
+                              const std::string& ca_file) {
+  const config::Manifest& manifest = recovery.placement.manifest;
+  if (site.name != manifest.primary) {
+    return fail(Error(Code::invalid_argument,
+                      fmt::format("the surviving store is '{}', but the first node is '{}'",
+                                  manifest.primary, site.name))
+                    .with_hint(fmt::format("begin --nodes with {}=HOST", manifest.primary)));
+  }
+  if (RealWorld world; has_other_secret(world.disk(), site.secrets_dir, recovery)) {
+    return fail(Error(Code::precondition_failed, site.secrets_dir + " holds another cluster secret")
+                    .with_hint("choose another folder with --config"));
+  }
+  if (!site.witness) return {};
+  // The old state could make a site with an empty store the primary, if that site starts first.
+  const replica::MarkerNames names{manifest.group, manifest.primary, recovery.placement.shards};
+  GODWIT_TRY(const bool is_used,
+             node::has_witness_state(*site.witness, ca_file, names, kRecoveryMarkerTimeout));
+  if (!is_used) return {};
+  return fail(Error(Code::precondition_failed, "the witness holds the state of the old service")
+                  .with_hint("give --witness an unused folder, such as s3://BUCKET/recovered/"));
+}
+
+Result<std::vector<config::StartedNode>> set_up_site_recovery(
+    config::ClusterStarter starter, const config::FirstSite& site, const Recovery& recovery,
+    const std::string& file, const std::string& working_directory) {
+  RealWorld world;
+  starter.group_name = recovery.placement.manifest.group;
+  starter.shards = recovery.placement.shards;
+  GODWIT_CHECK(world.disk().make_directory(site.data_dir, godwit::Access::owner_only));
+  GODWIT_CHECK(save_cluster_secret(world.disk(), site.secrets_dir, recovery));
+  GODWIT_TRY(auto nodes, config::write_cluster(world, starter, file, working_directory));
+  const Result<void> begun = begin_later_epoch(recovery, world.wall_now());
+  if (begun) return nodes;
+  GODWIT_CHECK(world.disk().remove_file(file));  // the service would start in epoch 1
+  return std::unexpected(begun.error());
 }
 
 Result<std::string> read_cluster_secret(const std::string& path) {

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "config/starter.h"
+#include "config/cluster_starter.h"
 #include "gateway/adoption/import_plan.h"
 #include "node/catalog_home.h"
 #include "objects/tasks/inventory.h"
@@ -46,6 +46,19 @@ struct Recovery {
 [[nodiscard]] Result<Setup> set_up_recovery(const config::Starter& starter,
                                             const Recovery& recovery,
                                             const std::string& working_directory);
+
+/// Checks that `site` can serve the store of `recovery` as the primary of several new sites. Writes
+/// nothing. Errors: invalid_argument if their names differ; precondition_failed if the witness has
+/// a state, or the folder another cluster secret; the witness's errors.
+[[nodiscard]] Result<void> check_first_site(const config::FirstSite& site, const Recovery& recovery,
+                                            const std::string& ca_file);
+/// Like `set_up_recovery`, but for several sites: saves the cluster secret, calls
+/// `config::write_cluster`, and creates the `data_dir` of `site`. The other nodes and the
+/// coordinator learn the epoch from that node. Leaves no config behind after an error.
+/// Errors: those of `write_cluster` and `node::begin_in_epoch`.
+[[nodiscard]] Result<std::vector<config::StartedNode>> set_up_site_recovery(
+    config::ClusterStarter starter, const config::FirstSite& site, const Recovery& recovery,
+    const std::string& file, const std::string& working_directory);
 
 /// Reads a cluster secret from a file. Errors: invalid_argument; disk errors.
 [[nodiscard]] Result<std::string> read_cluster_secret(const std::string& path);

@@ -7,10 +7,12 @@
 #include <tuple>
 
 #include "coordination/local_coordinator.h"
+#include "coordination/witness.h"
 #include "http/client.h"
 #include "node/store_opener.h"
 #include "node/vault.h"
 #include "store/layers/shard_view.h"
+#include "store/objects.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 
@@ -176,6 +178,22 @@ Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::str
   world.run(visit_all(context, ca_file, visits));
   for (const Visit& visit : visits) GODWIT_CHECK(visit.result);
   return inventory;
+}
+
+Result<bool> has_witness_state(const StoreSpec& witness, const std::string& ca_file,
+                               const replica::MarkerNames& names, Duration timeout) {
+  RealWorld world;
+  const Shard first{.count = names.shards};
+  const std::string key = (first.path() + "/" + witness_key(names.group)).substr(1);
+  std::optional<ObjectInfo> found;
+  const auto read = [&](const Context& context, Store& store) {
+    return keep_value(head_if_exists(context, store, key), found);
+  };
+  std::vector<Visit> visits{{.spec = witness, .read = read}};
+  const Context context = Context(world).with_timeout(timeout);
+  world.run(visit_all(context, ca_file, visits));
+  GODWIT_CHECK(visits.front().result);
+  return found.has_value();
 }
 
 Result<void> restore_vault(const std::vector<StoreSpec>& stores, const std::string& ca_file) {

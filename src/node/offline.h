@@ -24,6 +24,11 @@ using FoundMarker = Result<std::optional<replica::MarkerNames>>;
                                                         const replica::MarkerNames& names,
                                                         const std::string& cluster_secret);
 
+/// Returns true if `witness` holds a state of the group that `names` describes. Writes nothing.
+/// Errors: store errors; timed_out after `timeout`.
+[[nodiscard]] Result<bool> has_witness_state(const StoreSpec& witness, const std::string& ca_file,
+                                             const replica::MarkerNames& names, Duration timeout);
+
 /// Calls `copy_vault` with the first of `stores` as the vault. REQUIRES: at least two stores.
 [[nodiscard]] Result<void> restore_vault(const std::vector<StoreSpec>& stores,
                                          const std::string& ca_file);

@@ -6,9 +6,11 @@ import shutil
 
 import pytest
 
+from support import sites
 from support.commands import assert_error, run_tool, summary, write_file
 from support.recovery import POLICY, fill, running, running_recovered, versions_in
 from support.serving import client_for, listen_options, serving, wait_until_well
+from support.wait import eventually
 
 SECRET = ("--secret-file", "state/cluster_secret")
 
@@ -83,6 +85,51 @@ def test_one_store_restores_all_shards(godwit, ports):
         assert json.loads(s3.get_bucket_policy(Bucket="site")["Policy"]) == json.loads(POLICY)
         assert (godwit.home / "c/books/ledger").stat().st_size == 3 + 26  # ciphertext
         assert summary(godwit, "status")["epoch"] > 1
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_two_sites_are_rebuilt_from_the_store_of_one_and_fail_over(godwit, make_daemon, minio, shards):
+    old = sites.place(make_daemon("a"), make_daemon("b"))
+    env = sites.witness_keys(minio)
+    sites.init(old, "--witness", minio.store_url, "--shards", shards, env=env)
+    sites.start(*old)
+    sites.wait_in_sync(old)
+    s3 = sites.client_at(old[0])
+    s3.create_bucket(Bucket="books", ObjectLockEnabledForBucket=True)
+    for body in b"old", b"new":
+        s3.put_object(Bucket="books", Key="ledger", Body=body, ServerSideEncryption="AES256")
+    key = summary(godwit, "key", "create", "app", "--node", "a")
+    godwit("key", "allow", "app", "books", "--read", "--node", "a")
+    versions = version_ids(s3)
+    sites.wait_in_sync(old)
+    for site in reversed(old):
+        site.kill()
+
+    home = godwit.home / "rebuilt"
+    home.mkdir()
+    b, a = new = sites.place(make_daemon("b", home), make_daemon("a", home))
+    unused_witness = minio.store_url.replace("?", "/recovered/?")
+
+    def recover(nodes, witness, *options, **more):
+        return b.godwit("recover", godwit.home / "b/objects", "a/objects", *sites.nodes_option(nodes),
+                        "--secret-file", "../secrets/cluster_secret", "--witness", witness, *options,
+                        env=env, **more)
+
+    assert_error(recover((a, b), unused_witness, expect=2), "b=HOST")
+    assert_error(recover(new, minio.store_url, expect=4), "state of the old service")
+    assert "secret matches" in recover(new, unused_witness, "--dry-run").stdout
+    assert not list(home.iterdir())
+    recover(new, unused_witness)
+    sites.start(a)  # The empty site reaches the witness first.
+    eventually(lambda: a.status(sites.MAIN)["epoch"] == 1)
+    sites.start(b)
+    eventually(lambda: a.status(sites.MAIN)["epoch"] > 1)
+    sites.wait_in_sync(new)
+    b.kill()
+    s3, app = sites.client_at(a), sites.client_at(a, key["name"], key["secret"])
+    assert eventually(lambda: version_ids(s3), ignoring=[s3.exceptions.ClientError]) == versions
+    assert app.get_object(Bucket="books", Key="ledger")["Body"].read() == b"new"
+    s3.put_object(Bucket="books", Key="ledger", Body=b"after the failover")
 
 
 def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports):

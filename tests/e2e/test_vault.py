@@ -138,6 +138,10 @@ def test_the_vault_alone_restores_the_service_after_an_attack(godwit, minio, vau
     assert summary(godwit, *recover, "--dry-run")["keys"] == ["app"]
     assert_error(godwit(*recover, expect=2), "append an empty store")
     assert_error(godwit(*recover, "new", "books", expect=4), "books", "is not empty")
+    name = summary(godwit, *recover, "--dry-run")["store"]
+    godwit("recover", "--secret-file", "secret", past, "sites/{node}/objects", "--config", "sites/godwit.toml",
+           "--nodes", f"{name}=localhost,other=localhost")
+    assert (godwit.home / "sites" / name / "objects/books/ledger").read_bytes() == ciphertext
     new = "new"
     if new_store == "bucket":
         monkeypatch.setenv("AWS_ACCESS_KEY_ID", minio.ACCESS_KEY)
