@@ -107,6 +107,7 @@ function Target({group, target}) {
         target.round_trip_ms > 0 && target.health !== 'unhealthy' && ['Round trip', duration(target.round_trip_ms)],
         target.reads_locally && ['Reads', 'local'],
         target.dead_letters > 0 && ['Dead letters', count(target.dead_letters)],
+        target.holes > 0 && ['Holes', count(target.holes)],
         target.last_comparison && ['Compared', target.compared],
       ]}/>
     <//>`;

@@ -22,8 +22,8 @@ const kActions = {
   },
 };
 
-export function reviewCount({conflicts, removals_held: removals, targets}) {
-  return targets.reduce((sum, target) => sum + target.dead_letters, conflicts + removals);
+export function reviewCount({conflicts, removals_held: removals, primary_holes: holes, targets}) {
+  return targets.reduce((sum, target) => sum + target.dead_letters, conflicts + removals + holes);
 }
 
 /** Loads each kind separately, so that many items of one kind cannot hide another kind. */

@@ -18,6 +18,7 @@ enum class ReviewKind : std::uint8_t {
   /// for `ReplicationConfig::conflict_retention`, or until resolved under ConflictPolicy::manual.
   conflict,
   /// A store rejects a write: it cannot hold the key, or `max_retry_attempts` attempts failed.
+  /// In a group with a primary, a refusal of a single object leaves a hole (TargetStatus::holes).
   dead_letter,
   /// The object was deleted externally from one store after `Detection::max_deletes_per_hour` was
   /// exceeded. The other stores still hold the object.
@@ -51,7 +52,7 @@ struct ReviewItem {
   Bytes size = 0;           ///< size of the affected version; 0 if unknown
   WallTime written{};       ///< when the affected version was written
   WallTime since{};         ///< when the item was added to the list
-  std::uint32_t tries = 0;  ///< dead letters: attempts since the process started
+  std::uint32_t tries = 0;  ///< dead letters: the failed attempts
   std::optional<WallTime> next_try = {};  ///< time of the next automatic retry, if any
 };
 

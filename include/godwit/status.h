@@ -92,6 +92,9 @@ struct TargetStatus {
   WallTime counted_since{};
   std::uint64_t tasks = 0;         ///< unreplicated writes; writes of one key may count as one
   std::uint64_t dead_letters = 0;  ///< writes that the target keeps rejecting; see ReviewKind
+  /// The dead letters that are holes: the target lists the object but lacks its data, so the object
+  /// has one copy less. A hole is no lag, and does not prevent a failover.
+  std::uint64_t holes = 0;
   /// Keys with an in-doubt write: the response was lost, and the store may still apply the write.
   /// The next write of such a key abandons the in-doubt write.
   std::uint64_t in_doubt = 0;
@@ -194,6 +197,7 @@ struct GroupStatus {
   // Counts of items that await an operator's review. Dead letters are counted per target.
   std::uint64_t conflicts = 0;  ///< archived losers of conflicts; counts up to 1000 per store
   std::uint64_t removals_held = 0;
+  std::uint64_t primary_holes = 0;  ///< objects that the primary lists but lacks
   /// Objects that another program is still writing to the primary. They are imported when they stop
   /// changing, or after `Detection::max_settle`.
   std::uint64_t being_written = 0;

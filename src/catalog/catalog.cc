@@ -263,6 +263,21 @@ Task<std::vector<CatalogRow>> Catalog::held_deletes(const std::string& after,
   co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
 }
 
+Task<std::vector<HoleRow>> Catalog::holes(const std::string& after) const {
+  auto work = [&]() -> Result<std::vector<HoleRow>> {
+    GODWIT_TRY(const auto found, database_->scan(rows_below(hole_key(""), hole_key(after))));
+    std::vector<HoleRow> rows;
+    for (const kv::Row& row : found) {
+      std::string key = row.key.substr(1);
+      GODWIT_TRY(Entry entry, CatalogTables::find(RowBatch(*database_), key));
+      GODWIT_TRY(Hole hole, decode_hole(row.value));
+      rows.push_back({std::move(key), std::move(entry), std::move(hole)});
+    }
+    return rows;
+  };
+  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+}
+
 Task<void> Catalog::walk_table(char table, const std::string& prefix, const std::string& first,
                                const EntryVisitor& visit) const {
   Result<void> decoded;

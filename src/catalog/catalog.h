@@ -42,6 +42,13 @@ struct CatalogRow {
   HybridTime gap_since = {};  ///< since when the object is missing; set only by Catalog::gaps
 };
 
+/// A key that is a hole, or was one until recently.
+struct HoleRow {
+  std::string key;
+  Entry entry;
+  Hole hole;
+};
+
 /// The durable, asynchronous interface to CatalogTables. Concurrent calls are batched so that they
 /// share one fsync (group commit).
 ///
@@ -139,6 +146,9 @@ class Catalog {
   /// Returns up to `limit` keys after `after` whose external delete awaits review.
   [[nodiscard]] Task<std::vector<CatalogRow>> held_deletes(const std::string& after,
                                                            std::size_t limit) const;
+  /// Returns the next batch of holes after the key `after`, including closed ones that still have
+  /// their details. An empty result marks the end.
+  [[nodiscard]] Task<std::vector<HoleRow>> holes(const std::string& after) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
   /// Returns the next batch of exposed keys after `after`, each with the value that was put at its
   /// `exposure_key`. An empty result marks the end.

@@ -14,6 +14,7 @@ namespace godwit::catalog {
 
 BOOST_DESCRIBE_STRUCT(Usage, (), (objects, bytes))
 BOOST_DESCRIBE_STRUCT(OwnWrite, (), (id, base))
+BOOST_DESCRIBE_STRUCT(Hole, (), (cause, leftover, since, tries, next_try))
 
 namespace {
 
@@ -151,6 +152,8 @@ std::string encode(const LastComparison& comparison) { return pack(comparison); 
 
 std::string encode(const Usage& usage) { return pack(usage); }
 
+std::string encode(const Hole& hole) { return pack(hole); }
+
 Result<ReplicaState> decode_self(std::string_view row) {
   std::uint32_t format = 0;
   ReplicaState self;
@@ -213,6 +216,12 @@ Result<LastComparison> decode_comparison(std::string_view row) {
   return if_valid(is_valid, std::move(comparison));
 }
 
+Result<Hole> decode_hole(std::string_view row) {
+  Hole hole;
+  const bool is_valid = unpack(row, hole);
+  return if_valid(is_valid, std::move(hole));
+}
+
 Result<Usage> decode_usage(const std::optional<std::string>& row) {
   Usage usage;
   const bool is_valid = !row || unpack(*row, usage);
@@ -233,6 +242,7 @@ std::string usage_key(std::string_view segment) { return std::string("u").append
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string exposure_key(std::string_view key) { return std::string("e").append(key); }
 std::string held_key(std::string_view key) { return std::string("h").append(key); }
+std::string hole_key(std::string_view key) { return std::string("x").append(key); }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }
 std::string removed_key(FeedPosition position) { return numbered('t', position); }

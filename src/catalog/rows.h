@@ -28,7 +28,7 @@
 ///   e KEY          abandoned writes that can still change the key: replica/state/exposed_keys.h
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 ///   w KEY POSITION the change feed of the older versions of one key: `history_feed_key`
-///   x              the keys whose objects the store has rejected: replica/state/rejected_keys.h
+///   x KEY          why the store lacks the key's object, and when to retry: Hole
 namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
@@ -91,16 +91,18 @@ struct ReplicaState {
   Usage usage = {};                 ///< all user objects
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
-  std::uint64_t held = 0;  ///< keys whose external delete awaits review; not persisted
+  std::uint64_t held = 0;   ///< keys whose external delete awaits review; not persisted
+  std::uint64_t holes = 0;  ///< rows with Gap::hole; not persisted
   bool operator==(const ReplicaState&) const = default;
 };
 
 /// Why a store has no object for a key although the catalog lists a version of the key.
 enum class Gap : std::uint8_t {
-  none,    ///< no gap: the store holds the object
-  kept,    ///< deleted externally from this store, and kept in the other stores
-  held,    ///< like `kept`, until an operator decides whether to propagate the delete
-  skipped  ///< never copied, because only an upload in an `async` group needs the object
+  none,     ///< no gap: the store holds the object
+  kept,     ///< deleted externally from this store, and kept in the other stores
+  held,     ///< like `kept`, until an operator decides whether to propagate the delete
+  skipped,  ///< never copied, because only an upload in an `async` group needs the object
+  hole      ///< a store has refused the object, or its delete: replica/reconcile/holes.h
 };
 
 /// The attributes of a key's object, as last reported by the store.
@@ -112,7 +114,23 @@ struct StoredObject {
   /// unknown. Copies use the same sizes, so that they get the same ETag.
   std::vector<Bytes> part_sizes = {};
   [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
+  [[nodiscard]] bool is_hole() const { return gap == Gap::hole; }
   bool operator==(const StoredObject&) const = default;
+};
+
+/// The ETag in the row of a hole. No object has this ETag, so none is taken for the hole's version.
+inline const std::string kHoleEtag = "hole";
+/// Describes a hole whose object has `size` bytes.
+[[nodiscard]] inline StoredObject hole_of(Bytes size) { return {size, kHoleEtag, Gap::hole}; }
+
+/// The details of a hole. They outlive the hole until its record has been deleted from the store.
+struct Hole {
+  std::string cause;
+  /// The ETag of the outdated object that the store still has under the key, if any.
+  std::optional<std::string> leftover = {};
+  WallTime since = {};
+  std::uint32_t tries = 1;
+  WallTime next_try = {};
 };
 
 /// How a local write counts if its store is replaced as the primary. See primary/commit/rollback.h.
@@ -170,11 +188,13 @@ struct Intent {
 [[nodiscard]] std::string encode(const Intent& intent);
 [[nodiscard]] std::string encode(const LastComparison& comparison);
 [[nodiscard]] std::string encode(const Usage& usage);
+[[nodiscard]] std::string encode(const Hole& hole);
 /// Errors: corrupted.
 [[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
 [[nodiscard]] Result<Entry> decode_entry(std::string_view text);
 [[nodiscard]] Result<Intent> decode_intent(std::string_view text);
 [[nodiscard]] Result<LastComparison> decode_comparison(std::string_view row);
+[[nodiscard]] Result<Hole> decode_hole(std::string_view row);
 /// Returns zero counts for an absent row.
 [[nodiscard]] Result<Usage> decode_usage(const std::optional<std::string>& row);
 
@@ -197,6 +217,7 @@ inline const std::string kScrubKey = "p";
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);
 [[nodiscard]] std::string held_key(std::string_view key);
+[[nodiscard]] std::string hole_key(std::string_view key);
 /// Returns the range of rows whose keys start with `prefix` and sort after `after`.
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
 /// Returns the number in the key of an intent, change feed or tombstone row.

@@ -70,6 +70,17 @@ Result<std::vector<kv::Row>> scan_index(kv::Database& database, const kv::Range&
   return rows;
 }
 
+Result<std::uint64_t> count_holes(kv::Database& database) {
+  std::uint64_t holes = 0;
+  const auto count = [&](const kv::Row& row) -> Result<void> {
+    GODWIT_TRY(const Entry entry, CatalogTables::find(RowBatch(database), row.key.substr(1)));
+    holes += entry.stored.is_hole() ? 1 : 0;
+    return {};
+  };
+  GODWIT_CHECK(for_each_row(database, rows_below(hole_key(""), hole_key("")), count));
+  return holes;
+}
+
 PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .stored_dot = intent.stored_dot,
@@ -110,6 +121,7 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
     return Result<void>();
   };
   GODWIT_CHECK(for_each_row(database, rows_below(held_key(""), ""), count_held));
+  GODWIT_TRY(tables.self_.holes, count_holes(database));
   const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
   for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_first_unread(peer));
   return tables;
@@ -290,7 +302,7 @@ Result<CatalogTables::Collected> CatalogTables::collect(RowBatch& changes,
     const std::string& key = row.value;
     GODWIT_TRY(const Entry entry, find(changes, key));
     const bool is_current = entry.position == number_of(row.key) && entry.record.versions.empty();
-    const bool is_idle = !intents_.contains(key);
+    const bool is_idle = !intents_.contains(key) && !entry.stored.is_hole();
     if (!is_current || !is_idle || !self_.clock.covers(entry.record.context)) return false;
     if (!entry.record.hidden.empty() && entry.position > settled) {
       collected.waiting = entry.position;
@@ -378,10 +390,12 @@ Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Reco
   return replace(changes, key, old, std::move(record), old.stored, own);
 }
 
-/// Updates the rows and the count of the external deletes that await review.
+/// Updates the rows and the count of the external deletes that await review, and counts the holes.
 void CatalogTables::update_gap(RowBatch& changes, const std::string& key,
                                const StoredObject& before, const StoredObject& now) {
   if (before.gap == now.gap) return;
+  if (before.is_hole()) --self_.holes;
+  if (now.is_hole()) ++self_.holes;
   if (before.gap == Gap::held) {
     --self_.held;
     changes.erase(held_key(key));

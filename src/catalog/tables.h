@@ -18,6 +18,8 @@ struct FeedEntry {
   FeedPosition position = 0;
   StoredObject stored;
   std::optional<OwnWrite> own = {};
+  /// Set only by Peer::read_key: the sender does not promise that it will not undo the write.
+  bool is_undecided = false;
 };
 
 /// A page of a change feed, with the replica's version vector (`clock`) at the time of the read.

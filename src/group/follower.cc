@@ -57,6 +57,8 @@ asio::awaitable<Fault> classify(const Context& context, const Member& member,
                                     Code::no_space};
   if (std::ranges::find(kStoreFaults, error.code()) != kStoreFaults.end()) co_return Fault::store;
   if (member.health.health() != Health::healthy) co_return Fault::store;
+  // The primary is about to commit or to undo the write.
+  if (error.reason() == Reason::key_rejected) co_return Fault::key;
   const bool is_transient = error.retry() == Retry::later;
   Store& store = member.replica->store();
   if (replica::is_rejection(store, error)) co_return Fault::rejected;
@@ -82,6 +84,14 @@ void count_applied(Member& member, Events& events, WallTime now, const catalog::
                  .target = member.name(),
                  .key = offer.key,
                  .message = "this store's write lost a conflict; see `godwit review`"});
+  }
+  if (applied.hole) {
+    ++member.counts.failed;
+    events.emit(
+        {.type = EventType::write_failed,
+         .target = member.name(),
+         .key = offer.key,
+         .message = "the write has left a hole and will be retried: " + applied.hole->to_string()});
   }
   if (!applied.has_changed_store) return;
   member.counts.bytes += applied.bytes;
@@ -184,10 +194,6 @@ asio::awaitable<void> Follower::work(Context context) {
       const Fault fault = co_await classify(context, member_, peer_, *attempt, applied.error());
       // During an outage, the bodies would only use up the memory of the healthy stores.
       if (fault == Fault::store) applier_.kept_bodies().expire(MonoTime::max());
-      if (fault == Fault::rejected) {
-        failures_.report({"record a rejected object", member_.name()},
-                         co_await applier_.rejected().add(attempt->offer));
-      }
       record_failure(*attempt, applied.error(), fault);
     }
     window_.end(slot, applied);
@@ -217,6 +223,10 @@ void Follower::record_failure(const ReplicationQueue::Attempt& attempt, const Er
   const ReplicationQueue::Failure* const failure = queue_.failure_of(attempt.offer.key);
   const bool is_dead = failure != nullptr && failure->dead_since;
   if (!is_dead || !member_.dead_letters.insert(attempt.offer.key).second) return;
+  const bool is_refused_here =
+      replica::is_refusal(error) && error.where().store == member_.replica->store().identity().url;
+  if (is_refused_here && member_.lacks_protection())
+    member_.health.record_write(fail(Error(error)));
   ++member_.counts.failed;
   events_.emit(
       {.type = EventType::write_failed,
@@ -303,13 +313,9 @@ bool Follower::should_save() const {
   return is_end || (is_due && (reader.second > saved || reader != acknowledged_position_));
 }
 
-Duration Follower::lag(WallTime now, Rejected rejected) const {
-  const auto is_ignored = [&](const std::string& key) {
-    return rejected == Rejected::ignored && is_reading() && applier_.rejected().contains(key);
-  };
-  if (const auto oldest = queue_.oldest_except(is_ignored)) return age_of(*oldest, now);
+Duration Follower::lag(WallTime now) const {
+  if (const auto oldest = queue_.oldest()) return age_of(*oldest, now);
   const catalog::FeedPosition last = peer_.self().last;
-  if (!queue_.empty()) return read_position_ >= last ? Duration() : age_of(read_position_, now);
   if (position() >= last) return {};
   const catalog::FeedPosition first =
       catalog::position_of(peer_.self().missing, member_.replica->self().id);
@@ -451,16 +457,7 @@ Task<replica::Holding> Follower::accept(const Context& context, const replica::P
   if (push.history)
     GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
-  const auto applied = co_await replicate_now(context, push.entry, replica::KeyHistory::applied);
-  // A key with versions accepts no write before its last one is committed, so only a commit without
-  // this store can free such a key.
-  if (!applied && !push.history &&
-      replica::is_rejection(member_.replica->store(), applied.error())) {
-    GODWIT_CO_CHECK(co_await applier_.rejected().add(push.entry));
-    if (applier_.rejected().contains(push.entry.key))
-      co_return fail(replica::key_is_rejected(applied.error()));
-  }
-  GODWIT_CO_CHECK(applied);
+  GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
   co_return co_await applier_.holding_of(push);
 }
 
@@ -504,7 +501,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   const auto applied = co_await std::move(applying);
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = catalog::kind_of(offer.key).is_user_data;
-  const bool was_tried = !applied || applied->has_changed_store;
+  const bool was_tried = !applied || applied->has_changed_store || applied->hole;
   if (is_client_key && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());
   member_.dead_letters.erase(offer.key);

@@ -16,9 +16,6 @@ namespace godwit::group {
 using Arbiter = std::function<Task<replica::Applied>(
     const Context&, Member& primary, replica::Peer& peer, const catalog::FeedEntry& offer)>;
 
-/// Whether the keys in the local replica's RejectedKeys count as lag.
-enum class Rejected : std::uint8_t { counted, ignored };
-
 /// Replicates from one peer to one local replica (the member): reads the peer's change feed from
 /// the saved position, applies each change to the member's store, and saves its progress.
 ///
@@ -40,7 +37,7 @@ class Follower {
       const Context& context, const catalog::FeedEntry& entry,
       replica::KeyHistory history = replica::KeyHistory::to_fetch);
   /// Applies a write that the peer has pushed, and returns what the local replica then durably
-  /// holds. Errors: as for `replicate_now` and Applier::holding_of; replica::key_is_rejected.
+  /// holds. Errors: as for `replicate_now` and Applier::holding_of.
   [[nodiscard]] Task<replica::Holding> accept(const Context& context, const replica::Push& push);
   /// Like `replicate_now`, but first asks the peer for its current version of `key`.
   [[nodiscard]] Task<void> replicate_key(const Context& context, const std::string& key);
@@ -57,7 +54,7 @@ class Follower {
   /// position. REQUIRES: `end` was read after this process started.
   [[nodiscard]] bool has_all_up_to(catalog::FeedPosition end) const;
   /// Returns the age of the peer's oldest unapplied change, or 0 if there is none.
-  [[nodiscard]] Duration lag(WallTime now, Rejected rejected = Rejected::counted) const;
+  [[nodiscard]] Duration lag(WallTime now) const;
   /// Returns an upper bound on the number of the peer's writes that the local replica is missing.
   [[nodiscard]] std::uint64_t backlog() const;
   /// Returns the changes that were read from the peer's change feed but are not yet applied.

@@ -72,6 +72,11 @@ struct GroupOptions {
   Duration other_process_timeout{};
   std::function<void(Duration)> on_wait = {};  ///< called when `open` starts that wait
   LogSink* log = &null_log();                  ///< never null; must outlive the group
+
+  /// Returns true if a put fails, and is undone, when too few stores accept it.
+  [[nodiscard]] bool undoes_refused_writes() const {
+    return mode != Mode::async && on_insufficient_acks == OnInsufficientAcks::fail;
+  }
 };
 
 }  // namespace godwit::group

@@ -73,6 +73,8 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   CancelSource ended(context_.cancel());
   TaskGroup watch(world_.executor());
   watch.spawn(watch_target(context_.with_cancel(ended.token()), replicas_, member));
+  TaskGroup fills(world_.executor());
+  std::size_t reachable = 0;
   while (context_.check() && !member.is_removed) {
     const Duration delay = idle_check_delay(member, options_, world_.mono_now());
     const bool is_due = world_.mono_now() >= next_check + delay || trust.has_failed().cancelled();
@@ -88,6 +90,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
         world_.mono_now() >= next_scan || member.replica->readiness().needs_scan;
     if (is_healthy && needs_scan && scans.running() == 0) scans.spawn(scan(member, next_scan));
     if (scrubs.running() == 0) scrubs.spawn(scrub(member));
+    if (is_healthy && fills.running() == 0) fills.spawn(fill_holes(member, reachable));
 
     // Wake up early if a request to a healthy store fails.
     const Duration pause = std::min(is_healthy ? kHealthyInterval : kUnhealthyInterval,
@@ -104,6 +107,19 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   co_await watch.join();
   co_await scans.join();
   co_await scrubs.join();
+  co_await fills.join();
+}
+
+/// Retries the holes that are due, or all holes if more stores are `reachable` than at the last
+/// call.
+asio::awaitable<void> Maintenance::fill_holes(Member& member, std::size_t& reachable) {
+  if (member.is_paused() || member.is_stopping || !member.replica->trust().is_open()) co_return;
+  const auto works = [this](const replica::Peer* peer) { return !replicas_.is_unavailable(*peer); };
+  const auto now = static_cast<std::size_t>(std::ranges::count_if(replicas_.peers(), works));
+  const auto due =
+      std::exchange(reachable, now) < now ? replica::Due::all : replica::Due::by_schedule;
+  failures_.record({"retry the holes", member.name()},
+                   co_await member.replica->fill_holes(context_, due));
 }
 
 /// Compares the store's listing with the catalog.

@@ -31,6 +31,7 @@ class Maintenance {
   [[nodiscard]] asio::awaitable<void> verify_then_maintain(StartupCheck& startup);
   [[nodiscard]] asio::awaitable<void> maintain(Member& member);
   [[nodiscard]] asio::awaitable<void> scan(Member& member, MonoTime& next_scan);
+  [[nodiscard]] asio::awaitable<void> fill_holes(Member& member, std::size_t& reachable);
   [[nodiscard]] asio::awaitable<void> scrub(Member& member);
   [[nodiscard]] asio::awaitable<void> check_late_writes(Member& member);
   [[nodiscard]] asio::awaitable<void> check_late_writes_until(Member& member, CancelToken verified);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <set>
@@ -63,7 +64,8 @@ struct Member {
   PendingPushes pushes = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};
-  /// The keys whose copy to this replica, from at least one peer, has failed all its attempts.
+  /// The keys whose copy to this replica, from at least one peer, has failed all its attempts
+  /// without leaving a hole.
   std::set<std::string> dead_letters = {};
   MovingAverage round_trip = {};
   MovingAverage read_time = {};
@@ -75,6 +77,10 @@ struct Member {
   [[nodiscard]] const std::string& name() const { return replica->name(); }
   /// Returns true if replication to and from this replica is paused. It still accepts writes.
   [[nodiscard]] bool is_paused() const { return is_paused_by_group || replica->self().is_paused; }
+  /// Returns true if this target keeps failing to copy a protection, which cannot be a hole.
+  [[nodiscard]] bool lacks_protection() const {
+    return replica->is_target() && std::ranges::any_of(dead_letters, catalog::is_protection);
+  }
 };
 
 /// Checks that objects can be copied to `target` now. Errors: not_found if the target was removed;

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/duration.h"
-#include "replica/state/rejected_keys.h"
 
 namespace godwit::group {
 namespace {
@@ -156,7 +155,9 @@ asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks
       acks->acknowledged_.push_back(request.store);
       break;
     }
-    if (sent.error().reason() == Reason::key_rejected) acks->rejecting_.push_back(request.store);
+    if (sent.error().reason() == Reason::hole) acks->holes_.push_back(request.store);
+    // A refusal decides what becomes of the write, so no other store's error may hide it.
+    if (acks->last_error_ && acks->last_error_->reason() == Reason::key_rejected) continue;
     acks->last_error_ = Error(Code::unavailable, sent.error().to_string())
                             .with_context(request.store)
                             .caused_by(sent.error());

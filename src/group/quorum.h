@@ -49,8 +49,8 @@ class AckCollector {
   [[nodiscard]] bool has_quorum() const { return acknowledged_.size() >= needed_; }
   /// Returns the names of the stores that have acknowledged the write.
   [[nodiscard]] const std::vector<std::string>& acknowledged() const { return acknowledged_; }
-  /// Returns the names of the stores that work, but have rejected this object.
-  [[nodiscard]] const std::vector<std::string>& rejecting() const { return rejecting_; }
+  /// Returns the names of the stores that have recorded the write as a hole (Reason::hole).
+  [[nodiscard]] const std::vector<std::string>& holes() const { return holes_; }
   /// Returns the error of the last failed request, as unavailable with the name of its store.
   [[nodiscard]] const std::optional<Error>& last_error() const { return last_error_; }
 
@@ -73,7 +73,7 @@ class AckCollector {
   std::size_t next_ = 0;           ///< index of the next store to try
   std::size_t in_flight_ = 0;      ///< requests in flight
   std::vector<std::string> acknowledged_;
-  std::vector<std::string> rejecting_;
+  std::vector<std::string> holes_;
   std::optional<Error> last_error_;
   ConditionVariable finished_;  ///< notified when `wait` may return
 };

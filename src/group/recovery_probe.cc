@@ -26,7 +26,7 @@ asio::awaitable<void> probe_until_healthy(const Context& context, Member& member
     co_await probe_store(context, timeout, member.replica->store(), probe);
     if (verified.cancelled()) co_return;
     member.health.record(probe.error ? std::unexpected(*probe.error) : Result<void>());
-    if (!probe.error) member.health.record_write({});
+    if (!probe.error && !member.lacks_protection()) member.health.record_write({});
   }
 }
 
@@ -41,7 +41,7 @@ asio::awaitable<void> verify_and_probe(const Context& context, Member& member, D
   verified.cancel();
   if (probes.running() > 0) co_await probes.join();
   // The check of an unchanged store only reads.
-  if (!result || !member.health.fails_writes()) co_return;
+  if (!result || !member.health.fails_writes() || member.lacks_protection()) co_return;
   const Result<void> written = co_await write_probe_object(context, member, timeout);
   if (written || written.error().code() == Code::no_space) member.health.record_write({});
   if (written) co_await remove_probe_object(context, member, timeout);

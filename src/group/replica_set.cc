@@ -84,6 +84,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .state_directory = options_.data_dir,
       .part_size = options_.part_size,
       .mode = options_.mode,
+      .undoes_refused_writes = options_.undoes_refused_writes(),
       .policy = options_.policy,
       .merger = options_.merger,
       .late_write_window = options_.late_write_window,

@@ -254,14 +254,6 @@ std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {
   return items_.empty() ? std::nullopt : std::optional(items_.begin()->first);
 }
 
-std::optional<catalog::FeedPosition> ReplicationQueue::oldest_except(
-    const std::function<bool(const std::string&)>& is_skipped) const {
-  for (const auto& [position, item] : items_) {
-    if (!is_skipped(item.offer.key)) return position;
-  }
-  return std::nullopt;
-}
-
 void ReplicationQueue::enqueue(Items::iterator item, MonoTime due) {
   item->second.due = due;
   lane_of(item->second.offer).waiting.emplace(due, item->first);

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -134,9 +133,6 @@ class ReplicationQueue {
   [[nodiscard]] bool has_failures() const { return failing_ > 0; }
   /// Returns the position of the oldest unapplied change.
   [[nodiscard]] std::optional<catalog::FeedPosition> oldest() const;
-  /// Like `oldest`, but skips the keys that `is_skipped` accepts.
-  [[nodiscard]] std::optional<catalog::FeedPosition> oldest_except(
-      const std::function<bool(const std::string&)>& is_skipped) const;
 
  private:
   struct Item {

@@ -40,17 +40,6 @@ void add_seat(const Seat& seat, TargetStatus& status) {
   }
 }
 
-/// Returns SelfReport::rejected_until for `member`.
-catalog::FeedPosition rejected_until(const ReplicaSet& replicas, const Member& member) {
-  for (const Follower* const follower : replicas.followers_of(member)) {
-    if (follower->peer().name() != replicas.roles().primary) continue;
-    const WallTime last = HybridTime{follower->peer().self().last}.wall();
-    const Duration span = follower->lag(last, Rejected::ignored);
-    if (span < follower->lag(last)) return HybridTime::at(last - span).value;
-  }
-  return 0;
-}
-
 }  // namespace
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
@@ -62,7 +51,8 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
                       .last_error = member.health.last_error(),
                       .counts = member.counts,
                       .counted_since = member.counted_since,
-                      .dead_letters = member.dead_letters.size(),
+                      .dead_letters = member.dead_letters.size() + member.replica->self().holes,
+                      .holes = member.replica->self().holes,
                       .in_doubt = member.replica->status().unsettled,
                       .caught_up = trust.incomplete().empty(),
                       .last_comparison = trust.last_comparison(),
@@ -149,7 +139,7 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .last_comparison = status.last_comparison,
           .stores = std::move(stores),
           .scrub = (*found)->replica->scrubber().status(),
-          .rejected_until = rejected_until(replicas_, **found)};
+          .holes = status.holes};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -169,6 +159,7 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
                       .counted_since = report.counted_since,
                       .tasks = is_reachable ? report.tasks : 0,
                       .dead_letters = report.dead_letters,
+                      .holes = report.holes,
                       .in_doubt = report.in_doubt,
                       .caught_up = is_known && report.caught_up,
                       .round_trip = is_reachable ? remote.round_trip() : Duration()};
@@ -225,6 +216,9 @@ GroupStatus StatusReporter::status() const {
     status.targets.push_back(status_of(*remote, status.at));
     if (remote->report().scrub) status.scrubs.push_back(*remote->report().scrub);
   }
+  const auto primary =
+      std::ranges::find(status.targets, replicas_.roles().primary, &TargetStatus::name);
+  if (primary != status.targets.end()) status.primary_holes = primary->holes;
   if (options_.topology != Topology::primary_replica && options_.read_quorum == 1) {
     for (TargetStatus& store : status.targets)
       store.reads_locally = store.health == Health::healthy && store.state == State::active;

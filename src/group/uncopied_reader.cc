@@ -63,7 +63,7 @@ Task<std::vector<UncopiedReader::Holder>> UncopiedReader::find_holders(
     const std::vector<catalog::Version>& versions = entry->record.versions;
     if (versions.size() != 1) co_return none;
     if (!holders.empty() && holders.front().version != versions.front()) co_return none;
-    if (entry->stored.size <= kMaxCopiedForRead) co_return none;
+    if (entry->stored.size <= kMaxCopiedForRead || entry->stored.is_hole()) co_return none;
     holders.push_back({.peer = peer, .version = versions.front(), .etag = entry->stored.etag});
   }
   // The key may have been copied, written or deleted here during the queries.

@@ -30,10 +30,17 @@ asio::awaitable<void> push(Context context, AckCollector::Request request) {
 }
 
 /// Awaits a target's response to the push of `write`, and succeeds if it is an acknowledgement.
+/// Errors: Reason::hole exactly if the target has recorded a hole.
 Task<void> acknowledgement(Task<replica::Holding> response, const Member& writer,
                            catalog::Dot write) {
-  GODWIT_CO_TRY(const replica::Holding holding, co_await std::move(response));
-  co_return check_not_repaired(holding, write, writer.replica->status().lost, writer.name());
+  Result<replica::Holding> holding = co_await std::move(response);
+  if (!holding && holding.error().reason() == Reason::hole)
+    co_return fail(std::move(holding).error().with(Reason::none));
+  GODWIT_CO_CHECK(holding);
+  GODWIT_CO_CHECK(
+      check_not_repaired(*holding, write, writer.replica->status().lost, writer.name()));
+  if (*holding != replica::Holding::hole) co_return Result<void>();
+  co_return fail(Error(Code::unavailable, "the store rejects this one object").with(Reason::hole));
 }
 
 /// Returns the number of acknowledgements that `mode` asks for while no target is missing.
@@ -283,7 +290,7 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
   // Groups with a primary always report timed_out, whether a target failed or was too slow.
   const Code failure_code = replicas_.roles().has_primary ? Code::timed_out : Code::unavailable;
   if (acks.last_error) message += "; " + acks.last_error->message();
-  const bool is_rejected = acks.failure().reason() == Reason::key_rejected;
+  const bool is_rejected = acks.failure().reason() == Reason::key_rejected || !acks.holes.empty();
   const char* const hint =
       replica::may_be_lost(write, writer.replica->status().lost)
           ? "the store that accepted the write may have lost it: write the object again"
@@ -333,7 +340,7 @@ Task<WritePath::Acks> WritePath::collect(const Context& context, const Member& w
           may_degrade ? !was_cut_short || keeper->is_lost(*target) : target->self().is_paused;
       // One rejected object must not cost all other keys a copy.
       const bool works = std::ranges::count(acks.stores, target->name()) > 0 ||
-                         (may_degrade && std::ranges::count(acks.rejecting, target->name()) > 0);
+                         (may_degrade && std::ranges::count(acks.holes, target->name()) > 0);
       if (may_drop && !works) failed.insert(target->name());
     }
     if (may_degrade || !failed.empty()) {
@@ -355,6 +362,9 @@ Task<WritePath::Acks> WritePath::ask(const Context& context, const Member& write
                                      const replica::Written& written) {
   constexpr Duration kHealthCheckInterval = std::chrono::milliseconds(100);
   Acks acks{.voters = std::move(voters)};
+  // Without a write ID, the state has no new data, or the primary has decided to keep it.
+  acks.accepts_holes = options_.on_insufficient_acks == OnInsufficientAcks::degrade ||
+                       written.stamp.dot.counter == 0;
   if (acks.has_quorum() || writer.is_paused() || is_hopeless(acks)) co_return acks;
   GODWIT_CO_TRY(auto requests, co_await ack_requests(context, writer, key, acks.voters, written));
   const auto collector = std::make_shared<AckCollector>(acks.voters.needed, std::move(requests));
@@ -365,11 +375,11 @@ Task<WritePath::Acks> WritePath::ask(const Context& context, const Member& write
     const Context limited = may_degrade ? context.with_timeout(kHealthCheckInterval) : context;
     acks.waited = co_await collector->wait(limited);
     acks.stores = collector->acknowledged();
+    acks.holes = collector->holes();
   } while (!acks.waited && may_degrade && context.check() && !is_hopeless(acks));
   for (const std::string& store : acks.stores)
     GODWIT_ASSERT(std::ranges::count(acks.voters.targets, store, &replica::Peer::name) > 0);
   if (may_degrade && !acks.waited) acks.waited = context.check();
-  acks.rejecting = collector->rejecting();
   acks.last_error = collector->last_error();
   co_return acks;
 }
@@ -379,6 +389,7 @@ bool WritePath::is_hopeless(const Acks& acks) const {
   const Roster::Keeper* const keeper = replicas_.roster().keeper;
   if (keeper == nullptr || options_.on_insufficient_acks == OnInsufficientAcks::fail) return false;
   const auto may_acknowledge = [&](const replica::Peer* target) {
+    if (std::ranges::count(acks.holes, target->name()) > 0) return !acks.has_quorum();
     return !keeper->is_lost(*target) || std::ranges::count(acks.stores, target->name()) > 0;
   };
   return std::cmp_less(std::ranges::count_if(acks.voters.targets, may_acknowledge),

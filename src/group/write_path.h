@@ -59,13 +59,16 @@ class WritePath {
   /// The result of waiting for the acknowledgements of one write.
   struct Acks {
     Voters voters = {};
-    std::vector<std::string> stores = {};     ///< that have acknowledged the write
-    std::vector<std::string> rejecting = {};  ///< see AckCollector::rejecting
+    std::vector<std::string> stores = {};  ///< that have acknowledged the write
+    std::vector<std::string> holes = {};   ///< that have recorded a hole instead
+    bool accepts_holes = false;            ///< the write may succeed with fewer copies
     std::optional<Error> last_error = {};
     Result<void> waited = {};   ///< an error if the wait was cancelled or has timed out
     bool has_degraded = false;  ///< the write has given up on targets
 
-    [[nodiscard]] bool has_quorum() const { return stores.size() >= voters.needed; }
+    [[nodiscard]] bool has_quorum() const {
+      return stores.size() + (accepts_holes ? holes.size() : 0) >= voters.needed;
+    }
     /// Returns why there is no quorum.
     [[nodiscard]] Error failure() const {
       return last_error.value_or(Error(Code::unavailable, "too few targets are available"));

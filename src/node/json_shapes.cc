@@ -49,6 +49,7 @@ Shape shape_of(const TargetStatus& target) {
         "acknowledged writes that a failover to the target could lose; null: unknown, or no "
         "primary"},
        {"dead_letters", target.dead_letters},
+       {"holes", target.holes, "dead letters whose objects the target lists but lacks"},
        {"replicated", target.counts.replicated},
        {"failed", target.counts.failed},
        {"attempts", target.counts.attempts},
@@ -138,6 +139,7 @@ Shape shape_of(const GroupStatus& status) {
         "stores that must respond to a read; 0: the group has a primary"},
        {"in_doubt", status.in_doubt, "keys that a write without a response can still change"},
        {"conflicts", status.conflicts, "archived losers of conflicts that await review"},
+       {"primary_holes", status.primary_holes, "objects that the primary lists but lacks"},
        {"removals_held", status.removals_held,
         "external deletes beyond `max_deletes_per_hour`, awaiting review"},
        {"being_written", status.being_written,
@@ -367,7 +369,7 @@ Shape shape_of(const ReviewItem& item) {
            {"size", item.size, "size of the affected version; 0 if unknown"},
            {"written", item.written, "when the affected version was written"},
            {"since", item.since, "when the item was added to the list"},
-           {"tries", item.tries, "for a dead letter, the attempts since the daemon started"},
+           {"tries", item.tries, "for a dead letter, the failed attempts"},
            {"next_try", item.next_try, "time of the next automatic retry, if any"}}};
 }
 

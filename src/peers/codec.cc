@@ -36,7 +36,7 @@ GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
 GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
 GODWIT_MAP(catalog::OwnWrite, OwnWrite, (id, base));
-GODWIT_MAP(catalog::FeedEntry, FeedEntry, (key, record, position, stored, own));
+GODWIT_MAP(catalog::FeedEntry, FeedEntry, (key, record, position, stored, own, is_undecided));
 GODWIT_MAP(HistoryRequest, HistoryRequest, (key, after));
 GODWIT_MAP(FeedRequest, FeedRequest, (after, max_rows));
 GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock));
@@ -57,8 +57,7 @@ GODWIT_MAP(LastComparison, LastComparison, (when, by, compared, differ, extra, p
 GODWIT_MAP(ScrubStatus, ScrubStatus, (store, finished, objects, bytes, repaired, damaged));
 GODWIT_MAP(replica::SelfReport, SelfReport,
            (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
-            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub,
-            rejected_until));
+            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub, holes));
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,

@@ -69,6 +69,7 @@ constexpr int wire_number(catalog::Gap value) {
     case catalog::Gap::kept: return wire::GAP_KEPT;
     case catalog::Gap::held: return wire::GAP_HELD;
     case catalog::Gap::skipped: return wire::GAP_SKIPPED;
+    case catalog::Gap::hole: return wire::GAP_HOLE;
   }
   return kNoNumber;
 }
@@ -77,6 +78,7 @@ constexpr int wire_number(replica::Holding value) {
   switch (value) {
     case replica::Holding::version: return wire::HOLDING_VERSION;
     case replica::Holding::successor: return wire::HOLDING_SUCCESSOR;
+    case replica::Holding::hole: return wire::HOLDING_HOLE;
   }
   return kNoNumber;
 }

@@ -1,9 +1,9 @@
 godwit_add_library(primary
   SOURCES role/members.cc role/multi_node_lease.cc role/primary_lease.cc role/primary_role.cc
-          role/rejected_guard.cc role/saved_epoch.cc role/single_node_lease.cc role/takeover.cc
+          role/saved_epoch.cc role/single_node_lease.cc role/takeover.cc
           role/write_fence.cc
           commit/bucket_guard.cc commit/commit_gate.cc commit/committer.cc commit/executor.cc
-          commit/inherited_versions.cc commit/rollback.cc
+          commit/inherited_versions.cc commit/refused_writes.cc commit/rollback.cc
           outbox/outbox_record.cc outbox/outbox_table.cc outbox/primary_outbox.cc
           failover/auto_failback.cc failover/primary_monitor.cc failover/primary_mover.cc
           routing/local_reads.cc routing/primary_locator.cc routing/read_router.cc
@@ -14,7 +14,7 @@ godwit_add_library(primary
         commit/commit_gate_test.cc
         routing/failover_wait_test.cc
         failover/promotion_test.cc
-        catalog_failure_test.cc catalog_reads_test.cc cost_test.cc dead_letters_test.cc
+        catalog_failure_test.cc catalog_reads_test.cc cost_test.cc holes_test.cc
         initial_sync_test.cc partial_failure_test.cc prefilled_targets_test.cc
         primary_replica_test.cc struggling_target_test.cc
   TEST_DEPS repair store_file store_memory store_layers)

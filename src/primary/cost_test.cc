@@ -1,4 +1,4 @@
-// Tests how many requests and downloads replication costs, and what a rejected object harms.
+// Tests how many requests and downloads replication costs.
 #include "base/checksum.h"
 #include "replica/format/upload_state.h"
 #include "replica/format/versioning.h"
@@ -112,21 +112,6 @@ class CostTest : public PrimaryReplicaTest {
     Result<Receipt> receipt = run(group_->put(context_, "k", body, defaults));
     wait(1s);
     return receipt;
-  }
-  /// Has the only target, nyc3, reject an overwrite of `key`, and then lets the primary fail.
-  void reject_and_lose_primary(const std::string& key = "k") {
-    names_ = {"sgp1", "nyc3"};
-    start();
-    ASSERT_TRUE(put(key, "old"));
-    wait(1s);
-    bills_["nyc3"].rejected_key = key;
-    ASSERT_TRUE(put(key, "new"));
-    wait(5min);
-    ASSERT_TRUE(put("other", "1"));
-    wait(1s);
-    bills_["sgp1"].is_down = true;
-    wait(10s);
-    ASSERT_EQ(primary_at_start(), "nyc3");
   }
 
   std::map<std::string, Bill> bills_;
@@ -321,83 +306,7 @@ TEST_F(CostTest, a_rejected_object_is_retried_less_and_less_often) {
   bills_["nyc3"].rejected_key = "k";
   ASSERT_TRUE(put("k", "1"));
   wait(16min);
-  EXPECT_EQ(bills_["nyc3"].rejections, 5U) << "at 0, 1, 3, 7 and 15 minutes";
-}
-
-TEST_F(CostTest, a_rejected_write_fails_instead_of_degrading_the_group) {
-  names_ = {"sgp1", "nyc3"};
-  mode_ = Mode::semi_sync;
-  on_insufficient_acks_ = OnInsufficientAcks::degrade;
-  start();
-  bills_["nyc3"].rejected_key = "k";
-  const Result<Receipt> rejected = put("k", "1");
-  ASSERT_FALSE(rejected);
-  EXPECT_THAT(rejected.error().message(), HasSubstr("rejects this one object"));
-  const MonoTime begun = world_.mono_now();
-  EXPECT_EQ(get("k"), "unavailable");
-  list();
-  EXPECT_LT(world_.mono_now() - begun, 1s);
-  EXPECT_EQ(status("nyc3").standing, Standing::in_sync);
-  ASSERT_TRUE(put("other", "1"));
-  EXPECT_EQ(held("nyc3", "other"), "1");
-  ASSERT_TRUE(remove("k"));
-  EXPECT_EQ(get("k"), "not_found");
-}
-
-TEST_F(CostTest, a_store_that_rejects_too_many_objects_is_recorded_as_behind) {
-  names_ = {"sgp1", "nyc3"};
-  mode_ = Mode::semi_sync;
-  on_insufficient_acks_ = OnInsufficientAcks::degrade;
-  start();
-  bills_["nyc3"].rejected_key = "k";
-  for (std::size_t i = 0; i <= replica::RejectedKeys::kMaxKeys; ++i) {
-    ASSERT_EQ(put("k" + std::to_string(i), "1").has_value(), i == replica::RejectedKeys::kMaxKeys);
-  }
-  EXPECT_EQ(status("nyc3").standing, Standing::behind);
-}
-
-TEST_F(CostTest, a_rejected_object_allows_a_failover_and_is_then_unavailable) {
-  ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary());
-  EXPECT_EQ(get("other"), "1");
-  EXPECT_EQ(get("k"), "unavailable");
-  stop();
-  start();
-  EXPECT_EQ(get("k"), "unavailable");
-  EXPECT_EQ(put("k", "blind", {.expected = Expected()}).error().code(), Code::unavailable);
-  ASSERT_TRUE(remove("k"));
-  EXPECT_EQ(get("k"), "not_found");
-  bills_["sgp1"].is_down = false;
-  wait(1min);
-  EXPECT_EQ(get("k"), "not_found");
-}
-
-TEST_F(CostTest, a_rejected_object_is_readable_once_the_new_primary_accepts_it) {
-  ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary());
-  bills_["sgp1"].is_down = false;
-  wait(80s);  // the next retry of the dead letter is minutes away
-  EXPECT_EQ(get("k"), "unavailable");
-  EXPECT_TRUE(put("other", "2"));
-  bills_["nyc3"].rejected_key.clear();
-  EXPECT_EQ(get("k"), "unavailable") << "each attempt may be a download";
-  wait(11s);
-  EXPECT_EQ(get("k"), "new");
-}
-
-TEST_F(CostTest, a_rejected_object_keeps_its_bucket_its_versions_and_its_locks_unchanged) {
-  ASSERT_NO_FATAL_FAILURE(reject_and_lose_primary("b/k"));
-  const auto error_of = [this](const std::string& key, replica::Operation operation) {
-    const WriteParams defaults;
-    const Result<Receipt> result =
-        run(group_->apply(context_, key, std::move(operation), defaults));
-    return result ? "" : result.error().message();
-  };
-  const auto is_guarded = HasSubstr("rejected the latest version of 'b/k'");
-  EXPECT_THAT(error_of("b/", replica::DeleteBucket()), is_guarded);
-  EXPECT_THAT(error_of("b/k", replica::SetLock{.legal_hold = false}), is_guarded);
-  EXPECT_THAT(error_of("b/k", replica::DeleteVersion()), is_guarded);
-  EXPECT_EQ(error_of("c/", replica::DeleteBucket()), "");
-  ASSERT_TRUE(remove("b/k"));
-  EXPECT_EQ(error_of("b/", replica::DeleteBucket()), "");
+  EXPECT_EQ(bills_["nyc3"].rejections, 9U) << "twice at once, and after 5, 15, 35 ... 635 seconds";
 }
 
 }  // namespace

@@ -135,6 +135,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   opened->tasks_.spawn(opened->lease_->run(background));
   opened->tasks_.spawn(opened->takeover_.run(background));
   opened->tasks_.spawn(opened->rollback_.run(background));
+  opened->tasks_.spawn(opened->executor_.refused_writes().run(background));
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
   opened->tasks_.spawn(opened->failback_.run(background));
@@ -357,6 +358,14 @@ Result<void> PrimaryReplica::check_released(const std::string& store) const {
   }
   const replica::Peer* const peer = group_->replicas().peer(store);
   if (!has_member(store) || peer == nullptr || members_.is_lost(*peer)) return {};
+  const Member* const primary = lease_->locate_primary().local;
+  if (primary != nullptr && primary->replica->self().holes > 0) {
+    return fail(
+        Error(Code::precondition_failed,
+              fmt::format("'{}' was not removed: it may have the only copy of the primary's holes",
+                          store))
+            .with_hint("resolve the dead letters in `godwit review` first"));
+  }
   return fail(
       Error(
           Code::precondition_failed,

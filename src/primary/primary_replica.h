@@ -172,7 +172,7 @@ class PrimaryReplica final : public group::GroupInterface {
   Committer committer_{node_, members_};
   CommitGate gate_{node_, *lease_, committer_};
   InheritedVersions inherited_{node_, *lease_, takeover_, committer_, gate_};
-  Executor executor_{node_, committer_, gate_};
+  Executor executor_{node_, *lease_, committer_, gate_};
   PrimaryOutbox outbox_{{node_, *lease_, takeover_, committer_, gate_, inherited_}, executor_};
   Rollback rollback_{node_, *lease_, takeover_, executor_};
   PrimaryMonitor monitor_;

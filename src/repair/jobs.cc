@@ -113,7 +113,15 @@ Task<bool> Jobs::has_arrived(const Context& context, Delivery& delivery, std::ui
   const auto vote = co_await delivery.target.state_of(bounded, key);
   if (!vote) co_return false;
   const auto copy = co_await delivery.target.read_key(bounded, key);
-  co_return copy && !is_news(delivery.entry.record, copy->record);
+  if (!copy || is_news(delivery.entry.record, copy->record)) co_return false;
+  if (!copy->stored.is_hole()) co_return true;
+  const auto member = stores_.replicas().find(delivery.target.name());
+  if (!member)
+    co_return fail(Error(Code::unavailable, "the target has a hole")
+                       .with(Reason::hole)
+                       .with_hint("`godwit review` shows the cause"));
+  GODWIT_CO_CHECK(co_await (*member)->replica->fill_hole(context, key));
+  co_return true;
 }
 
 Result<JobStatus> Jobs::status(std::uint64_t number) const {

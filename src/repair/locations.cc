@@ -21,8 +21,10 @@ asio::awaitable<void> query_copy(Context context, std::string key, CopyQuery* co
   // A catalog can list a version that its store has lost.
   const auto object = co_await copy->peer->store().head(context, key);
   if (!object && object.error().code() != Code::not_found) co_return;
+  const auto row = co_await copy->peer->read_key(context, key);
+  if (!row) co_return;
   copy->record = std::move(vote->record);
-  copy->has_object = object.has_value();
+  copy->has_object = object && !row->stored.is_hole();
 }
 
 CopyState state_of_copy(const CopyQuery& copy, const catalog::Version* newest) {

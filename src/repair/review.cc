@@ -141,6 +141,28 @@ std::vector<ReviewItem> dead_letters(World& world, const ReplicaSet& replicas,
   return items;
 }
 
+/// Adds the holes of `member` to `page`, as dead letters.
+Task<void> add_holes(const Member& member, const ReviewQuery& query, ReviewPage& page) {
+  auto after = resume_point(query, ReviewKind::dead_letter, member.name());
+  for (std::size_t added = 0; after && added < query.most;) {
+    GODWIT_CO_TRY(const auto rows, co_await member.replica->holes(*after));
+    if (rows.empty()) break;
+    for (const auto& [key, entry, hole] : rows) {
+      if (!entry.stored.is_hole()) continue;
+      ReviewItem item = item_of(ReviewKind::dead_letter, member,
+                                {key, entry.record, entry.position, entry.stored});
+      item.reason = "hole: " + hole.cause;
+      item.since = hole.since;
+      item.tries = hole.tries;
+      item.next_try = hole.next_try;
+      page.items.push_back(std::move(item));
+      ++added;
+    }
+    after = rows.back().key;
+  }
+  co_return Result<void>();
+}
+
 Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas, Member& member,
                              const std::string& key) {
   const std::vector<Follower*> followers = replicas.followers_of(member);
@@ -150,6 +172,8 @@ Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas,
     has_failed = true;
     GODWIT_CO_CHECK(co_await follower->retry(context, key));
   }
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await member.replica->entry_of(context, key));
+  if (entry.stored.is_hole()) co_return co_await member.replica->fill_hole(context, key);
   if (has_failed) co_return Result<void>();
   co_return not_listed(id_of(ReviewKind::dead_letter, member.name() + "/" + key));
 }
@@ -229,6 +253,7 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   for (Member* const member : members) {
     co_await add_conflicts(context, stores.replicas().roles(), *member, query, page);
     GODWIT_CO_CHECK(co_await add_removals(*member, query, page));
+    GODWIT_CO_CHECK(co_await add_holes(*member, query, page));
     if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
     for (ReviewItem& item : dead_letters(context.world(), stores.replicas(), *member)) {
       if (item.id > query.start_after) page.items.push_back(std::move(item));

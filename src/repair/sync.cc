@@ -84,7 +84,7 @@ class Sync {
     const Member& target = *part.target;
     const Follower& follower = stores_.replicas().follower(target, *part.source);
     report.replicated = copied_to(target) - part.copied_before;
-    report.failed = follower.queue().dead_letter_count();
+    report.failed = follower.queue().dead_letter_count() + target.replica->self().holes;
     if (!done) report.pending = follower.backlog() - follower.queue().dead_letter_count();
     const std::uint64_t differed = report.replicated + report.failed + report.pending;
     report.total = std::max({total_, part.scanned, differed});
@@ -115,6 +115,7 @@ class Sync {
       const auto waited = co_await follower.progressed().wait_until(until_report, has_tried_all);
       if (!waited) GODWIT_CO_CHECK(context_.check());
     }
+    GODWIT_CO_CHECK(co_await target.replica->fill_holes(context_, replica::Due::all));
     GODWIT_CO_TRY(const ScanReport scanned,
                   co_await target.replica->scan(context_, ComparedBy::sync, &watch));
     if (scanned.failed == 0) co_return Result<void>();

@@ -237,6 +237,9 @@ Task<void> VerifyRun::recheck_key(Difference& diff) {
   for (const catalog::FeedEntry* const entry : {&source_entry, &target_entry}) {
     if (entry->stored.gap == catalog::Gap::skipped) co_return Result<void>();
   }
+  // The target may have the only copy, which must count neither as extra nor as different.
+  if (source_entry.stored.is_hole())
+    co_return fail(Error(Code::unavailable, source_.name() + " has a hole").with(Reason::hole));
   co_await compare(diff, source_entry, target_entry);
   if (!diff.kind) co_return Result<void>();
   diff.is_in_flight = is_written();
@@ -296,6 +299,7 @@ Task<void> VerifyRun::repair_key(const Difference& diff) {
     if (!source) source_.recheck(diff.key);
   }
   GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, diff.key));
+  GODWIT_CO_CHECK(co_await target_.replica->fill_hole(context_, diff.key));
   if (diff.is_silent) co_return co_await replace_damaged(diff);
   GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, diff.key));
   GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, diff.key));  // waits for the commit

@@ -1,16 +1,18 @@
 add_subdirectory(format)
 godwit_add_library(replica
   SOURCES state/archive.cc state/exposed_keys.cc state/external_changes.cc state/local_peer.cc
-          state/policy_cache.cc state/push.cc state/rejected_keys.cc
+          state/policy_cache.cc state/push.cc
           trust/classify.cc trust/differences.cc trust/identity.cc trust/newcomer.cc
           trust/restored.cc trust/store_trust.cc trust/survey.cc
-          copy/assembler.cc copy/fetcher.cc copy/integrity.cc copy/kept_bodies.cc
+          copy/assembler.cc copy/body_finder.cc copy/fetcher.cc
+          copy/integrity.cc copy/kept_bodies.cc
           copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
-          reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
+          reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc
           write/applier.cc write/history.cc write/versioned_write.cc write/writer.cc
-          read/catalog_listing.cc read/checked_listing.cc read/history_listing.cc read/reader.cc
-          upkeep/scanner.cc upkeep/scrubber.cc upkeep/tombstone_collector.cc
+          read/catalog_listing.cc read/checked_listing.cc read/history_listing.cc
+          read/hole_reader.cc read/reader.cc
+          upkeep/hole_filler.cc upkeep/scanner.cc upkeep/scrubber.cc upkeep/tombstone_collector.cc
           replica.cc
   DEPS base world kv store clock crdt catalog coordination transfer replica_format
   LINK nlohmann_json::nlohmann_json

@@ -53,9 +53,7 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
           [this](const Context& context, Remedy remedy) {
             return scanner_.compare(context, remedy);
           },
-          [this](const Context& context) {
-            return importer_.import_safety_copies(context, safety_copies_);
-          }),
+          [this](const Context& context) { return recover(context); }),
       intents_(core_, safety_copies_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
@@ -74,7 +72,6 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
   if (loaded) loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->scrubber_.load();
-  if (loaded) loaded = co_await replica->applier_.rejected().load();
   if (loaded) loaded = co_await replica->core_.policies.refresh();
   if (!loaded) {
     replica->core_.report("close the replica", co_await replica->close());
@@ -92,6 +89,19 @@ Task<void> Replica::close() {
   co_return closed ? store_closed : closed;
 }
 
+/// Adds to an outdated catalog what the objects under their own keys do not show.
+Task<void> Replica::recover(const Context& context) {
+  GODWIT_CO_CHECK(co_await importer_.import_safety_copies(context, safety_copies_));
+  co_return co_await holes_.import_records(context);
+}
+
+Task<catalog::FeedEntry> Replica::read_key(const Context& context, const std::string& key) {
+  const bool was_undecided = undecided_.contains(key);
+  GODWIT_CO_TRY(catalog::FeedEntry row, co_await core_.catalog.read_key(context, key));
+  row.is_undecided = was_undecided || undecided_.contains(key) || is_target();
+  co_return row;
+}
+
 Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
                                                     const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
@@ -107,9 +117,7 @@ Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {
 
 Task<void> Replica::run_maintenance(const Context& context) {
   fetcher_.kept_bodies().expire(core_.world.mono_now());
-  // Prune first, because a tombstone may be the only sign that a rejected version was replaced.
-  Result<void> collected = co_await applier_.rejected().prune();
-  if (collected) collected = co_await tombstones_.collect(context);
+  const Result<void> collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
   // Change nothing while the catalog may be outdated, or after another process has taken over.
   if (trust_.is_open()) GODWIT_CO_CHECK(co_await intents_.resolve_all(context));

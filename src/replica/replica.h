@@ -2,11 +2,13 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "replica/read/reader.h"
 #include "replica/state/local_peer.h"
+#include "replica/upkeep/hole_filler.h"
 #include "replica/upkeep/scanner.h"
 #include "replica/upkeep/scrubber.h"
 #include "replica/upkeep/tombstone_collector.h"
@@ -94,7 +96,7 @@ class Replica final : public LocalPeer {
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
 
-  // Making store and catalog agree, documented in StoreTrust, Scanner and Reconciler.
+  // Making store and catalog agree, documented in StoreTrust, Scanner, Reconciler and HoleFiller.
 
   [[nodiscard]] Task<bool> is_outdated(const Context& context) {
     return trust_.is_outdated(context);
@@ -127,6 +129,13 @@ class Replica final : public LocalPeer {
   /// Reads the object `key`, repairs it if it is damaged (Scrubber), and returns what was read.
   [[nodiscard]] Task<Integrity> scrub(const Context& context, const std::string& key);
 
+  [[nodiscard]] Task<void> fill_holes(const Context& context, Due due) {
+    return filler_.fill_all(context, due);
+  }
+  [[nodiscard]] Task<void> fill_hole(const Context& context, const std::string& key) {
+    return filler_.fill(context, key);
+  }
+
   // The components that a task of the group drives. They live as long as this replica.
 
   [[nodiscard]] StoreTrust& trust() { return trust_; }
@@ -143,6 +152,8 @@ class Replica final : public LocalPeer {
   void set_bandwidth(transfer::BandwidthTimetable limit) {
     fetcher_.bandwidth().set(std::move(limit));
   }
+  /// Returns the keys whose latest put this primary may still undo. See FeedEntry::is_undecided.
+  [[nodiscard]] std::set<std::string>& undecided() { return undecided_; }
   void record_demotion() { importer_.record_demotion(); }
   /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
   /// Call every few seconds.
@@ -154,6 +165,8 @@ class Replica final : public LocalPeer {
   // The rest of the Peer interface.
 
   [[nodiscard]] std::size_t uncommitted_writes() const override { return intents_.uncommitted(); }
+  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
+                                                  const std::string& key) override;
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return reader_.vote(context, key);
   }
@@ -163,6 +176,7 @@ class Replica final : public LocalPeer {
  private:
   Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
           ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog);
+  [[nodiscard]] Task<void> recover(const Context& context);
 
   ReplicaCore core_;
   // Each component depends only on earlier members, apart from the constructor's callbacks.
@@ -172,15 +186,18 @@ class Replica final : public LocalPeer {
   SafetyCopies safety_copies_{core_, fetcher_};
   IntentLog intents_;
   Importer importer_{core_, intents_, fetcher_};
-  Installer installer_{core_, intents_, fetcher_, importer_};
+  Holes holes_{core_, intents_, fetcher_};
+  Installer installer_{core_, intents_, fetcher_, importer_, holes_};
   Reconciler reconciler_{core_, trust_, intents_, fetcher_, importer_, installer_};
-  History history_{core_, trust_, intents_, fetcher_};
+  History history_{core_, trust_, intents_, fetcher_, holes_};
   Applier applier_{core_, trust_, intents_, fetcher_, installer_, reconciler_, history_};
-  Reader reader_{core_, trust_, intents_, merger_, reconciler_, applier_};
-  Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, history_};
+  Reader reader_{core_, trust_, intents_, fetcher_, merger_, reconciler_, applier_};
+  Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, history_, holes_};
   Scanner scanner_{core_, trust_, merger_, importer_, installer_, reconciler_, reader_};
   Scrubber scrubber_{core_, *this, reconciler_};
+  HoleFiller filler_{core_, intents_, installer_, reconciler_};
   TombstoneCollector tombstones_{core_};
+  std::set<std::string> undecided_;
 };
 
 }  // namespace godwit::replica

@@ -74,8 +74,12 @@ std::optional<Attention> delivery_problem(const ProblemSubject& at, const Target
   if (target.is_full)
     return describe(Problem::full, at, "is out of space; " + pending_writes(target));
   if (target.dead_letters == 0) return std::nullopt;
-  return describe(Problem::dead_letters, at,
-                  "has " + count_of(target.dead_letters, "dead letter", "dead letters"));
+  std::string message = "has " + count_of(target.dead_letters, "dead letter", "dead letters");
+  if (target.holes > 0)
+    message += fmt::format(
+        "; {} one copy less",
+        count_of(target.holes, "hole leaves its object with", "holes leave their objects with"));
+  return describe(Problem::dead_letters, at, std::move(message));
 }
 
 /// Reports a store that has no complete copy yet.
@@ -376,6 +380,11 @@ std::vector<Attention> review_problems(const GroupStatus& status, const GroupCon
     problems.push_back(
         describe(Problem::conflicts, {config.name},
                  count_of(status.conflicts, "conflict needs", "conflicts need") + consequence));
+  }
+  if (status.primary_holes > 0) {
+    problems.push_back(describe(Problem::holes, {config.name},
+                                fmt::format("the primary {} has {}", status.primary,
+                                            count_of(status.primary_holes, "hole", "holes"))));
   }
   if (status.removals_held > 0) {
     problems.push_back(describe(

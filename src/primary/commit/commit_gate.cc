@@ -119,6 +119,7 @@ Task<void> CommitGate::confirm_read(const Context& context, const Member& primar
   Result<void> committed;
   if (!position) committed = std::unexpected(position.error());
   if (position) committed = co_await until_committed(context, primary, key, *position);
+  if (committed) committed = undos().check_none_since(observed.undos, key);
   // Targets keep following a deposed primary's feed, so their progress counts only while it serves.
   if (node_.role.epoch() != observed.epoch || !lease_.check_serving()) {
     committed = fail(Code::unavailable, "the primary was replaced during the read");
@@ -154,8 +155,8 @@ Task<void> CommitGate::confirm_below(const Context& context, const Member& prima
 }
 
 Task<void> CommitGate::confirm_listing(const Context& context, const Member& primary,
-                                       const ListOptions& range,
-                                       const std::vector<ListEntry>& page) const {
+                                       const ListOptions& range, const std::vector<ListEntry>& page,
+                                       std::uint64_t undos) const {
   const bool has_versions = range.prefix.starts_with(replica::kHistoryKeys);
   if (!is_enabled() || (!has_versions && !catalog::kind_of(range.prefix).is_user_data))
     co_return Result<void>();
@@ -174,8 +175,11 @@ Task<void> CommitGate::confirm_listing(const Context& context, const Member& pri
     // One failed write must not make a whole bucket unlistable for the length of an outage.
     if (!has_versions && refusal(primary)) break;
     Result<void> confirmed = co_await confirm_key(context, primary, key, end);
-    if (!confirmed && (has_versions || !context.check())) co_return confirmed;
-    if (!confirmed && confirmed.error().reason() != Reason::key_rejected) break;
+    if (confirmed) confirmed = committer_.undos().check_none_since(undos, key);
+    if (confirmed) continue;
+    if (has_versions || !context.check() || confirmed.error().reason() == Reason::key_rejected)
+      co_return confirmed;
+    break;
   }
   co_return Result<void>();
 }
@@ -190,7 +194,7 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
   while (!commits_.is_committed(primary, key, position)) {
     const MonoTime now = world.mono_now();
     if (context.cancel().cancelled()) co_return context.check();
-    const bool is_committing = commits_.is_committing(primary, key);
+    const bool is_committing = commits_.is_committing(primary, key) || undos().has_begun(key);
     if (!context.check() || (!is_committing && next_attempt > last_attempt)) {
       co_return fail(
           Error(Code::unavailable,
@@ -207,9 +211,7 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
     world.mark("a read commits the write that it saw");
     const auto committed = co_await committer_.commit(context, primary, key);
     if (!committed) cause = committed.error();
-    // A store that has rejected the object would only download it again.
-    const bool is_rejected = cause.reason() == Reason::key_rejected;
-    next_attempt = is_rejected ? MonoTime::max() : world.mono_now() + kCommitRetryDelay;
+    next_attempt = world.mono_now() + kCommitRetryDelay;
   }
   co_return Result<void>();
 }

@@ -20,6 +20,7 @@ class CommitGate {
   /// What a read found in the primary's store.
   struct Observation {
     std::uint32_t epoch = 0;              ///< the epoch in which the read began
+    std::uint64_t undos = 0;              ///< UndoLog::count when the read began
     std::optional<HybridTime> time = {};  ///< the time of the version that the store returned
     bool is_absent = false;               ///< the store returned not_found
   };
@@ -38,6 +39,8 @@ class CommitGate {
     return is_enabled() || catalog::is_protection(key);
   }
 
+  [[nodiscard]] const UndoLog& undos() const { return committer_.undos(); }
+
   /// Checks that enough targets are reachable to commit a write in `mode`, unless writes may
   /// degrade. Waits a few seconds for targets that are starting or recovering.
   /// Errors: unavailable, cancelled; both with Outcome::not_applied.
@@ -51,7 +54,7 @@ class CommitGate {
   /// Waits until the state of `key` that a read has `observed` is committed. If no writer is still
   /// waiting for that commit, sends the key to the targets.
   /// Errors: catalog errors; cancelled; unavailable if the commit fails or the primary changes. All
-  /// have Outcome::not_applied.
+  /// have Outcome::not_applied. Reason::key_rejected means that the read must be repeated.
   [[nodiscard]] Task<void> confirm_read(const Context& context, const Member& primary,
                                         const std::string& key, Observation observed) const;
 
@@ -67,9 +70,11 @@ class CommitGate {
                                          const std::string& prefix) const;
   /// Waits until the writes that `page`, a page of the listing `range`, can reflect are committed.
   /// While too few targets are available, only a listing of versions waits.
+  /// `undos` is UndoLog::count from before the page was read.
   [[nodiscard]] Task<void> confirm_listing(const Context& context, const Member& primary,
                                            const ListOptions& range,
-                                           const std::vector<ListEntry>& page) const;
+                                           const std::vector<ListEntry>& page,
+                                           std::uint64_t undos) const;
 
  private:
   [[nodiscard]] Task<void> until_committed(const Context& context, const Member& primary,

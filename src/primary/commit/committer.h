@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "primary/commit/undo_log.h"
 #include "primary/role/members.h"
 
 namespace godwit::primary {
@@ -38,6 +39,8 @@ class Committer {
                                                            const std::string& first,
                                                            const std::string& last);
 
+  [[nodiscard]] UndoLog& undos() { return undos_; }
+
  private:
   struct Unconfirmed {
     std::size_t writers = 0;
@@ -52,6 +55,7 @@ class Committer {
   const LocalNode& node_;
   Members& members_;
   group::CommitTracker& commits_;
+  UndoLog undos_;
   std::map<std::string, Unconfirmed> unconfirmed_;
   std::size_t next_eviction_ = 0;       ///< the size of `unconfirmed_` at which to drop entries
   std::optional<std::uint32_t> epoch_;  ///< in which `find_earlier_failures` has run

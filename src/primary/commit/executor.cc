@@ -20,7 +20,7 @@ Task<Receipt> Executor::execute(const Context& context, Member& primary,
   }
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(write.key));
   auto writing = is_versioned ? change_history(context, primary, write)
-                              : committer_.write(context, primary, write);
+                              : refused_.write(context, primary, write);
   GODWIT_CO_TRY(Receipt receipt, co_await std::move(writing));
   Result<void> confirmed = co_await buckets_.confirm_settings(context, primary, write);
   if (!confirmed) co_return fail(std::move(confirmed).error().with(Outcome::applied));
@@ -45,7 +45,7 @@ Task<Receipt> Executor::change_history(const Context& context, Member& primary,
       needs_history(write.operation) ? replica::lock_records_of(write.key) : "";
   if (!locks.empty()) GODWIT_CO_CHECK(co_await gate_.confirm_below(context, primary, locks));
 
-  GODWIT_CO_TRY(Receipt receipt, co_await committer_.write(context, primary, write));
+  GODWIT_CO_TRY(Receipt receipt, co_await refused_.write(context, primary, write));
   Result<void> finished;
   if (replica::is_any<replica::SetLock>(write.operation)) {
     const HybridTime written = replica::Label::parse(receipt.label).written();

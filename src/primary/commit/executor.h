@@ -4,6 +4,7 @@
 #include <string>
 
 #include "primary/commit/bucket_guard.h"
+#include "primary/commit/refused_writes.h"
 
 namespace godwit::primary {
 
@@ -17,8 +18,12 @@ namespace godwit::primary {
 class Executor {
  public:
   /// All arguments must outlive this object.
-  Executor(const LocalNode& node, Committer& committer, const CommitGate& gate)
-      : node_(node), committer_(committer), gate_(gate) {}
+  Executor(const LocalNode& node, const PrimaryLease& lease, Committer& committer,
+           const CommitGate& gate)
+      : node_(node),
+        committer_(committer),
+        gate_(gate),
+        refused_(node, lease, committer, histories_) {}
 
   /// Errors: those of the operation, of BucketGuard and of Committer::write.
   [[nodiscard]] Task<Receipt> execute(const Context& context, Member& primary,
@@ -27,6 +32,7 @@ class Executor {
   /// Excludes the operations that change the history of `key`, while the result lives.
   [[nodiscard]] Task<KeyLocks::Held> lock_history(const Context& context, const std::string& key);
   [[nodiscard]] BucketGuard& buckets() { return buckets_; }
+  [[nodiscard]] RefusedWrites& refused_writes() { return refused_; }
 
  private:
   [[nodiscard]] Task<Receipt> change_history(const Context& context, Member& primary,
@@ -39,6 +45,7 @@ class Executor {
   const CommitGate& gate_;
   BucketGuard buckets_{node_, committer_, gate_};
   KeyLocks histories_{node_.world};
+  RefusedWrites refused_;
 };
 
 }  // namespace godwit::primary

@@ -50,7 +50,7 @@ Task<bool> InheritedVersions::is_contested(const Member& primary, const std::str
   GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->committed_state(key));
   if (state.position == 0 || !has_epoch_since(epoch_of(state.record))) co_return false;
   // An object that is missing from the store cannot be rewritten, and must not become a delete.
-  if (state.stored.gap != catalog::Gap::none) co_return false;
+  if (state.stored.gap != catalog::Gap::none && !state.stored.is_hole()) co_return false;
   ReplicaSet& replicas = node_.group.replicas();
   for (const replica::Peer* const peer : unqueried) {
     if (peer == primary.replica.get()) continue;  // `primary` was replaced during the call

@@ -130,6 +130,20 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
   co_return keys;
 }
 
+/// Adds the holes of `target` to `keys`, until these are more than kMaxUnreadToList.
+Task<void> add_holes_of(const replica::Replica& target, std::map<std::string, HybridTime>& keys) {
+  for (std::string after; target.self().holes > 0 && keys.size() <= kMaxUnreadToList;) {
+    GODWIT_CO_TRY(const std::vector<catalog::HoleRow> rows, co_await target.holes(after));
+    if (rows.empty()) break;
+    for (const catalog::HoleRow& row : rows) {
+      if (!row.entry.record.versions.empty())
+        keys.try_emplace(row.key, HybridTime{row.entry.position});
+    }
+    after = rows.back().key;
+  }
+  co_return Result<void>();
+}
+
 /// Returns true if `store` responds and holds the key's versions in `record`, or newer ones.
 asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
                                   const std::string& key, const catalog::Record& record) {
@@ -472,16 +486,21 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   // A single daemon keeps all catalogs in one data_dir, so it gains nothing by not waiting.
   const bool is_catalog_lost =
       !replicas_.options().remote.empty() && detector_.is_catalog_suspect();
-  const bool may_list =
-      location.remote == nullptr && !is_catalog_lost && uncopied <= kMaxUncopiedToList;
+  const Member* const local = replicas_.find(to.name()).value_or(nullptr);
+  OtherNode* const node = lease_.node_of(to.name()).remote;
+  const std::uint64_t holes = node != nullptr ? node->replica().report().holes : to.self().holes;
+  const bool may_list = location.remote == nullptr && (local != nullptr || holes == 0) &&
+                        !is_catalog_lost && uncopied <= kMaxUncopiedToList;
   std::map<std::string, HybridTime> unread;
   if (may_list) {
     const HybridTime now = replicas_.clock().last();
     GODWIT_CO_TRY(unread, co_await unread_by(context, *location.local->replica, to, now));
+    if (local != nullptr) GODWIT_CO_CHECK(co_await add_holes_of(*local->replica, unread));
   }
   if (!may_list || unread.size() > kMaxUnreadToList) {
     // Only the failed catalog lists the keys that `to` lacks, or they are too many, so count them.
-    report.lacking = std::max(uncopied, to.self().clock.lacks_of(location.peer().self().clock));
+    report.lacking =
+        holes + std::max(uncopied, to.self().clock.lacks_of(location.peer().self().clock));
     report.exact = false;
     co_return Result<void>();
   }

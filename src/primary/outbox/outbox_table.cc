@@ -54,6 +54,7 @@ Task<std::optional<SeenVersion>> find_in_history(const Context& context, replica
 Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
                                        const std::string& key, std::string id) const {
   Observation seen{.epoch = node.role.epoch()};
+  const std::uint64_t undos = gate.undos().count();
   if (may_miss_writes()) seen.horizon = primary.replica->self().clock;
   GODWIT_CO_CHECK(co_await takeover.ensure_key(context, primary, key));
   GODWIT_CO_CHECK(co_await inherited.secure(context, primary, key));
@@ -77,6 +78,7 @@ Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
   }
   if (gate.is_enabled() || !id.empty())
     GODWIT_CO_CHECK(co_await gate.confirm_key(context, primary, key));
+  GODWIT_CO_CHECK(gate.undos().check_none_since(undos, key));
   GODWIT_CO_CHECK(check_serving(primary, seen.epoch));
   co_return seen;
 }

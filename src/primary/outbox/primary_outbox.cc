@@ -90,12 +90,7 @@ Task<PrimaryOutbox::Added> PrimaryOutbox::add_records(const Context& context, Me
   group::Subscriptions subscriptions;
   if (!unpack(write.options.subscriptions, subscriptions))
     co_return fail(Code::invalid_argument, "the write's subscriptions are malformed");
-  Result<OutboxRecord> record = co_await prepare(context, primary, write);
-  // A version that a store has rejected never commits, and must remain replaceable.
-  if (!record && record.error().reason() != Reason::key_rejected) {
-    if (co_await primary.replica->applier().rejected().check_known(write.key))
-      GODWIT_CO_CHECK(record);
-  }
+  GODWIT_CO_TRY(OutboxRecord record, co_await prepare(context, primary, write));
   const std::string hash = to_hex(sha256(as_bytes(write.key)));
   Added added;
   for (auto& [destination, subscription] : subscriptions) {
@@ -105,13 +100,9 @@ Task<PrimaryOutbox::Added> PrimaryOutbox::add_records(const Context& context, Me
         fmt::format("{}{}/{:.32}-{:08X}", kOutboxKeys, destination, hash, node_.role.epoch()),
         primary.replica->self());
     Result<void> kept = fail(Code::limit_exceeded, "the backlog is full");
-    if (!record) {
-      // The record of the rejected write announces this write instead.
-      if (!next_name(queue.names, stem_of(name), stem_of(name)).empty()) continue;
-      kept = std::unexpected(record.error());
-    } else if (queue.names.size() < max_backlog_) {
-      record->subscription = std::move(subscription);
-      kept = co_await records_.write(context, primary, name, &*record, write.options.mode);
+    if (queue.names.size() < max_backlog_) {
+      record.subscription = std::move(subscription);
+      kept = co_await records_.write(context, primary, name, &record, write.options.mode);
       queue.names.insert(name);
       added.emplace_back(&queue, name);
       if (kept) continue;

@@ -515,7 +515,9 @@ GroupState Members::next_state() const {
       return false;
     // A failover must consult a store that is behind for as long as commits are inherited.
     if (state_.inherits_commits && member.is_behind()) return false;
-    return is_lost(member.name) || is_merged(member.name);
+    // The store may have the only copy of the primary's holes.
+    const bool has_holes = replicas_.peer(state_.primary)->self().holes > 0;
+    return is_lost(member.name) || (is_merged(member.name) && !has_holes);
   });
   return state;
 }

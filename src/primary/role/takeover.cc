@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "primary/role/rejected_guard.h"
 #include "replica/format/bucket_record.h"
 #include "replica/format/upload_state.h"
 
@@ -235,8 +234,6 @@ Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
                                                          const Member& primary,
                                                          const std::string& key, Bytes max_size) {
   std::vector<catalog::Version> skipped;
-  if (primary.replica->applier().rejected().contains(key))
-    GODWIT_CO_CHECK(co_await check_not_rejected(context, replicas_, primary, key));
   if (is_done()) co_return skipped;
   const std::deque<Source> snapshot = sources();
   for (std::size_t i = 0; i < snapshot.size(); ++i) {
@@ -313,7 +310,6 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
 
 Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
                                   group::ClientWrite& write) {
-  GODWIT_CO_CHECK(co_await check_not_rejected(context, replicas_, primary, write));
   if (is_done()) co_return Result<void>();
   const std::string& key = write.key;
   if (replica::is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation)) {

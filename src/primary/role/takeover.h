@@ -23,7 +23,6 @@ namespace godwit::primary {
 /// For an unreachable node, only the changes already received are used. A former primary that has
 /// not rejoined (MemberState::is_former) is asked only while it works and may hold acknowledged
 /// writes. The `ensure` calls precede those of group::CatchUp, which covers the initial sync.
-/// They also guard the keys that the primary has rejected (rejected_guard.h).
 /// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:

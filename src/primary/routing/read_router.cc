@@ -14,6 +14,8 @@ namespace {
 /// How long a read waits for a store when another store can serve the read too.
 constexpr Duration kUnresponsive = std::chrono::seconds(1);
 
+constexpr int kMaxRepeatedReads = 2;
+
 std::unexpected<Error> no_target() {
   return fail(Error(Code::unavailable, "no target can serve the read now").with(Retry::later));
 }
@@ -112,6 +114,7 @@ bool is_wanted(const Result<T>& result, const catalog::Record& wanted) {
 /// it to recover or be replaced, and calls again.
 template <class T, class Local, class Remote>
 Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const Remote& remote) {
+  int repeats = 0;
   for (bool is_ready = lease_.may_read_primary();; is_ready = false) {
     if (!is_ready) GODWIT_CO_CHECK(co_await locator_.until_serving(context));
     const PrimaryLocation primary = lease_.locate_primary();
@@ -133,7 +136,12 @@ Task<T> ReadRouter::at_primary(const Context& context, const Local& local, const
     if constexpr (std::is_same_v<T, group::ReadResult>) {
       if (result) keep_cancellable(result->object.body, std::move(cancel));
     }
-    if (is_final(result)) co_return result;
+    if (is_final(result) || result.error().reason() == Reason::hole) co_return result;
+    if (result.error().reason() == Reason::key_rejected) {
+      // The read has seen a write that was then undone.
+      if (primary.local == nullptr || ++repeats > kMaxRepeatedReads) co_return result;
+      continue;
+    }
     if (!co_await locator_.should_retry(context, result.error(), epoch)) {
       co_return fail(std::move(result).error().with(Outcome::not_applied));
     }
@@ -146,6 +154,7 @@ template <class T, class Local>
 Task<T> ReadRouter::read_committed(const Context& context, Member& primary, const std::string& key,
                                    const Local& local) {
   const std::uint32_t epoch = node_.role.epoch();
+  const std::uint64_t undos = gate_.undos().count();
   // `local` tries to stream the large versions that remain uncopied.
   GODWIT_CO_TRY(const std::vector<catalog::Version> uncopied,
                 co_await takeover_.ensure_key(context, primary, key, group::kMaxCopiedForRead));
@@ -164,8 +173,10 @@ Task<T> ReadRouter::read_committed(const Context& context, Member& primary, cons
   if (!gate_.covers(key) || !is_final(result)) co_return result;
   // A returning store may have delivered the version during the read.
   GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, key));
-  const CommitGate::Observation observed{
-      .epoch = epoch, .time = version_time(result), .is_absent = replica::is_not_found(result)};
+  const CommitGate::Observation observed{.epoch = epoch,
+                                         .undos = undos,
+                                         .time = version_time(result),
+                                         .is_absent = replica::is_not_found(result)};
   GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, key, observed));
   co_return result;
 }
@@ -242,7 +253,7 @@ Task<group::ReadResult> ReadRouter::get(const Context& context, const std::strin
   // The catalog can serve a record, which says nothing about the store.
   const Member* const primary = lease_.locate_primary().local;
   if (primary != nullptr && catalog::kind_of(key).is_user_data &&
-      (!got || got->from == primary->name()))
+      (got ? got->from == primary->name() : got.error().reason() != Reason::hole))
     node_.detector.record_download(*primary, got ? nullptr : &got.error());
   co_return got;
 }
@@ -414,11 +425,12 @@ class ReadRouter::RoutedListing final : public Listing {
   Task<Entries> resume(const Context& context, Member& primary) {
     const std::uint32_t epoch = router_.node_.role.epoch();
     if (std::exchange(epoch_, epoch) != epoch) local_.reset();
+    const std::uint64_t undos = router_.gate_.undos().count();
     auto listing = local_ ? local_->next(context) : start(context, primary);
     Result<Entries> page = co_await std::move(listing);
     if (page) {
       Result<void> confirmed =
-          co_await router_.gate_.confirm_listing(context, primary, range_, *page);
+          co_await router_.gate_.confirm_listing(context, primary, range_, *page, undos);
       if (!confirmed) page = std::unexpected(std::move(confirmed).error());
     }
     if (!page) local_.reset();

@@ -153,7 +153,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
                                   group::ClientWrite& write) {
   const PrimaryRole::WriteInFlight in_flight(role_, write);
   node_.detector.record_use();
-  const CommitGate::Observation observed{.epoch = role_.epoch()};
+  const CommitGate::Observation observed{.epoch = role_.epoch(), .undos = gate_.undos().count()};
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
   GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));

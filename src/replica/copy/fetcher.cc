@@ -36,7 +36,7 @@ bool may_be_source_change(const Error& error) {
 
 /// Returns true if `request` writes an older version, or makes an older version current again.
 bool is_history_copy(const Fetcher::CopyRequest& request) {
-  return kind_of(request.target_key).is_in_history ||
+  return kind_of(request.target_key).is_in_history || request.target_key.starts_with(kHoleKeys) ||
          (kind_of(request.key).is_in_history && kind_of(request.target_key).is_user_data);
 }
 
@@ -180,6 +180,10 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
   std::vector<Peer*> replicas = core_.peers;
   if (is_for_archive) replicas.insert(replicas.begin(), &self_);
   Sources sources;
+  const auto add = [&sources](Peer& replica, const catalog::FeedEntry& row) {
+    sources.has_hole = sources.has_hole || row.stored.is_hole();
+    if (!row.stored.is_hole()) sources.all.push_back(Source::of(replica, row));
+  };
   std::vector<Peer*> reachable{&self_};
   for (Peer* const replica : replicas) {
     const auto offer = co_await replica->read_key(context, request.key);
@@ -190,7 +194,7 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
     reachable.push_back(replica);
     const auto current = core_.winner(offer->record.versions);
     if (!current || current->dot != request.version.dot) continue;
-    sources.all.push_back(Source::of(*replica, *offer));
+    add(*replica, *offer);
   }
   // A catalog restored from a backup may list a key that was deleted since. Do not recreate such a
   // key from a conflict archive, unless the archived version is an input of a merged value.
@@ -202,8 +206,7 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
     for (Peer* const replica : reachable) {
       const auto copy = co_await replica->read_key(context, copy_key);
       if (!copy) sources.unreachable = unreachable_error(*replica, copy.error());
-      if (copy && !copy->record.versions.empty())
-        sources.all.push_back(Source::of(*replica, *copy));
+      if (copy && !copy->record.versions.empty()) add(*replica, *copy);
     }
   }
   std::vector<Peer*> archives = core_.peers;
@@ -233,6 +236,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   if (pushed && !pushed->is_upload() && !request.stamp) {
     co_return co_await put_pushed(context, core_.store, request, *pushed);
   }
+  if (first.row.etag == catalog::kHoleEtag) co_return co_await copy_located(context, request);
   if (first.assembly != nullptr) {
     auto assembled = co_await assemble(context, first, request);
     if (assembled || assembled.error().outcome() != Outcome::not_applied ||
@@ -247,7 +251,15 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   if (auto safety_copy = core_.exposed.safety_key(request.key, request.version.dot)) {
     all.push_back({&self_, {.key = *std::move(safety_copy)}});
   }
+  co_return co_await copy_from_any(context, request, std::move(all), first);
+}
+
+/// Tries the sources in `all`, and then, unless `first.is_only`, those that `sources` finds.
+Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
+                                                   const CopyRequest& request,
+                                                   std::vector<Source> all, const Source& first) {
   bool is_complete = first.is_only;
+  bool has_hole = false;
   // Callers take not_found for the loss of the version, which only a search of all stores can show.
   Error last(first.is_only ? Code::unavailable : Code::not_found,
              "no store has this version of the object");
@@ -255,7 +267,8 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     if (i == all.size()) {
       GODWIT_CO_TRY(Sources others, co_await sources(context, request));
       std::ranges::move(others.all, std::back_inserter(all));
-      if (others.unreachable) last = *std::move(others.unreachable);
+      if (others.unreachable && !is_refusal(last)) last = *std::move(others.unreachable);
+      has_hole = others.has_hole;
       is_complete = true;
       if (i == all.size()) break;
     }
@@ -276,10 +289,22 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     last = std::move(copied).error();
     // Stop if the local store rejects the key: another source would only mask that error.
     const bool is_final =
-        last.code() == Code::precondition_failed || is_rejection(core_.store, last);
+        last.code() == Code::precondition_failed || (is_refusal(last) && core_.is_own(last));
     if (is_final || last.outcome() != Outcome::not_applied) break;
   }
+  // A hole may still be filled, so its version must not count as lost.
+  if (has_hole && last.code() == Code::not_found) co_return co_await copy_located(context, request);
   co_return fail(std::move(last).at(location_of(core_.store, "copy", request.key)));
+}
+
+/// Copies a version from wherever `find_body` finds its data. Errors: never not_found.
+Task<catalog::StoredObject> Fetcher::copy_located(const Context& context,
+                                                  const CopyRequest& request) {
+  GODWIT_CO_TRY(const FoundBody found, co_await locate(context, request.key, request.version));
+  const Source source{found.replica, row_of(found.object), found.part_sizes};
+  auto copied = co_await copy(context, source, request);
+  if (!is_not_found(copied)) co_return copied;
+  co_return fail(Error(Code::unavailable, copied.error().message()).with(copied.error().outcome()));
 }
 
 /// Builds the version from the local parts that `source.assembly` lists.
@@ -319,6 +344,7 @@ Task<catalog::FeedEntry> Fetcher::open_latest(const Context& context, Peer& peer
 
 Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& request,
                                               const std::string& etag, const ObjectInfo* known) {
+  if (etag == catalog::kHoleEtag) co_return co_await copy_located(context, request);
   const auto has_stamp = [&](const ObjectInfo& info) {
     const auto stamp = core_.stamp(info, request.key);
     return stamp && stamp->dot == request.version.dot;
@@ -451,6 +477,7 @@ Task<void> Fetcher::archive_version(const Context& context, const std::string& k
   context.world().mark("a version that loses a conflict is kept");
   const CopyRequest request{key, loser, entry_key, {}};
   const auto fetched = co_await fetch(context, request, kAnySource);
+  if (!fetched && fetched.error().reason() == Reason::hole) co_return Result<void>();
   if (!fetched && !is_not_found(fetched)) co_return std::unexpected(fetched.error());
   ++archived_;
   co_return Result<void>();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "replica/copy/assembler.h"
+#include "replica/copy/body_finder.h"
 #include "replica/copy/kept_bodies.h"
 #include "replica/copy/rewritten_keys.h"
 #include "replica/trust/store_trust.h"
@@ -74,15 +75,22 @@ class Fetcher {
   /// Otherwise starts with the source `first`, unless `first.replica` is null. Errors: not_found if
   /// all peers responded and none holds the version; unavailable if a possible source did not
   /// respond, or a push has replaced the version; precondition_failed if `request.replaced` does
-  /// not hold; other store errors.
+  /// not hold; Reason::hole instead of not_found if a replica has the version as a hole; other
+  /// store errors.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context,
                                                   const CopyRequest& request, const Source& first);
+  /// Calls `find_body` for this replica.
+  [[nodiscard]] Task<FoundBody> locate(const Context& context, const std::string& key,
+                                       const catalog::Version& version) const {
+    return find_body(context, core_, self_, key, version);
+  }
   /// Returns the peer's state of `key`, and sets `opened` to a GET of the current version if both
   /// agree. A GET that is sent later misses a key that is rewritten within each round trip.
   /// Errors: those of Peer::read_key.
   [[nodiscard]] Task<catalog::FeedEntry> open_latest(const Context& context, Peer& peer,
                                                      const std::string& key, GetResult& opened);
   /// Copies the current version of a key, identified by `etag`, within this replica's store.
+  /// The data of a hole comes from any store.
   /// `known` is null, or the result of a HEAD that the caller sent while it held the key's lock.
   /// Errors: as for `fetch`; not_found if the store holds a different version.
   [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context,
@@ -110,9 +118,16 @@ class Fetcher {
   struct Sources {
     std::vector<Source> all;
     std::optional<Error> unreachable;  ///< set if an unreachable peer may also hold the version
+    bool has_hole = false;             ///< a replica has the version as a hole
   };
   [[nodiscard]] Task<catalog::StoredObject> assemble(const Context& context, const Source& source,
                                                      const CopyRequest& request);
+  [[nodiscard]] Task<catalog::StoredObject> copy_from_any(const Context& context,
+                                                          const CopyRequest& request,
+                                                          std::vector<Source> all,
+                                                          const Source& first);
+  [[nodiscard]] Task<catalog::StoredObject> copy_located(const Context& context,
+                                                         const CopyRequest& request);
   [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
                                                  const CopyRequest& request);
@@ -138,6 +153,8 @@ class Fetcher {
 
 /// The source for `Fetcher::fetch` if no replica is preferred.
 inline const Fetcher::Source kAnySource{};
+/// The source for `Fetcher::fetch` if the version is a hole, so that `find_body` must look for it.
+inline const Fetcher::Source kHoleSource{.row = {.etag = catalog::kHoleEtag}};
 
 /// Returns the precondition that the object still has `etag`, or is still absent if `etag` is
 /// nullopt. An empty `etag` is unknown, and gives no precondition.

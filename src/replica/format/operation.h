@@ -5,6 +5,7 @@
 #include <string>
 #include <variant>
 
+#include "catalog/rows.h"
 #include "replica/format/object_lock.h"
 
 namespace godwit::transfer {
@@ -59,7 +60,7 @@ struct DeleteBucket {
   bool must_lack_settings = false;
 };
 
-// Only the primary itself creates the next three operations, so they are never forwarded.
+// Only the primary itself creates the next four operations, so they are never forwarded.
 
 /// Writes the state of the key, or of one older version, again in this epoch. Clients see no
 /// change.
@@ -77,8 +78,16 @@ struct Tidy {
 /// Makes the newest version or marker current, after a former primary has added to the history.
 struct Settle {};
 
+/// Takes back the put `write`, which too few stores have accepted, by writing the key's `previous`
+/// state again. Errors: precondition_failed if the put has been replaced; Reason::hole if no
+/// reachable store has the previous data.
+struct Undo {
+  catalog::Dot write;
+  const catalog::Entry* previous = nullptr;  ///< must outlive the write
+};
+
 using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, CreateBucket, DeleteBucket,
-                               Rewrite, Tidy, Settle>;
+                               Rewrite, Tidy, Settle, Undo>;
 
 /// Returns true if `operation` is one of `Kinds`.
 template <class... Kinds>

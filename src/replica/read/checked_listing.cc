@@ -59,6 +59,8 @@ class CheckedListing final : public Listing {
     suspects = core_.exposed.keys();
     GODWIT_CO_TRY(Entries page, co_await listing.next(context));
     suspects.merge(core_.exposed.keys());
+    if (core_.catalog.self().holes > 0)
+      GODWIT_CO_CHECK(co_await add_holes(page.empty() ? "" : page.back().key, suspects));
     for (ListEntry& entry : page) {
       if (entry.is_prefix) continue;
       GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
@@ -66,6 +68,31 @@ class CheckedListing final : public Listing {
       if (version && entry.etag == state.stored.etag) set_listed_attributes(entry, *version);
     }
     co_return page;
+  }
+
+  /// Adds the holes that belong in the page that ends with `last` to `suspects`.
+  Task<void> add_holes(std::string last, std::set<std::string>& suspects) const {
+    for (std::string after = range_.start_after; last.empty() || after < last;) {
+      GODWIT_CO_TRY(const auto rows, co_await core_.catalog.holes(after));
+      if (rows.empty()) break;
+      for (const catalog::HoleRow& row : rows) {
+        if (is_in_page(row.key, last)) suspects.insert(row.key);
+      }
+      after = rows.back().key;
+    }
+    co_return Result<void>();
+  }
+
+  /// Like Reader::head_stored, but describes a hole from its row if no store has the data.
+  Task<Head> describe(const Context& context, const std::string& key) {
+    Result<Head> head = co_await reader_.head_stored(context, key);
+    if (head || head.error().reason() != Reason::hole) co_return head;
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    const auto version = core_.winner(state.record.versions);
+    if (!version) co_return no_such_object();
+    Head hole{.info = {.key = key, .size = state.stored.size}};
+    set_public_attributes(hole.info, *version);
+    co_return hole;
   }
 
   /// Returns the name of the entry that stands for `key`: the key itself, or a common prefix.
@@ -91,7 +118,7 @@ class CheckedListing final : public Listing {
     const bool is_listed = entry != page.end() && entry->key == name;
     if (is_listed && entry->is_prefix) co_return Result<void>();
 
-    const Result<Head> head = co_await reader_.head_stored(context, key);
+    const Result<Head> head = co_await describe(context, key);
     const bool is_absent = is_not_found(head);
     if (!head && !is_absent) co_return std::unexpected(head.error());
     if (is_listed) entry = page.erase(entry);

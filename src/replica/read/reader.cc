@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "replica/read/history_listing.h"
+#include "replica/read/hole_reader.h"
 #include "replica/write/history.h"
 
 namespace godwit::replica {
@@ -34,6 +35,10 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    if (core_.catalog.self().holes > 0) {
+      GODWIT_CO_TRY(const auto hole, co_await find_hole(context, key));
+      if (hole) co_return co_await read_hole(context, core_, fetcher_, key, *hole, &options);
+    }
     auto response = co_await core_.store.get(context, key, merges ? without_range : options);
     core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) {
@@ -85,6 +90,14 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     co_return Head{std::move(record.object.info), std::move(record.version), core_.options.name};
   }
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    if (core_.catalog.self().holes > 0) {
+      GODWIT_CO_TRY(const auto hole, co_await find_hole(context, key));
+      if (hole) {
+        GODWIT_CO_TRY(ReadResult got,
+                      co_await read_hole(context, core_, fetcher_, key, *hole, nullptr));
+        co_return Head{std::move(got.object.info), std::move(got.version), core_.options.name};
+      }
+    }
     auto response = co_await core_.store.head(context, key);
     core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
@@ -96,6 +109,21 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
   }
   co_return core_.in_doubt_error(key);
+}
+
+/// Returns the row of `key` if the key is a hole, and otherwise nullopt.
+Task<std::optional<catalog::KeyState>> Reader::find_hole(const Context& context,
+                                                         const std::string& key) {
+  GODWIT_CO_TRY(catalog::KeyState state, co_await find_public(core_, key));
+  // The store may hold a write that has closed the hole, and that the row does not show yet.
+  const bool is_being_replaced = state.pending && !holds(state.record.versions, *state.pending);
+  if (state.stored.is_hole() && (is_being_replaced || !trust_.is_known())) {
+    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
+    GODWIT_CO_TRY(state, co_await find_public(core_, key));
+  }
+  if (!state.stored.is_hole()) co_return std::nullopt;
+  co_return state;
 }
 
 /// Like Reconciler::match, and gives a matching `object` the attributes that clients see. Also
@@ -180,7 +208,8 @@ Task<Vote> Reader::vote(const Context& context, const std::string& key) {
   // Read the version vector before the key's row, so that a new version never appears deleted.
   const catalog::VersionVector clock = core_.catalog.self().clock;
   const auto current = co_await head(context, key);
-  if (!current && !is_not_found(current)) co_return std::unexpected(current.error());
+  if (!current && !is_not_found(current) && current.error().reason() != Reason::hole)
+    co_return std::unexpected(current.error());
   GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
   state.record.context = seen(state.record, clock);
   // The store may have applied a pending write without having responded yet.

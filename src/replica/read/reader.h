@@ -10,17 +10,19 @@ namespace godwit::replica {
 /// key, makes store and catalog agree, and reads again. Otherwise takes no lock.
 class Reader {
  public:
-  Reader(ReplicaCore& core, StoreTrust& trust, const IntentLog& intents, VersionMerger& merger,
-         Reconciler& reconciler, Applier& applier)
+  Reader(ReplicaCore& core, StoreTrust& trust, const IntentLog& intents, const Fetcher& fetcher,
+         VersionMerger& merger, Reconciler& reconciler, Applier& applier)
       : core_(core),
         trust_(trust),
         intents_(intents),
+        fetcher_(fetcher),
         merger_(merger),
         reconciler_(reconciler),
         applier_(applier) {}
 
   /// Reads the version that the conflict policy selects. Errors: also not_found. Without
-  /// a range, the body verifies the object's checksum (integrity.h).
+  /// a range, the body verifies the object's checksum (integrity.h). A hole is read from another
+  /// store (hole_reader.h).
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
                                      const GetOptions& options);
   /// Like `get`, without the body.
@@ -45,11 +47,14 @@ class Reader {
   [[nodiscard]] std::optional<Version> identify(const std::string& key, ObjectInfo* object,
                                                 const catalog::KeyState& state,
                                                 Checksum* checksum = nullptr) const;
+  [[nodiscard]] Task<std::optional<catalog::KeyState>> find_hole(const Context& context,
+                                                                 const std::string& key);
   [[nodiscard]] Task<bool> needs_merge(const std::string& key);
 
   ReplicaCore& core_;
   StoreTrust& trust_;
   const IntentLog& intents_;
+  const Fetcher& fetcher_;
   VersionMerger& merger_;
   Reconciler& reconciler_;
   Applier& applier_;

@@ -68,6 +68,17 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
   co_return fail(std::move(stored).error().with(Outcome::not_applied));
 }
 
+Task<StoredObject> Installer::reinstall(const Context& context, const Held& held,
+                                        const transfer::Precondition& replaced,
+                                        const Fetcher::Source& source) {
+  GODWIT_CO_CHECK(co_await intents_.give_up(held));
+  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  const auto version = core_.winner(entry.record.versions);
+  const Record same_versions{.versions = std::move(entry.record.versions), .context = {}};
+  GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, version));
+  co_return co_await install(context, held, version, replaced, source);
+}
+
 Task<void> Installer::restore(const Context& context, const Held& held,
                               const std::optional<catalog::Version>& expected,
                               const ObjectInfo* object, const Fetcher::Source& source) {
@@ -77,7 +88,14 @@ Task<void> Installer::restore(const Context& context, const Held& held,
   const Record same_versions{.versions = std::move(old.record.versions), .context = {}};
   GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, expected));
   const transfer::Precondition replaced = precondition_of(object);
-  const auto stored = co_await install(context, held, expected, replaced, source);
+  auto stored = co_await install(context, held, expected, replaced, source);
+  const auto again = [&] { return reinstall(context, held, replaced, source); };
+  if (!stored && expected) stored = co_await holes_.insist(context, held, std::move(stored), again);
+  if (calls_for_hole(stored)) {
+    catalog::Hole hole{.cause = stored.error().to_string()};
+    if (object != nullptr) hole.leftover = object->etag;
+    co_return co_await holes_.take(context, held, same_versions, old.stored.size, std::move(hole));
+  }
   if (expected && is_not_found(stored)) {
     co_return co_await replace_lost(context, held, expected->dot, object);
   }
@@ -158,7 +176,8 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
   if (!name) co_return no_such_object();
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(name->key));
   const auto current = core_.winner(entry.record.versions);
-  if (!current || version_id(*current) != name->id) co_return no_such_object();
+  if (!current || version_id(*current) != name->id || entry.stored.is_hole())
+    co_return no_such_object();
   const Stamp stamp{retained.version.dot,
                     public_version(retained.version, core_.options.region),
                     {},

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "replica/reconcile/holes.h"
 #include "replica/reconcile/importer.h"
 
 namespace godwit::replica {
@@ -8,8 +9,11 @@ namespace godwit::replica {
 /// rejects, and a version that no store holds any more.
 class Installer {
  public:
-  Installer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher, Importer& importer)
-      : core_(core), intents_(intents), fetcher_(fetcher), importer_(importer) {}
+  Installer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher, Importer& importer,
+            Holes& holes)
+      : core_(core), intents_(intents), fetcher_(fetcher), importer_(importer), holes_(holes) {}
+
+  [[nodiscard]] Holes& holes() { return holes_; }
 
   /// Writes `version` to the store, or deletes the object if `version` is absent, and records the
   /// result. Returns the object's attributes.
@@ -19,9 +23,16 @@ class Installer {
                                                     const transfer::Precondition& replaced,
                                                     const Fetcher::Source& source);
   /// Repairs a key: replaces `object` (null: none) with version `expected`, or deletes if absent.
+  /// Leaves a hole if the store refuses that.
   [[nodiscard]] Task<void> restore(const Context& context, const Held& held,
                                    const std::optional<catalog::Version>& expected,
                                    const ObjectInfo* object, const Fetcher::Source& source);
+
+  /// Logs and writes the state that the key's row already describes. The arguments are as for
+  /// `install`.
+  [[nodiscard]] Task<catalog::StoredObject> reinstall(const Context& context, const Held& held,
+                                                      const transfer::Precondition& replaced,
+                                                      const Fetcher::Source& source);
 
   /// Returns the number of objects repaired because they were missing or unexpected.
   [[nodiscard]] std::uint64_t restored() const { return restored_; }
@@ -43,6 +54,7 @@ class Installer {
   IntentLog& intents_;
   Fetcher& fetcher_;
   Importer& importer_;
+  Holes& holes_;
   std::uint64_t restored_ = 0;
   std::uint64_t put_back_ = 0;
 };

@@ -362,6 +362,22 @@ Task<void> IntentLog::until_resolved(const Context& context, const Held& held) {
   }
 }
 
+Task<void> IntentLog::give_up(const Held& held) {
+  const std::string& key = held.key();
+  if (!in_doubt_.contains(key)) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  if (state.pending) {
+    const catalog::ReplicaState& self = core_.catalog.self();
+    const bool is_own = state.change.context.of(self.id) > self.clock.of(self.id);
+    if (is_own || !core_.exposed.has_room(key)) co_return core_.in_doubt_error(key);
+    if (!core_.exposed.contains(key)) core_.exposed.expose(key, core_.world.random());
+    GODWIT_CO_CHECK(co_await log_abandoned(held, state, std::nullopt));
+  }
+  in_doubt_.erase(key);
+  uncommitted_.erase(key);
+  co_return Result<void>();
+}
+
 Task<void> IntentLog::resolve_all(const Context& context) {
   const MonoTime cutoff = core_.world.mono_now() - kAbandonedRetention;
   std::erase_if(abandoned_, [cutoff](const auto& write) { return write.second < cutoff; });
@@ -498,6 +514,9 @@ Task<bool> IntentLog::abandon_first(const Context& context, const Held& held,
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   if (stamp && stamp->dot == state.pending) co_return false;
   core_.report("make a safety copy", saved);
+  // A refusal of the safety copy counts toward a hole, which needs no such copy.
+  if (!saved && core_.is_target() && is_refusal(saved.error()))
+    co_return std::unexpected(saved.error());
   if (!saved) co_return false;
   co_return co_await log_abandoned(held, state, std::nullopt);
 }

@@ -19,6 +19,7 @@ struct LocalWrite {
   catalog::SharedContent content = {};         ///< the attributes that are known in advance
   catalog::Firmness firmness = catalog::Firmness::internal;
   std::optional<std::uint32_t> epoch = {};  ///< default: ReplicaCore::write_epoch
+  bool may_leave_hole = false;  ///< the write copies a version, and must succeed even if refused
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the
@@ -84,6 +85,9 @@ class IntentLog {
   [[nodiscard]] Task<void> resolve(const Context& context, const Held& held);
   /// Like `resolve`, but polls the store until `context` ends.
   [[nodiscard]] Task<void> until_resolved(const Context& context, const Held& held);
+  /// Abandons the key's in-doubt copy, if any, without a request to the store, which refuses the
+  /// key. Errors: also unavailable if the write originates here, or too many writes are abandoned.
+  [[nodiscard]] Task<void> give_up(const Held& held);
   /// Checks each in-doubt write, undoes late writes of exposed keys, and ends expired exposures.
   /// Abandons only the writes of earlier epochs. Returns the first error. Call this periodically.
   [[nodiscard]] Task<void> resolve_all(const Context& context);

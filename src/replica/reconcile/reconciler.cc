@@ -32,6 +32,12 @@ bool is_being_rebuilt(const catalog::Catalog& catalog, const StoreTrust& trust) 
   return trust.is_renewed() || !catalog.self().is_complete || !catalog.self().may_vote;
 }
 
+/// Returns true if `version` was imported from `object`, which another program wrote.
+bool is_original(const ObjectInfo& object, const catalog::Version& version) {
+  const catalog::SharedContent& content = version.content;
+  return content && !content->crc && content->label.empty() && content->etag == object.etag;
+}
+
 /// Returns true if `key` is a current or older version in a bucket with object lock.
 Task<bool> is_lockable(PolicyCache& policies, std::string key) {
   if (auto name = parse_version_key(key)) key = std::move(name->key);
@@ -54,7 +60,8 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
   if (object == nullptr) {
     const bool stays_removed = state.stored.is_removed() && core_.is_source() && !trust_.copy();
     const bool is_skipped = state.stored.gap == catalog::Gap::skipped;
-    const bool matches = pending == kNoObject || stays_removed || is_skipped || !expected;
+    const bool matches = !state.stored.is_hole() &&
+                         (pending == kNoObject || stays_removed || is_skipped || !expected);
     return matches ? std::optional(Version()) : std::nullopt;
   }
   const auto stamp = core_.stamp(*object, key);
@@ -95,6 +102,10 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   auto head = co_await head_if_exists(context, core_.store, key);
   core_.report_if_damaged(key, head);
+  if (!head && is_refusal(head.error())) {
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+    if (entry.stored.is_hole()) co_return ExternalChange::none;
+  }
   GODWIT_CO_TRY(const auto object, std::move(head));
   // The previous write may have finished, with its result still queued for commit.
   const bool is_pending = core_.catalog.pending().contains(key);
@@ -105,7 +116,9 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
   const auto stamp = object ? core_.stamp(*object, key) : Stamp{.dot = kNoObject};
   Result<ExternalChange> change;
-  if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
+  if (record.stored.is_hole()) {
+    change = co_await reconcile_hole(context, held, record, object ? &*object : nullptr, options);
+  } else if (stamp && core_.exposed.is_abandoned(key, stamp->dot)) {
     change = co_await undo_late_write(context, held, record, object ? &*object : nullptr);
   } else if (kind_of(key).has_value_in_catalog) {
     change = co_await reconcile_system_record(context, held, record, object ? &*object : nullptr);
@@ -118,6 +131,44 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   // Do not pass on not_found from a failed repair: callers would conclude that the key is absent.
   if (is_not_found(change)) co_return core_.in_doubt_error(key);
   co_return change;
+}
+
+/// Closes a hole if `object` (null: no object) is its version or a later write. Otherwise records
+/// the object as the hole's leftover, which the next write of the key may replace.
+Task<ExternalChange> Reconciler::reconcile_hole(const Context& context, const Held& held,
+                                                const KeyRecord& record, const ObjectInfo* object,
+                                                ReconcileOptions options) {
+  const std::string& key = held.key();
+  GODWIT_CO_TRY(catalog::Hole hole, co_await installer_.holes().find(context, key));
+  const auto etag = object ? std::optional(object->etag) : std::nullopt;
+  const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
+  const bool is_late = stamp && core_.exposed.is_abandoned(key, stamp->dot);
+  const bool is_new = object != nullptr && etag != hole.leftover;
+  const bool is_external = is_new && !stamp && !record.is_at_target && !trust_.copy() &&
+                           kind_of(key).is_user_data && object->modified > hole.since;
+  if (is_external || (stamp && !is_late && !record.seen.covers(stamp->dot))) {
+    if (kind_of(key).has_value_in_catalog)
+      co_return co_await reconcile_system_record(context, held, record, object);
+    co_return co_await reconcile_object(context, held, *object, record, options);
+  }
+  const bool is_filled =
+      object == nullptr ? !record.expected
+                        : record.expected &&
+                              (stamp ? is_new && stamp->dot == record.expected->dot
+                                     : core_.is_source() && is_original(*object, *record.expected));
+  if (is_filled) {
+    const auto stored = object ? StoredObject{object->size, object->etag} : StoredObject();
+    GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
+    co_return ExternalChange::none;
+  }
+  if (is_new && (!stamp || hole.leftover == kUnarchivedLeftover)) {
+    const Dot dot = stamp ? stamp->dot : dot_of_external(core_.catalog, *object);
+    GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *object, archive_key(dot, key)));
+  }
+  // A store that was emptied or restored may have lost the record.
+  if (std::exchange(hole.leftover, etag) != etag || trust_.copy())
+    GODWIT_CO_CHECK(co_await installer_.holes().update(context, held, std::move(hole)));
+  co_return ExternalChange::none;
 }
 
 /// Restores the key's current version after an abandoned write has left `object` (null: no object).
@@ -374,6 +425,7 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
   if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(key));
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  if (entry.stored.is_hole()) co_return fail(missing_body(key));
   if (is_versioned && !entry.stored.is_removed()) {
     GODWIT_CO_CHECK(co_await reconcile(context, held));  // restores the object instead
     co_return Result<void>();
@@ -391,6 +443,7 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
 Task<void> Reconciler::repair_object(const Context& context, const std::string& key, Peer& source,
                                      Damage damage) {
   GODWIT_CO_TRY(const catalog::FeedEntry offer, co_await source.read_key(context, key));
+  if (offer.stored.is_hole()) co_return fail(missing_body(key));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for queued commits

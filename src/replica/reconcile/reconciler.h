@@ -85,6 +85,10 @@ class Reconciler {
   [[nodiscard]] Task<ExternalChange> undo_late_write(const Context& context, const Held& held,
                                                      const KeyRecord& record,
                                                      const ObjectInfo* object);
+  [[nodiscard]] Task<ExternalChange> reconcile_hole(const Context& context, const Held& held,
+                                                    const KeyRecord& record,
+                                                    const ObjectInfo* object,
+                                                    ReconcileOptions options);
   [[nodiscard]] Task<ExternalChange> reconcile_absence(const Context& context, const Held& held,
                                                        const KeyRecord& record,
                                                        ReconcileOptions options);

@@ -62,6 +62,7 @@ class LocalPeer : public Peer {
   [[nodiscard]] auto held_deletes(const std::string& after, std::size_t limit) const {
     return catalog_->held_deletes(after, limit);
   }
+  [[nodiscard]] auto holes(const std::string& after) const { return catalog_->holes(after); }
   [[nodiscard]] auto generation(std::string_view folder) const {
     return catalog_->generation(folder);
   }
@@ -88,10 +89,6 @@ class LocalPeer : public Peer {
                                                      catalog::FeedPosition after) override {
     constexpr std::size_t kPageSize = 100;  // a page must fit into a push
     return catalog_->read_history(context, key, after, kPageSize);
-  }
-  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
-                                                  const std::string& key) override {
-    return catalog_->read_key(context, key);
   }
   [[nodiscard]] Task<void> acknowledge_feed(const Context& /*context*/, catalog::ReplicaId reader,
                                             catalog::FeedPosition position) override {

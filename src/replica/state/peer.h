@@ -38,9 +38,7 @@ struct SelfReport {
   /// The stores that the replica's node would consult in a failover.
   std::set<std::string> stores = {};
   std::optional<ScrubStatus> scrub = {};
-  /// If the oldest unapplied write of the primary is in RejectedKeys: the position in the primary's
-  /// change feed before which only such writes are unapplied. Otherwise 0.
-  catalog::FeedPosition rejected_until = 0;
+  std::uint64_t holes = 0;
 
   bool operator==(const SelfReport&) const = default;
 };

@@ -55,8 +55,9 @@ struct Push {
 
 /// What a replica durably holds after applying a push.
 enum class Holding : std::uint8_t {
-  version,   ///< the pushed version's object
-  successor  ///< the result of the pushed delete, or of a write that prevails over the pushed write
+  version,    ///< the pushed version's object
+  successor,  ///< the result of the pushed delete, or of a write that prevails over the push
+  hole        ///< only the row of either, which is no acknowledgement
 };
 
 /// Returns true if a repair may have replaced `write`. `lost` is a replica's ReplicaStatus::lost.

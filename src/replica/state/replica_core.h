@@ -31,6 +31,16 @@ using Held = KeyLocks::Held;
   return error.code() == Code::corrupted && error.retry() != Retry::later;
 }
 
+/// Returns true if a store has answered a request by refusing it. Timeouts, throttling, a full disk
+/// and lost connections are no refusals.
+[[nodiscard]] inline bool is_refusal(const Error& error) {
+  const Code code = error.code();
+  const bool is_refused = code == Code::invalid_argument || code == Code::permission_denied ||
+                          code == Code::unsupported ||
+                          (code == Code::unavailable && error.reason() == Reason::server_error);
+  return is_refused && !error.where().store.empty();
+}
+
 /// The resources that all components of one Replica use. The core outlives the components.
 struct ReplicaCore {
   World& world;
@@ -89,6 +99,10 @@ struct ReplicaCore {
       std::span<const catalog::Version> versions) const {
     const catalog::Version* const version = chosen(options.policy, versions);
     return version == nullptr ? std::nullopt : std::optional(*version);
+  }
+  /// Returns true if `error` comes from this replica's store.
+  [[nodiscard]] bool is_own(const Error& error) const {
+    return error.where().store == store.identity().url;
   }
   /// Parses the write ID in `object`'s metadata. Returns nullopt if none is valid for `key`.
   [[nodiscard]] std::optional<Stamp> stamp(const ObjectInfo& object, const std::string& key) const {

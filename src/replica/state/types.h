@@ -29,7 +29,8 @@ struct ReplicaOptions {
   std::string state_directory;  ///< for the progress of resumable copies
   /// Larger objects are copied in parts of this size, so that a retry can resume.
   Bytes part_size = 16 * kMiB;
-  Mode mode = Mode::async;  ///< the group's mode
+  Mode mode = Mode::async;             ///< the group's mode
+  bool undoes_refused_writes = false;  ///< see primary/commit/refused_writes.h
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
   AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.
@@ -87,6 +88,7 @@ struct Applied {
   bool has_changed_store = false;  ///< the store's object changed
   Bytes bytes = 0;                 ///< bytes copied
   bool has_lost = false;           ///< a write made at this store lost a conflict
+  std::optional<Error> hole = {};  ///< why the change has left a hole, if it has
 };
 
 /// Receives the number of keys that a scan has processed. An error aborts the scan.
@@ -100,6 +102,12 @@ enum class WriteStage : std::uint8_t {
 /// Stops a write by returning an error, before the store is touched. May be null.
 using WriteGuard = std::function<Result<void>(WriteStage)>;
 
+/// A put, and the row that the put has replaced.
+struct Overwrite {
+  catalog::Dot write;
+  catalog::Entry previous;
+};
+
 /// A client's write, while it is being routed to a store.
 struct ClientWrite {
   const std::string& key;
@@ -111,6 +119,7 @@ struct ClientWrite {
   bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
   /// A former primary may hold acknowledged versions that the primary lacks. Set by the primary.
   bool may_miss_versions = false;
+  std::optional<Overwrite>* overwrite = nullptr;  ///< if not null, set once a put is in the store
 
   /// Returns true if the write must reach a second store in every mode
   /// (primary/commit/committer.h).

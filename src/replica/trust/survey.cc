@@ -44,7 +44,7 @@ class Surveyor {
     // Read the catalog before the store, so that a concurrent write never looks like a rollback.
     const catalog::VersionVector clock = core_.catalog.self().clock;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(mismatch.key));
-    if (state.pending) co_return Result<void>();
+    if (state.pending || state.stored.is_hole()) co_return Result<void>();
     const KeyRecord record{.expected = core_.winner(state.record.versions),
                            .stored = state.stored,
                            .seen = seen(state.record, clock),

@@ -201,7 +201,7 @@ Task<ExternalChange> Scanner::scan_key(const Context& context, const std::string
     // A write may hold the key's lock for a long time. Avoid the lock if the store matches the
     // catalog, as it usually does.
     const auto head = co_await reader_.head_stored(context, key);
-    if (head || is_not_found(head)) co_return ExternalChange::none;
+    if (head || is_not_found(head) || calls_for_hole(head)) co_return ExternalChange::none;
     co_return std::unexpected(head.error());
   }
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));

@@ -79,6 +79,22 @@ Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& cha
   return tables.set_stored(changes, offer.key, stored);
 }
 
+/// Checks that the primary will not undo the put that has created `version`. Until then, a target
+/// that refuses the put keeps its previous row, and its feed position does not commit the put.
+Task<void> check_decided(const Context& context, const ReplicaCore& core, const std::string& key,
+                         const catalog::Version& version, const Error& refusal) {
+  if (!core.options.undoes_refused_writes || !core.is_target() || !kind_of(key).is_user_data)
+    co_return Result<void>();
+  const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
+  if (primary != core.peers.end()) {
+    GODWIT_CO_TRY(const catalog::FeedEntry row, co_await (*primary)->read_key(context, key));
+    if (!row.is_undecided && holds(row.record.versions, version.dot)) co_return Result<void>();
+  }
+  co_return fail(Error(Code::unavailable, "the store rejects this one object: " + refusal.message())
+                     .with(Reason::key_rejected)
+                     .with(Retry::never));
+}
+
 template <class T>
 bool is_out_of_space(const Result<T>& result) {
   return !result && result.error().code() == Code::no_space;
@@ -175,9 +191,6 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   co_return co_await core_.catalog.write(step, kv::Durability::later);
 }
 
-/// If the peer overwrote the key while its change `offer` was queued, applies the newer version
-/// under the same key lock. Requeuing would never finish on a key that is overwritten constantly.
-/// A newer version that has been pushed is preferred, because it needs no request to the peer.
 Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer,
                              KeyHistory history) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
@@ -187,6 +200,60 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
     GODWIT_CO_CHECK(co_await fetch_history(context, peer, offer));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
   std::optional<FeedEntry> successor = core_.pushes.successor_of(offer);
+  const auto attempt = [&] { return apply_latest(context, held, peer, offer, successor); };
+  Result<Applied> applied = co_await attempt();
+  if (applied) co_return applied;
+  // That another target lacks the data proves nothing, because the primary may have it.
+  const bool is_authority = !core_.is_target() || peer.name() == core_.roles.primary;
+  applied = co_await installer_.holes().insist(context, held, std::move(applied), attempt,
+                                               is_authority ? &peer : nullptr);
+  if (!calls_for_hole(applied)) co_return applied;
+  const FeedEntry& refused = successor ? *successor : offer;
+  const bool is_inherited_hole = is_authority && refused.stored.is_hole();
+  if (applied.error().reason() == Reason::hole && !is_inherited_hole) co_return applied;
+  co_return co_await apply_refused(context, held, refused, applied.error());
+}
+
+/// Records `offer` without changing the key's object, because `cause` calls for a hole.
+Task<Applied> Applier::apply_refused(const Context& context, const Held& held,
+                                     const FeedEntry& offer, const Error& cause) {
+  const std::string& key = held.key();
+  Holes& holes = installer_.holes();
+  GODWIT_CO_TRY(const catalog::Entry old, co_await core_.catalog.find_latest(key));
+  const Effect effect = effect_of(offer.record, old, core_.catalog.self().clock);
+  const bool is_rewrite = effect.after && has_body(key, *effect.after) &&
+                          holds_body(core_, key, old, body_id(key, *effect.after));
+  // If only the copy of the peer's losing version was refused, the peer's own archive suffices.
+  if (effect.before == effect.after || is_rewrite) {
+    GODWIT_CO_CHECK(co_await intents_.give_up(held));
+    auto step = [&](CatalogTables& tables, RowBatch& changes) {
+      return tables.take(changes, key, offer.record);
+    };
+    GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
+    co_return Applied();
+  }
+  if (effect.after) {
+    GODWIT_CO_CHECK(co_await check_decided(context, core_, key, *effect.after, cause));
+    const Result<void> stashed = co_await holes.stash(context, held);
+    // If the peer lacks the data too, this store may have the only copy.
+    if (!stashed && (offer.stored.is_hole() || !is_refusal(stashed.error())))
+      co_return std::unexpected(stashed.error());
+  }
+  catalog::Hole hole{.cause = cause.to_string()};
+  const bool holds_loser =
+      effect.loser && effect.loser == effect.before && old.stored.gap == catalog::Gap::none;
+  if (holds_loser && kind_of(key).archives(/*is_deleted=*/!effect.after))
+    hole.leftover = kUnarchivedLeftover;
+  const Bytes size = effect.after ? offer.stored.size : 0;
+  GODWIT_CO_CHECK(co_await holes.take(context, held, offer.record, size, std::move(hole)));
+  co_return Applied{.hole = cause};
+}
+
+/// If the peer overwrote the key while its change `offer` was queued, applies that `successor`
+/// under the same key lock. Requeuing would never finish on a key that is overwritten constantly.
+/// A newer version that has been pushed is preferred, because it needs no request to the peer.
+Task<Applied> Applier::apply_latest(const Context& context, const Held& held, Peer& peer,
+                                    const FeedEntry& offer, std::optional<FeedEntry>& successor) {
   const FeedEntry& first = successor ? *successor : offer;
   GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, peer, first));
   GetResult opened;  // the object of `successor`, if it has a body
@@ -199,6 +266,7 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
       successor = std::move(pushed);
       continue;
     }
+    if (is_refusal(applied.error())) co_return applied;
     // If a successor has failed too, the key is probably rewritten faster than a GET can follow.
     auto reading = attempt == 1 ? peer.read_key(context, offer.key)
                                 : fetcher_.open_latest(context, peer, offer.key, opened);
@@ -360,6 +428,14 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
+    // The store that has the data of a losing hole archives it.
+    if ((effect.loser == effect.before ? old.stored : change.stored).is_hole())
+      effect.loser.reset();
+    if (change.stored.is_hole() && effect.after && has_body(key, *effect.after) &&
+        holds_body(core_, key, old, body_id(key, *effect.after))) {
+      effect.loser.reset();
+      effect.before = effect.after;  // the peer has rewritten a hole whose data is here
+    }
     if (old.stored.gap == catalog::Gap::skipped) {
       const bool is_offered = effect.after == core_.winner(offer.versions);
       if (effect.after && is_offered) effect.before.reset();  // the object is copied after all
@@ -384,7 +460,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
 /// peer's change without a copy and returns true.
 Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                    const FeedEntry& offer) {
-  if (!effect.before || !effect.after) co_return false;
+  if (!effect.before || !effect.after || effect.stored.is_hole()) co_return false;
   GODWIT_CO_TRY(const bool is_locked,
                 co_await replaces_locked_null(core_, offer.key, *effect.before, *effect.after));
   if (is_locked) co_return false;  // the lock would not apply to the adopted version
@@ -421,7 +497,15 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
   const bool is_offered = effect.after == core_.winner(offer.record.versions);
   Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;
   source.opened = &opened;
-  const auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
+  auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
+  if (effect.stored.is_hole()) {
+    const Result<catalog::Hole> hole = co_await installer_.holes().find(context, offer.key);
+    if (!hole) co_return intents_.end_unsent(held, hole.error());
+    // The store may refuse a delete too, and has nothing to delete.
+    if (!effect.after && !hole->leftover)
+      co_return co_await intents_.end(context, held, StoredObject());
+    replaced = unchanged(hole->leftover);
+  }
   Result<Fetcher::Assembly> assembly;
   const bool is_kept = kept_bodies().find(offer.key) != nullptr;
   if (effect.after && !source.part_sizes.empty() && kind.is_user_data && !is_kept) {
@@ -532,14 +616,14 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   const bool was_unseen = effect.loser == effect.before && may_be_acknowledged && !is_replaced_null;
   const bool is_external = is_versioned && effect.after && !has_successor_label;
   if (!was_unseen && !is_external) co_return Result<void>();
-  LocalWrite write{.time = HybridTime{offer.position}};
+  LocalWrite write{.time = HybridTime{offer.position}, .may_leave_hole = true};
   if (was_unseen && effect.hides_before) {
     // The primary decides about the copy as it would have about the version.
     write.firmness = is_tentative ? catalog::Firmness::tentative : catalog::Firmness::firm;
     write.epoch = version.epoch;
   }
   auto kept =
-      co_await history_.keep(context, held, version, effect.stored.etag, write, Audience::tenants);
+      co_await history_.keep(context, held, version, effect.stored, write, Audience::tenants);
   co_return is_not_found(kept) ? Result<void>() : kept;
 }
 
@@ -576,8 +660,8 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   }
   if (history_.has_expired(replaced)) co_return Result<void>();
   const LocalWrite write{.time = replaced};
-  auto kept = co_await history_.keep(context, held, version, effect.stored.etag, write,
-                                     Audience::operators);
+  auto kept =
+      co_await history_.keep(context, held, version, effect.stored, write, Audience::operators);
   if (may_copy_later && is_out_of_space(kept)) co_return Result<void>();
   // If the old version is gone or the store rejects its copy, skip the copy: no retry can succeed.
   const bool is_impossible =
@@ -592,11 +676,16 @@ Task<Holding> Applier::holding_of(const Push& push) {
   const auto hidden = std::ranges::find(entry.record.hidden, push.write, &catalog::Version::dot);
   const bool lost_to_later_epoch =
       hidden != entry.record.hidden.end() && hidden->epoch < epoch_of(entry.record);
-  if (!is_recorded || lost_to_later_epoch || (current && entry.stored.gap != catalog::Gap::none)) {
+  const bool is_missing =
+      current && entry.stored.gap != catalog::Gap::none && !entry.stored.is_hole();
+  if (!is_recorded || lost_to_later_epoch || is_missing) {
     co_return fail(Code::unavailable, "the store does not hold the object");
   }
   const bool is_current = current && current->dot == push.write;
-  const Holding holding = is_current ? Holding::version : Holding::successor;
+  Holding holding = is_current ? Holding::version : Holding::successor;
+  // The record of a hole is a complete copy of anything that has no body.
+  if (entry.stored.is_hole() && current && has_body(push.entry.key, *current))
+    holding = Holding::hole;
   GODWIT_CO_CHECK(check_not_repaired(holding, push.write, core_.lost, core_.options.name));
   co_return holding;
 }

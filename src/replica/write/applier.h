@@ -1,7 +1,6 @@
 #pragma once
 
 #include "replica/reconcile/reconciler.h"
-#include "replica/state/rejected_keys.h"
 #include "replica/write/history.h"
 
 namespace godwit::replica {
@@ -32,7 +31,8 @@ class Applier {
       const Context& context, std::vector<catalog::FeedEntry> offers);
   /// Applies a change from `peer` to the store and then to the catalog. A version that loses a
   /// conflict is archived first. A key with versions follows the peer's changes of its history.
-  /// Errors: also unavailable if the change is a leftover (`is_leftover`).
+  /// A refused change leaves a hole (holes.h). Errors: also unavailable if the change is a leftover
+  /// (`is_leftover`), or with Reason::key_rejected if the primary may still undo a refused write.
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
                                     const catalog::FeedEntry& offer,
                                     KeyHistory history = KeyHistory::to_fetch);
@@ -69,12 +69,11 @@ class Applier {
     return !core_.roles.has_primary || core_.roles.is_known;
   }
   /// Returns what the replica durably holds of the write in `push`. Call this after `apply`.
-  /// Errors: unsupported if the store rejected the object; unavailable if the store lacks the
-  /// object for another reason, or a repair may have replaced the write.
+  /// Errors: unavailable if the store lacks the object and has no hole for it, or a repair may have
+  /// replaced the write.
   [[nodiscard]] Task<Holding> holding_of(const Push& push);
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
   [[nodiscard]] KeptBodies& kept_bodies() { return fetcher_.kept_bodies(); }
-  [[nodiscard]] RejectedKeys& rejected() { return rejected_; }
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   /// Copies `key` from `peer`, unless this store has an object for the key.
@@ -104,6 +103,11 @@ class Applier {
   [[nodiscard]] Task<bool> archive_loser(const Context& context, const std::string& key,
                                          const catalog::Version& loser,
                                          std::optional<catalog::OwnWrite> own);
+  [[nodiscard]] Task<Applied> apply_latest(const Context& context, const Held& held, Peer& peer,
+                                           const catalog::FeedEntry& offer,
+                                           std::optional<catalog::FeedEntry>& successor);
+  [[nodiscard]] Task<Applied> apply_refused(const Context& context, const Held& held,
+                                            const catalog::FeedEntry& offer, const Error& cause);
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
                                          const catalog::FeedEntry& offer, GetResult& opened);
   [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::FeedEntry& change,
@@ -130,7 +134,6 @@ class Applier {
   Installer& installer_;
   Reconciler& reconciler_;
   History& history_;
-  RejectedKeys rejected_{core_};
 };
 
 }  // namespace godwit::replica

@@ -63,8 +63,7 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
   const auto current = core_.winner(entry.record.versions);
   if (!current || entry.stored.gap != catalog::Gap::none) co_return Result<void>();
   const LocalWrite write{.time = time};
-  auto retained =
-      co_await keep(context, held, *current, entry.stored.etag, write, Audience::operators);
+  auto retained = co_await keep(context, held, *current, entry.stored, write, Audience::operators);
   if (retained) co_return retained;
   Error error = std::move(retained).error().with_context("keep_versions");
   // Saving the old version failed. Hide not_found, which a client would attribute to its own key.
@@ -74,7 +73,7 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
 }
 
 Task<void> History::keep(const Context& context, const Held& held, const catalog::Version& version,
-                         const std::string& etag, LocalWrite write, Audience audience,
+                         const catalog::StoredObject& stored, LocalWrite write, Audience audience,
                          const ObjectInfo* known) {
   catalog::Version named = version;
   GODWIT_CO_CHECK(co_await add_imported_label(core_, held.key(), named));
@@ -92,10 +91,10 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
   Fetcher::CopyRequest request{held.key(), version, copy_key, {}};
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     request.stamp = intents_.stamp(intent);
-    return fetcher_.copy_own(context, request, etag, known);
+    return fetcher_.copy_own(context, request, stored.etag, known);
   };
-  const auto kept =
-      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt);
+  if (stored.is_hole()) write.may_leave_hole = true;
+  const Result<void> kept = co_await holes_.copy(context, copy, write, send, stored.size);
   if (!kept && kept.error().code() == Code::corrupted && kept.error().retry() == Retry::never) {
     // A damaged object must stay replaceable, and each store with a good copy keeps the version by
     // itself. A version that tenants can see may be locked, so its write waits for the repair.
@@ -128,15 +127,15 @@ Task<void> History::join(const Context& context, Peer& former, const catalog::Fe
 
   const LocalWrite write{.time = core_.clock.tick(core_.world.wall_now()),
                          .content = content_of_copy(*version, Label::of(*version)),
-                         .firmness = catalog::Firmness::firm};
+                         .firmness = catalog::Firmness::firm,
+                         .may_leave_hole = true};
   Fetcher::CopyRequest request{offer.key, *version, copy_key, {}};
   const Fetcher::Source source = Fetcher::Source::of(former, offer);
   const IntentLog::Send send = [&](const catalog::Intent& intent) {
     request.stamp = intents_.stamp(intent);
     return fetcher_.fetch(context, request, source);
   };
-  const auto joined =
-      co_await intents_.execute(context, copy, write, send, IntentLog::Resend::if_in_doubt);
+  const Result<void> joined = co_await holes_.copy(context, copy, write, send, offer.stored.size);
   // A former primary that has replaced the object has copied it to the history itself.
   if (!joined && !is_not_found(joined)) co_return std::unexpected(joined.error());
   co_return Result<void>();

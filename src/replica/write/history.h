@@ -2,7 +2,7 @@
 
 #include "godwit/versions.h"
 #include "replica/copy/fetcher.h"
-#include "replica/reconcile/intent_log.h"
+#include "replica/reconcile/holes.h"
 #include "world/window.h"
 
 namespace godwit::replica {
@@ -33,15 +33,15 @@ enum class Audience : std::uint8_t {
 /// Errors of all calls: those of the store and the catalog. Thread safety: engine executor only.
 class History {
  public:
-  History(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher)
-      : core_(core), trust_(trust), intents_(intents), fetcher_(fetcher) {}
+  History(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher, Holes& holes)
+      : core_(core), trust_(trust), intents_(intents), fetcher_(fetcher), holes_(holes) {}
 
-  /// Adds `version`, whose object has `etag`, to the history. `write.time` is when the
+  /// Adds `version`, whose object is `stored`, to the history. `write.time` is when the
   /// version was replaced. For `known`, see Fetcher::copy_own.
   [[nodiscard]] Task<void> keep(const Context& context, const Held& held,
-                                const catalog::Version& version, const std::string& etag,
-                                LocalWrite write, Audience audience,
-                                const ObjectInfo* known = nullptr);
+                                const catalog::Version& version,
+                                const catalog::StoredObject& stored, LocalWrite write,
+                                Audience audience, const ObjectInfo* known = nullptr);
   /// Adds the version in `offer`, which a former primary has acknowledged, to the history. Does
   /// nothing if the history has, or has had, that version.
   [[nodiscard]] Task<void> join(const Context& context, Peer& former,
@@ -82,6 +82,7 @@ class History {
   StoreTrust& trust_;
   IntentLog& intents_;
   Fetcher& fetcher_;
+  Holes& holes_;
   Window purges_{core_.world};
 };
 

@@ -74,9 +74,9 @@ Task<void> VersionedWrite::find_current() {
     GODWIT_CO_TRY(entry, co_await core_.catalog.find_latest(context_, key_));
     if (core_.catalog.pending().contains(key_)) co_return core_.in_doubt_error(key_);
   }
-  current_ =
-      entry.stored.gap == catalog::Gap::none ? core_.winner(entry.record.versions) : std::nullopt;
-  current_etag_ = std::move(entry.stored.etag);
+  const bool exists = entry.stored.gap == catalog::Gap::none || entry.stored.is_hole();
+  current_ = exists ? core_.winner(entry.record.versions) : std::nullopt;
+  current_object_ = std::move(entry.stored);
   if (!current_ || !current_->label().empty()) co_return Result<void>();
   if (policy_.state != Versioning::off && !replica_.trust.is_known()) {
     // The scan may not have reached the record of the version's label.
@@ -223,6 +223,8 @@ Task<Written> VersionedWrite::execute() {
   } else if (const auto* const after = std::get_if<Tidy>(&operation)) {
     GODWIT_CO_CHECK(co_await tidy(after->deleted));
     GODWIT_CO_CHECK(co_await remove_unseen_nulls());
+  } else if (const auto* const refused = std::get_if<Undo>(&operation)) {
+    GODWIT_CO_CHECK(co_await undo(*refused));
   } else if (is_any<Settle>(operation)) {
     GODWIT_CO_CHECK(co_await settle(time));
   } else {
@@ -289,6 +291,28 @@ Task<void> VersionedWrite::rewrite(const std::string& id) {
   }
   GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, key));
   co_return co_await copy(older, older);
+}
+
+/// The refused version gets no place in the history. The copy of the previous version stays there,
+/// as after `promote`.
+Task<void> VersionedWrite::undo(const Undo& request) {
+  if (!current_ || current_->dot != request.write)
+    co_return fail(Code::precondition_failed, "the refused write has been replaced");
+  auto previous = core_.winner(request.previous->record.versions);
+  if (!previous) {
+    GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
+    co_return Result<void>();
+  }
+  GODWIT_CO_CHECK(co_await add_imported_label(core_, key_, *previous));
+  LocalWrite write = step(previous->time);
+  write.content = content_of_copy(*previous, Label::of(*previous));
+  Fetcher::CopyRequest copy{key_, *previous, key_, {}};
+  const IntentLog::Send send = [&](const catalog::Intent& intent) {
+    copy.stamp = replica_.intents.stamp(intent);
+    return replica_.fetcher.fetch(context_, copy, kHoleSource);
+  };
+  co_return co_await replica_.holes.copy(context_, held_, write, send,
+                                         request.previous->stored.size);
 }
 
 /// Deletes the rows that readers skip, and the lock record of the version `deleted`.
@@ -434,7 +458,7 @@ Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) 
 
 /// Copies the current version to the history, as replaced at `time`.
 Task<void> VersionedWrite::keep_current(HybridTime time) {
-  return replica_.history.keep(context_, held_, *current_, current_etag_, step(time),
+  return replica_.history.keep(context_, held_, *current_, current_object_, step(time),
                                Audience::tenants, matched_ ? &*matched_ : nullptr);
 }
 
@@ -465,8 +489,8 @@ Task<void> VersionedWrite::copy(const Held& from, const Held& to, std::string de
     request.stamp = replica_.intents.stamp(intent);
     return replica_.fetcher.copy_own(context_, request, entry.stored.etag);
   };
-  const auto copied =
-      co_await replica_.intents.execute(context_, to, write, send, IntentLog::Resend::if_in_doubt);
+  if (entry.stored.is_hole()) write.may_leave_hole = true;
+  const auto copied = co_await replica_.holes.copy(context_, to, write, send, entry.stored.size);
   if (is_not_found(copied)) co_return core_.in_doubt_error(key_);
   GODWIT_CO_CHECK(copied);
   co_return Result<void>();

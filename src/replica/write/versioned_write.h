@@ -36,6 +36,7 @@ class VersionedWrite {
     Fetcher& fetcher;
     Reconciler& reconciler;
     History& history;
+    Holes& holes;
   };
 
   /// All arguments must outlive this object. `write` is the pending change of the key itself.
@@ -70,6 +71,7 @@ class VersionedWrite {
   [[nodiscard]] Task<Written> delete_version(const DeleteVersion& request, HybridTime time);
   [[nodiscard]] Task<Written> set_lock(const SetLock& request, HybridTime time);
   [[nodiscard]] Task<void> rewrite(const std::string& id);
+  [[nodiscard]] Task<void> undo(const Undo& request);
   [[nodiscard]] Task<void> tidy(const std::string& deleted);
   [[nodiscard]] Task<void> settle(HybridTime time);
   [[nodiscard]] Task<void> remove_unseen_nulls();
@@ -87,7 +89,11 @@ class VersionedWrite {
   [[nodiscard]] Task<void> put_record(const Held& held, catalog::Content content, HybridTime time);
   [[nodiscard]] Task<void> remove(std::string key);
   [[nodiscard]] LocalWrite step(std::optional<HybridTime> time = {}) const {
-    return {.time = time, .guard = write_.guard, .firmness = write_.firmness};
+    // A former primary cannot rejoin until these operations have succeeded.
+    return {.time = time,
+            .guard = write_.guard,
+            .firmness = write_.firmness,
+            .may_leave_hole = is_any<Rewrite, Settle>(request_.operation)};
   }
 
   [[nodiscard]] bool is_current(const Label& version) const {
@@ -106,7 +112,7 @@ class VersionedWrite {
 
   VersioningPolicy policy_;
   std::optional<catalog::Version> current_;  ///< as of `find_current`
-  std::string current_etag_;                 ///< in this store
+  catalog::StoredObject current_object_;     ///< in this store
   std::optional<ObjectInfo> matched_;  ///< the key's object as of `resolve_in_doubt`, if known
 };
 

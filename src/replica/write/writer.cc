@@ -182,6 +182,20 @@ Task<bool> is_result_of(const ReplicaCore& core, ObjectInfo object,
   co_return object.etag == upload.etag;
 }
 
+/// Returns true if the hole `entry` is what a conditional write expects. Only the object would name
+/// the version's region.
+bool is_expected_hole(const ReplicaCore& core, const catalog::Entry& entry,
+                      const Expected& expected) {
+  const auto current = core.winner(entry.record.versions);
+  if (!current || !expected.version) return !current && !expected.version;
+  return public_version(*current, expected.version->region) == *expected.version;
+}
+
+std::unexpected<Error> unmet_precondition(const Store& store, const std::string& key) {
+  return fail(Error(Code::precondition_failed, "the object does not match the write's precondition")
+                  .at(location_of(store, "put", key)));
+}
+
 /// Checks that the put `request` is valid for a system record.
 Result<void> check_record(const ClientWrite& request) {
   if (request.options.merge) return fail(Code::unsupported, "system records cannot be merged");
@@ -255,6 +269,8 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
   if (upload != nullptr) written.etag = upload->etag;
+  if (request.overwrite != nullptr && done.intent.entry)
+    *request.overwrite = Overwrite{written.stamp.dot, *std::move(done.intent.entry)};
   const bool is_small = body.is_whole && body.begun.size() <= kMaxPushedSize;
   if (replication.is_spooled) {
     written.object = object_to_push(core_, "", std::move(options.metadata), written);
@@ -313,6 +329,11 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   auto reconciled = co_await reconciler_.reconcile(context, held, options);
   if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
   if (!expected) co_return held;
+  if (core_.catalog.self().holes > 0) {
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
+    if (entry.stored.is_hole() && is_expected_hole(core_, entry, *expected)) co_return held;
+    if (entry.stored.is_hole()) co_return unmet_precondition(core_.store, key);
+  }
   if (!object) {
     GODWIT_CO_TRY(object, co_await head_if_exists(context, core_.store, key));
   }
@@ -326,9 +347,7 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   }
   const bool exists_as_expected = object.has_value() == expected->version.has_value();
   if (exists_as_expected && version == expected->version) co_return held;
-  co_return fail(
-      Error(Code::precondition_failed, "the object does not match the write's precondition")
-          .at(location_of(core_.store, "put", key)));
+  co_return unmet_precondition(core_.store, key);
 }
 
 /// Copies the key's current object to the conflict archive before it is replaced.
@@ -339,7 +358,7 @@ Task<void> Writer::archive_current(const Context& context, const Held& held) {
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
   const auto current = core_.winner(entry.record.versions);
-  if (!object || !current) co_return Result<void>();
+  if (!object || !current || entry.stored.is_hole()) co_return Result<void>();
   co_return co_await fetcher_.archive_object(context, *object, resolved_key(current->dot, key));
 }
 
@@ -364,6 +383,8 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
   };
   GODWIT_CO_TRY(catalog::VersionVector covered,
                 co_await core_.catalog.write(step, kv::Durability::later));
+  GODWIT_CO_TRY(const catalog::KeyState row, co_await core_.catalog.find(key));
+  if (row.stored.is_hole()) co_return fail(missing_body(key));
   const GetOptions options;
   auto response = co_await core_.store.get(context, key, options);
   if (is_not_found(response)) {

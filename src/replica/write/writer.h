@@ -10,14 +10,14 @@ namespace godwit::replica {
 class Writer {
  public:
   Writer(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
-         VersionMerger& merger, Reconciler& reconciler, History& history)
+         VersionMerger& merger, Reconciler& reconciler, History& history, Holes& holes)
       : core_(core),
         trust_(trust),
         intents_(intents),
         fetcher_(fetcher),
         merger_(merger),
         reconciler_(reconciler),
-        components_{core, trust, intents, fetcher, reconciler, history} {}
+        components_{core, trust, intents, fetcher, reconciler, history, holes} {}
 
   /// Executes `request` durably. The write replaces all locally known versions of its key, and
   /// those that `request.replaced` covers. After an error, a fully buffered body can be reused for

@@ -1,0 +1,74 @@
+#include "replica/copy/body_finder.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "store/etag.h"
+#include "store/objects.h"
+
+namespace godwit::replica {
+namespace {
+
+/// Returns the object of the row `key` at `replica` if that object has the data `body`.
+/// Errors: also not_found.
+Task<FoundBody> body_in_row(const Context& context, const ReplicaCore& core, Peer& replica,
+                            const std::string& key, const std::string& body) {
+  GODWIT_CO_TRY(const catalog::FeedEntry row, co_await replica.read_key(context, key));
+  const auto version = core.winner(row.record.versions);
+  if (!version || body_id(key, *version) != body) co_return no_such_object();
+  const bool may_have_stash = row.stored.is_hole() && kind_of(key).is_in_history;
+  if (row.stored.gap != catalog::Gap::none && !may_have_stash) co_return no_such_object();
+  const std::string name = may_have_stash ? stash_key(key) : key;
+  GODWIT_CO_TRY(ObjectInfo object, co_await replica.store().head(context, name));
+  object.key = name;
+  const auto stamp = core.stamp(object, name);
+  bool is_version = stamp && (may_have_stash || stamp->dot == version->dot);
+  // Trust the ETag over the write ID in the metadata: a file edited in place keeps its old ID.
+  if (!may_have_stash && !row.stored.etag.empty() && !is_doubtful(object.etag))
+    is_version = object.etag == row.stored.etag;
+  if (!is_version) co_return no_such_object();
+  co_return FoundBody{&replica, std::move(object), row.stored.part_sizes};
+}
+
+}  // namespace
+
+bool holds_body(const ReplicaCore& core, const std::string& key, const catalog::Entry& entry,
+                const std::string& body) {
+  const auto version = core.winner(entry.record.versions);
+  return version && entry.stored.gap == catalog::Gap::none && body_id(key, *version) == body;
+}
+
+Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer& self,
+                          const std::string& key, const catalog::Version& version) {
+  const std::string body = body_id(key, version);
+  // The current object comes first, because a version moves from there into the history.
+  std::vector<std::string> rows{std::string(catalog::client_key_of(key))};
+  if (kind_of(rows.front()).is_user_data) rows.push_back(version_key(rows.front(), body));
+  std::vector<Peer*> replicas = core.peers;
+  replicas.insert(replicas.begin(), &self);
+  for (Peer* const replica : replicas) {
+    if (!replica->last_error().empty()) continue;
+    const Context bounded = context.with_timeout(core.options.probe_timeout);
+    for (const std::string& row : rows) {
+      Result<FoundBody> found = co_await body_in_row(bounded, core, *replica, row, body);
+      if (found) co_return found;
+      if (is_not_found(found) || is_refusal(found.error())) continue;
+      // The caller could otherwise record a hole, and then replace the only copy.
+      if (replica == &self) co_return found;
+      core.report("look for the data of a hole", found);
+      break;
+    }
+  }
+  GODWIT_CO_CHECK(context.check());
+  co_return fail(missing_body(key));
+}
+
+Error missing_body(const std::string& key) {
+  return Error(Code::unavailable,
+               fmt::format("no reachable store can supply '{}'", catalog::client_key_of(key)))
+      .with(Reason::hole)
+      .with_hint("see `godwit review`, or write the key again");
+}
+
+}  // namespace godwit::replica

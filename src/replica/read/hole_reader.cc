@@ -1,0 +1,39 @@
+#include "replica/read/hole_reader.h"
+
+#include <utility>
+
+#include "replica/copy/integrity.h"
+
+namespace godwit::replica {
+
+Task<ReadResult> read_hole(const Context& context, const ReplicaCore& core, const Fetcher& fetcher,
+                           const std::string& key, const catalog::KeyState& state,
+                           const GetOptions* options) {
+  const auto version = core.winner(state.record.versions);
+  if (!version) co_return no_such_object();
+  GetResult object{.body = std::make_unique<MemoryBody>(std::string())};
+  if (has_body(key, *version)) {
+    GODWIT_CO_TRY(const FoundBody found, co_await fetcher.locate(context, key, *version));
+    object.info = found.object;
+    if (options != nullptr) {
+      GODWIT_CO_CHECK(resolve_range(*options, found.object.size));
+      Store& store = found.replica->store();
+      Result<GetResult> got = co_await store.get(context, found.object.key, *options);
+      core.report("read a hole from another store", got);
+      if (!got || got->info.etag != found.object.etag) co_return fail(missing_body(key));
+      object.body = std::move(got->body);
+      const Owner owner = core.options.owner_of(key);
+      if (selects_all(*options, object.info))
+        verify_on_read(core.world, object, recorded_checksum(store, owner, *version, object.info));
+    }
+    core.world.mark("a hole is read from another store");
+  }
+  const auto stamp = core.stamp(object.info, key);
+  std::string region =
+      stamp && stamp->dot == version->dot ? stamp->version.region : core.options.region;
+  object.info.key = key;
+  set_public_attributes(object.info, *version);
+  co_return ReadResult{std::move(object), public_version(*version, std::move(region))};
+}
+
+}  // namespace godwit::replica
