@@ -11,6 +11,7 @@ sys.dont_write_bytecode = True
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
 import runner  # noqa: E402
+from members.holes import Holes  # noqa: E402
 from members.lag import Lag  # noqa: E402
 from members.lease import Lease  # noqa: E402
 from members.mutants import MUTANTS  # noqa: E402
@@ -21,6 +22,7 @@ from members.standings import SYNC, Standings  # noqa: E402
 
 def main():
     models = [Lease(stores) for stores in ("ab", "abc")] + [ReadLease(), Lag()]
+    models += [Holes(degrades) for degrades in (False, True)]
     models += [Standings(stores, ks, degrades)
                for stores, ks in [("ab", (1, SYNC)), ("abc", (1, 2, SYNC)), ("abcd", (1, 2, SYNC))]
                for degrades in (False, True)]

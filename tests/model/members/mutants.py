@@ -1,6 +1,7 @@
 """Planted mistakes. Each mutant breaks a rule of decision 63 or of ../README.md."""
 from typing import NamedTuple
 
+from .holes import Holes
 from .lag import LIMIT, Lag
 from .lease import PERIOD, Lease
 from .read_lease import PERIOD as READ_PERIOD
@@ -297,3 +298,48 @@ class SuccessorIgnoresLeases(ReadLease):
 class KeepsLeaseOfPredecessor(ReadLease):
     def is_current(self, state):
         return True
+
+
+@breaks("H1", True)
+class ServesOutdatedObject(Holes):
+    def read_at_b(self, state):
+        return state.b_object
+
+
+@breaks("H2", True)
+class HoleOnlyInCatalog(Holes):
+    def rebuilt_row(self, state):
+        return state.b._replace(value=state.b_object)
+
+
+@breaks("H3", True)
+class HoleReplacesObject(Holes):
+    def object_after_hole(self, state):
+        return None
+
+
+@breaks("H4", False)
+class RowAcknowledges(Holes):
+    def may_record_hole(self, state):
+        return state.is_waiting
+
+    def satisfies_put(self, state):
+        return state.b == state.a
+
+
+@breaks("H4", False)
+class HoleForUndecidedPut(Holes):
+    def may_record_hole(self, state):
+        return True
+
+
+@breaks("H5", False)
+class UndoesCommittedPut(Holes):
+    def may_undo(self, state):
+        return not state.is_waiting
+
+
+@breaks("H5", False)
+class ReadReturnsUndonePut(Holes):
+    def repeats_read(self, state):
+        return False
