@@ -9,6 +9,7 @@
 #include "node/settings.h"
 #include "replica/format/marker.h"
 #include "sim/region.h"
+#include "store/escaping/overflow.h"
 #include "store/layers/etag_fence.h"
 #include "store/layers/shard_view.h"
 #include "store/memory/memory_store.h"
@@ -111,7 +112,8 @@ class Cluster::Route {
   Route(Cluster& cluster, const Node& node) : cluster_(cluster), node_(node) {}
 
   Task<void> travel(const Context& context) {
-    const Duration one_way = cluster_.options_.round_trip / 2 + up_to(cluster_.world_, 20ms);
+    const Duration round_trip = cluster_.options_.round_trip + cluster_.options_.coordinator_delay;
+    const Duration one_way = round_trip / 2 + up_to(cluster_.world_, 20ms);
     GODWIT_CO_CHECK(co_await context.sleep(one_way));
     if (node_.is_claiming) co_return Result<void>();
     if (node_.reaches_etcd && !happens(cluster_.world_, cluster_.lost_)) co_return Result<void>();
@@ -258,7 +260,8 @@ std::unique_ptr<Store> Cluster::open_store(const std::string& name, const std::s
 }
 
 std::unique_ptr<Store> Cluster::view_of(const std::string& name, const std::string& group) {
-  return with_shard_view(open_store(name, group), options_.shard, nullptr);
+  return with_shard_view(escaping::with_overflow(world_, open_store(name, group)), options_.shard,
+                         nullptr);
 }
 
 std::vector<Store*> Cluster::stores() {

@@ -71,6 +71,7 @@ class Cluster {
     };
     /// Between two nodes, and from a node to etcd. A single node is this far from "b" and "c".
     Duration round_trip{};
+    Duration coordinator_delay{};  ///< added to each request to etcd or the witness
     Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
     Timeouts timeouts = short_timeouts();
     /// If set, wraps each store as the nodes see it.
@@ -168,7 +169,7 @@ class Cluster {
   [[nodiscard]] Node& node_of(const std::string& store);
   /// Returns a store for direct access that bypasses its node.
   [[nodiscard]] Store& store(const std::string& name) { return *stores_.at(name); }
-  /// Like `store`, but returns only the shard's part.
+  /// Like `store`, but returns only the shard's part, and includes metadata that has overflowed.
   [[nodiscard]] std::unique_ptr<Store> view_of(const std::string& name,
                                                const std::string& group = kGroup);
   [[nodiscard]] std::vector<Store*> stores();

@@ -33,7 +33,7 @@ class AskedExchange final : public http::Exchange {
   explicit AskedExchange(Asked& call) : call_(call) {}
 
   [[nodiscard]] const http::RequestHead& head() const override { return call_.head; }
-  [[nodiscard]] std::optional<Bytes> body_size() const override { return call_.body.size(); }
+  [[nodiscard]] std::optional<Bytes> body_size() const override { return body_size_; }
   Task<void> log_in(const http::Login& /*login*/) override { co_return Result<void>(); }
   bool evict_if_slow() override { return false; }
   Task<std::size_t> read(MutableByteSpan into) override {
@@ -70,6 +70,7 @@ class AskedExchange final : public http::Exchange {
 
  private:
   Asked& call_;
+  const Bytes body_size_ = call_.body.size();  ///< `read` consumes the body
   const CancelToken unwanted_;
   bool is_answered_ = false;
 };

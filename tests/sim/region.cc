@@ -71,7 +71,7 @@ class Guarded final : public ForwardingStore {
       co_return stored;
     }
     if (fits) border_.on_put(key, options.metadata);
-    GODWIT_CO_TRY(std::string bytes, co_await read_all(*upload.body, kMiB));
+    GODWIT_CO_TRY(std::string bytes, co_await read_all(*upload.body, kGiB));
     border_.land(
         land_put(Context(*border_.world), border_.region, *late, key, std::move(bytes), options));
     co_return no_answer();
@@ -251,7 +251,7 @@ asio::awaitable<std::string> digest_at(Context context, Store& store, std::strin
   const GetOptions whole;
   auto got = co_await store.get(context, key, whole);
   if (!got) co_return std::string(to_string(got.error().code()));
-  const auto bytes = co_await read_all(*got->body, kMiB);
+  const auto bytes = co_await read_all(*got->body, kGiB);
   co_return to_hex(md5(as_bytes(*bytes)));
 }
 

@@ -130,7 +130,7 @@ class InProcessExchange final : public http::Exchange {
   [[nodiscard]] const CancelToken& abandoned() const override { return unwanted_.token(); }
   Task<void> log_in(const http::Login& /*login*/) override { co_return Result<void>(); }
   bool evict_if_slow() override { return false; }
-  void abort_body() override { require(false, "refuse_body is not implemented"); }
+  void abort_body() override { is_body_aborted_ = true; }
   void set_response_deadline(MonoTime deadline) override {
     if (deadline != kNoDeadline) timers_.spawn(at(deadline, [this] { abandon(); }));
   }
@@ -140,6 +140,7 @@ class InProcessExchange final : public http::Exchange {
     if (sent_ == body_.size()) co_return 0;
     if (sent_ == behavior_.close_after_sending) closed_.cancel();
     GODWIT_CO_CHECK(co_await transfer());
+    if (is_body_aborted_) co_return fail(Code::cancelled, "the body is abandoned");
     const auto count = std::min<Bytes>({into.size(), body_.size() - sent_, behavior_.piece_size,
                                         behavior_.close_after_sending - sent_});
     std::copy_n(as_bytes(body_).subspan(sent_).data(), count, into.data());
@@ -219,6 +220,7 @@ class InProcessExchange final : public http::Exchange {
   std::optional<Bytes> announced_;
   bool is_answered_ = false;
   bool is_busy_ = false;
+  bool is_body_aborted_ = false;
   CancelSource unwanted_;
   CancelSource finished_;
   CancelSource closed_;

@@ -28,6 +28,7 @@ HERE = Path(__file__).parent
 COVERAGE_MARKS = HERE / "coverage_marks.txt"
 FIRST_SEEDS = range(1, 1001)
 CRASH, HANG = "the process crashes", "the process hangs"
+PRIMARY_LOST = "the primary is lost for good"
 TIMEOUT_SECONDS = 600
 # Leaving out an ingredient shifts all latencies, which can hide a race, so try several timings.
 TIMINGS = 16
@@ -177,6 +178,7 @@ def main():
     runs = simulator.map(simulator.run, options.range)
     print(f"{sum(bool(run.rules) for run in runs)} of {len(runs)} seeds from {options.range[0]} "
           f"break a rule; {time.monotonic() - begun:.0f} s with {options.jobs} jobs", flush=True)
+    print(f"{sum(PRIMARY_LOST in run.marks for run in runs)} of {len(runs)} seeds lose the primary for good", flush=True)
     report(simulator, runs)
     problems = check_simulator(simulator, runs)
     for problem in problems:

@@ -2,28 +2,62 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "http/url.h"
+#include "objects/protocol/xml.h"
 #include "objects/tasks/restore.h"
+#include "sim/swarm/dice.h"
 
 namespace godwit::swarm {
 namespace {
 
+using objects::XmlElement;
 using test::S3Request;
 using test::S3Response;
 
 constexpr const char* kEncryption = "x-amz-server-side-encryption";
 constexpr const char* kRetainUntil = "2100-01-01T00:00:00Z";
 
-std::string body_of(std::string content) {
+constexpr const char* kModelledTag = "tag";
+
+std::string in_one_part(std::string content) {
   if (content.ends_with(kInParts)) content.pop_back();
   return content;
 }
 
+std::string body_of(const std::string& content) {
+  std::string body = in_one_part(content);
+  const std::size_t mark = body.find(kSized);
+  if (mark == std::string::npos) return body;
+  const std::size_t size = std::stoul(body.substr(mark + 1));
+  // The offsets reveal a piece that is repeated or out of place.
+  while (body.size() < size) body += fmt::format("{:>1000}", body.size());
+  body.resize(size);
+  return body;
+}
+
+std::string tagging_xml(const TextPairs& tags) {
+  objects::XmlWriter xml("Tagging");
+  xml.open("TagSet");
+  for (const auto& [key, value] : tags) xml.open("Tag").add("Key", key).add("Value", value).close();
+  return xml.finish();
+}
+
+std::string tagging_header(const TextPairs& tags) {
+  std::string text;
+  for (const auto& [key, value] : tags) {
+    text +=
+        fmt::format("{}{}={}", text.empty() ? "" : "&", http::uri_encode(key, http::Slash::encode),
+                    http::uri_encode(value, http::Slash::encode));
+  }
+  return text;
+}
+
 std::string etag_of(const std::string& content) {
   if (content.ends_with(kInParts)) return test::multipart_etag({body_of(content)});
-  return test::single_part_etag(content);
+  return test::single_part_etag(body_of(content));
 }
 
 /// Returns the text between the first `opening` and the next `closing`, or "".
@@ -47,8 +81,9 @@ S3Request encode_put(const Request& request, const std::string& path) {
   return put;
 }
 
-S3Request encode_object_request(const Request& request) {
-  const std::string path = fmt::format("/{}/{}", request.bucket, request.key);
+S3Request encode_object_request(const Request& request, const std::string& key, TextPairs tags) {
+  const std::string path =
+      fmt::format("/{}/{}", request.bucket, http::uri_encode(key, http::Slash::keep));
   const std::string version = fmt::format("{}?versionId={}", path, request.version);
   switch (request.verb) {
     case Verb::put: return encode_put(request, path);
@@ -60,10 +95,8 @@ S3Request encode_object_request(const Request& request) {
     case Verb::remove: return {"DELETE", path};
     case Verb::remove_version: return {"DELETE", version};
     case Verb::set_tags:
-      return {"PUT", version + "&tagging",
-              fmt::format(
-                  "<Tagging><TagSet><Tag><Key>tag</Key><Value>{}</Value></Tag></TagSet></Tagging>",
-                  request.value)};
+      tags[kModelledTag] = request.value;
+      return {"PUT", version + "&tagging", tagging_xml(tags)};
     case Verb::set_retention:
       return {
           "PUT", version + "&retention",
@@ -77,7 +110,7 @@ S3Request encode_object_request(const Request& request) {
     case Verb::get_tags: return {"GET", version + "&tagging"};
     case Verb::list_versions:
       return {"GET", fmt::format("/{}?versions&prefix={}", request.bucket,
-                                 http::uri_encode(request.key, http::Slash::encode))};
+                                 http::uri_encode(key, http::Slash::encode))};
     default: return {"GET", path};
   }
 }
@@ -122,16 +155,6 @@ S3Request encode_bucket_request(const Request& request) {
     case Verb::get_hidden: return {"GET", path + "/" + value};
     default: return {"GET", path + "?location"};  // unlike HEAD, this request has error codes
   }
-}
-
-S3Request encode(const Request& request) {
-  if (request.verb == Verb::use_key) {
-    // Authorization precedes the search for the bucket, so any bucket name will do.
-    return {.method = "GET",
-            .target = "/nowhere/nothing",
-            .credentials = {{request.key, request.value}}};
-  }
-  return request.key.empty() ? encode_bucket_request(request) : encode_object_request(request);
 }
 
 /// Returns the status and the error of a response.
@@ -179,6 +202,14 @@ Task<std::optional<objects::Bucket>> watched_bucket(objects::Buckets& buckets,
 
 }  // namespace
 
+std::vector<sim::Cluster::Node*> running_nodes(sim::Cluster& cluster) {
+  std::vector<sim::Cluster::Node*> nodes;
+  for (sim::Cluster::Node& node : cluster.nodes()) {
+    if (node.is_up) nodes.push_back(&node);
+  }
+  return nodes;
+}
+
 asio::awaitable<Response> Client::send(Node& node, Request request) {
   co_await node.world->until_running();
   if (!node.is_up) co_return Response();
@@ -204,16 +235,69 @@ asio::awaitable<Response> Client::send(Node& node, Request request) {
   co_return std::move(operation.response);
 }
 
+void Client::record_external(Request request) {
+  Response response{Status::ok};
+  if (request.verb == Verb::put) {
+    remember_content(request.value);
+    response.versions = {{kNullId, request.value}};
+  }
+  history_.push_back({std::move(request), std::move(response), now(), now(), "direct"});
+}
+
+void Client::remember_content(const std::string& content) {
+  contents_[between(etag_of(content), "\"", "\"")] = content;
+  if (content.ends_with(kInParts)) remember_content(in_one_part(content));
+}
+
+bool Client::is_hostile(const Request& request) const {
+  return hostile_seed_ && request.bucket != kExisting;
+}
+
+std::string Client::key_of(const Request& request) const {
+  return is_hostile(request) ? hostile_key(*hostile_seed_, request.key) : request.key;
+}
+
+/// Returns the tags that every version of the request's key has, besides `kModelledTag`.
+TextPairs Client::tags_of(const Request& request) const {
+  return is_hostile(request) ? hostile_tags(*hostile_seed_, request.key) : TextPairs();
+}
+
+TextPairs Client::metadata_of(const Request& request, const std::string& content) const {
+  const std::string name = in_one_part(content);
+  TextPairs headers = is_hostile(request) ? hostile_metadata(*hostile_seed_, name) : TextPairs();
+  if (request.bucket == kDocs && request.key.starts_with(kRefusedPrefix) &&
+      Dice(0, name).chance(40))
+    headers[fmt::format("x-amz-meta-{}", kRefusedMetadata)] = "yes";
+  return headers;
+}
+
+S3Request Client::encode(const Request& request) const {
+  if (request.verb == Verb::use_key) {
+    // Authorization precedes the search for the bucket, so any bucket name will do.
+    return {.method = "GET",
+            .target = "/nowhere/nothing",
+            .credentials = {{request.key, request.value}}};
+  }
+  if (request.key.empty()) return encode_bucket_request(request);
+  const TextPairs tags = tags_of(request);
+  S3Request encoded = encode_object_request(request, key_of(request), tags);
+  if (request.verb <= Verb::copy && !tags.empty())
+    encoded.headers.emplace_back("x-amz-tagging", tagging_header(tags));
+  if (request.verb == Verb::put)
+    std::ranges::copy(metadata_of(request, request.value), std::back_inserter(encoded.headers));
+  if (request.bytes_per_second > 0) {
+    encoded.connection = {.piece_size = request.bytes_per_second / 2,
+                          .piece_delay = std::chrono::milliseconds(500)};
+  }
+  return encoded;
+}
+
 asio::awaitable<Response> Client::send_to_gateway(Node& node, Operation& operation) {
   const Request& request = operation.request;
   S3Request encoded = encode(request);
   if (encrypts_ && (request.verb == Verb::put || request.verb == Verb::copy) && ++writes_ % 3 != 0)
     encoded.headers.push_back({kEncryption, "AES256"});
-  if (request.verb == Verb::put) {
-    for (const std::string& content : {request.value, body_of(request.value)}) {
-      contents_[between(etag_of(content), "\"", "\"")] = content;
-    }
-  }
+  if (request.verb == Verb::put) remember_content(request.value);
   if (request.verb == Verb::put && request.value.ends_with(kInParts)) {
     const Response prepared = outcome_of(co_await upload_part(node, encoded));
     if (prepared.status == Status::refused) co_return prepared;
@@ -247,7 +331,7 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
   const Context context = Context(*node.world)
                               .with_timeout(cluster_.options().timeouts.call)
                               .with_cancel(node.ended.token());
-  const RestoreOptions options{.key = request.bucket + "/" + request.key,
+  const RestoreOptions options{.key = request.bucket + "/" + key_of(request),
                                .version = request.version};
   const objects::FindBucket find = [&](const std::string& /*key*/) {
     return watched_bucket(node.gateway->registry().buckets(), request.bucket);
@@ -267,6 +351,11 @@ Response Client::decode(const Request& request, const S3Response& received) cons
       received.body.contains("had no effect")) {
     response.status = Status::declined;
   }
+  // The endpoint passes on a store's refusal, which a server without faults would not give.
+  if (request.key.starts_with(kRefusedPrefix) && request.verb <= kLastWrite &&
+      (response.error == "InvalidRequest" || response.error == "NotImplemented")) {
+    response.status = Status::declined;
+  }
   if (response.status != Status::ok) return response;
   const std::string header = received.header("x-amz-version-id");
   ShownVersion version{header.empty() ? kNullId : header, request.value};
@@ -284,13 +373,11 @@ Response Client::decode(const Request& request, const S3Response& received) cons
                       received.header("x-amz-object-lock-legal-hold") == "ON"};
       [[fallthrough]];
     case Verb::get:
-      version.content = content_of(between(received.header("ETag"), "\"", "\""));
-      if (body_of(version.content) != received.body)
-        version.content += " with the body " + received.body;
+      version.content = decode_content(request, received);
       response.versions = {version};
       break;
     case Verb::list_versions: response.versions = decode_listing(request, received.body); break;
-    case Verb::get_tags: response.value = received.element("Value"); break;
+    case Verb::get_tags: response.value = decode_tag(request, received); break;
     case Verb::get_versioning: response.value = received.element("Status"); break;
     case Verb::head_bucket:
       response.value = between(between(received.body, "<LocationConstraint", "<"), ">", "\n");
@@ -304,10 +391,33 @@ Response Client::decode(const Request& request, const S3Response& received) cons
   return response;
 }
 
+std::string Client::decode_content(const Request& request, const S3Response& received) const {
+  const std::string content = content_of(between(received.header("ETag"), "\"", "\""));
+  if (body_of(content) != received.body)
+    return content + " with the body " + received.body.substr(0, 40);
+  for (const auto& [name, value] : metadata_of(request, content)) {
+    if (received.header(name) != value)
+      return fmt::format("{} with {}: {:.40}", content, name, received.header(name));
+  }
+  return content;
+}
+
+std::string Client::decode_tag(const Request& request, const S3Response& received) const {
+  const XmlElement tagging = XmlElement::parse(received.body, "Tagging").value();
+  TextPairs tags;
+  for (const XmlElement* const tag : tagging.find("TagSet")->all("Tag"))
+    tags.emplace(tag->text_of("Key"), tag->text_of("Value"));
+  const std::string value = tags[kModelledTag];
+  tags.erase(kModelledTag);
+  return tags == tags_of(request) ? value
+                                  : fmt::format("{} with {:.80}", value, tagging_header(tags));
+}
+
 std::vector<ShownVersion> Client::decode_listing(const Request& request,
                                                  const std::string& xml) const {
   std::vector<ShownVersion> versions;
-  const std::string start = fmt::format("<Key>{}</Key>", request.key);
+  const std::string start =
+      fmt::format("<Key>{}{}", request.key, is_hostile(request) ? kSuffixMark : "</Key>");
   for (std::size_t at = xml.find(start); at != std::string::npos; at = xml.find(start, at + 1)) {
     const std::string_view entry = std::string_view(xml).substr(at);
     ShownVersion& version = versions.emplace_back(between(entry, "<VersionId>", "<"));

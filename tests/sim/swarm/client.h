@@ -1,13 +1,19 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/cluster.h"
+#include "sim/swarm/hostile.h"
 #include "sim/swarm/operation.h"
 #include "sim/swarm/story.h"
 
 namespace godwit::swarm {
+
+/// Returns the nodes that serve clients.
+[[nodiscard]] std::vector<sim::Cluster::Node*> running_nodes(sim::Cluster& cluster);
 
 /// Sends requests to the nodes of a cluster, and records each request with its response.
 ///
@@ -24,6 +30,11 @@ class Client {
   [[nodiscard]] asio::awaitable<Response> send(sim::Cluster::Node& node, Request request);
   /// Makes two of three later puts and copies use SSE-S3.
   void use_encryption() { encrypts_ = true; }
+  /// Gives the objects outside `kExisting` hostile keys, tags and metadata, which vary with `seed`.
+  /// A read that returns other values shows a content or a tag that no request has written.
+  void use_hostile_values(std::uint64_t seed) { hostile_seed_ = seed; }
+  /// Records a successful write that another program has just made in a store.
+  void record_external(Request request);
   /// Marks all later operations as final.
   void begin_final_reads() { is_final_ = true; }
   [[nodiscard]] const History& history() const { return history_; }
@@ -36,6 +47,16 @@ class Client {
   [[nodiscard]] asio::awaitable<Response> send_to_gateway(Node& node, Operation& operation);
   [[nodiscard]] asio::awaitable<test::S3Response> upload_part(Node& node, test::S3Request& put);
   [[nodiscard]] asio::awaitable<Response> restore(Node& node, const Request& request);
+  [[nodiscard]] bool is_hostile(const Request& request) const;
+  [[nodiscard]] std::string key_of(const Request& request) const;
+  [[nodiscard]] TextPairs tags_of(const Request& request) const;
+  [[nodiscard]] TextPairs metadata_of(const Request& request, const std::string& content) const;
+  [[nodiscard]] test::S3Request encode(const Request& request) const;
+  void remember_content(const std::string& content);
+  [[nodiscard]] std::string decode_content(const Request& request,
+                                           const test::S3Response& received) const;
+  [[nodiscard]] std::string decode_tag(const Request& request,
+                                       const test::S3Response& received) const;
   [[nodiscard]] Response decode(const Request& request, const test::S3Response& received) const;
   [[nodiscard]] std::vector<ShownVersion> decode_listing(const Request& request,
                                                          const std::string& xml) const;
@@ -46,6 +67,7 @@ class Client {
   Story& story_;
   std::map<std::string, std::string> contents_;  ///< of all puts, by unquoted ETag
   History history_;
+  std::optional<std::uint64_t> hostile_seed_;
   bool is_final_ = false;
   bool encrypts_ = false;
   std::size_t writes_ = 0;

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <string_view>
 
 #include "base/duration.h"
 
@@ -16,6 +17,11 @@ class Dice {
  public:
   explicit Dice(std::initializer_list<std::uint64_t> seeds) {
     for (const std::uint64_t seed : seeds) state_ = next() ^ seed;
+  }
+  /// Creates dice that are independent of those for any other name.
+  Dice(std::uint64_t seed, std::string_view name) {
+    for (const char letter : name) seed = Dice{seed, static_cast<std::uint64_t>(letter)}.next();
+    state_ = next() ^ seed;
   }
 
   std::uint64_t next() {

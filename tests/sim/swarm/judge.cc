@@ -138,6 +138,25 @@ class Judge {
   }
 
  private:
+  [[nodiscard]] bool is_at_risk(const Operation& operation) const {
+    const Request& request = operation.request;
+    const bool is_plain = request.verb <= Verb::remove || request.verb == Verb::set_tags;
+    return is_plain && operation.end >= expectations_.at_risk_from &&
+           operation.start <= expectations_.at_risk_until;
+  }
+
+  /// Returns true if a key had a write at risk, and its newest version is not current in the end.
+  [[nodiscard]] bool is_torn(const Operations& operations) const {
+    const auto hides_newest = [](const Operation* read) {
+      const std::vector<ShownVersion>& listed = read->response.versions;
+      return read->is_final && read->request.verb == Verb::list_versions && !listed.empty() &&
+             !listed.front().is_latest;
+    };
+    return std::ranges::any_of(operations, hides_newest) &&
+           std::ranges::any_of(operations,
+                               [this](const Operation* each) { return is_at_risk(*each); });
+  }
+
   [[nodiscard]] std::vector<Candidate> candidates_of(const Operations& operations) const {
     // Without a primary, a delete removes only the puts that its node has seen. Any write up to the
     // last delete may therefore be the one that survives.
@@ -159,13 +178,15 @@ class Judge {
       Duration earliest = operation->start;
       if (operation->request.verb == Verb::get && !operation->is_final)
         earliest -= expectations_.max_staleness;
-      if (operation->is_cached_read() && !operation->is_final) {
+      const bool is_fresh = operation->is_final && expectations_.are_final_copies_fresh;
+      if (operation->is_cached_read() && !is_fresh) {
         earliest = std::min(earliest, expectations_.first_fault) - Expectations::kMaxCacheAge;
       }
       const bool may_lose =
           (operation->request.verb <= Verb::remove && operation->start <= last_delete) ||
           (expectations_.promise == Promise::eventually_linearizable &&
-           may_be_overtaken(*operation, operations));
+           may_be_overtaken(*operation, operations)) ||
+          is_at_risk(*operation);
       const Request& request = operation->request;
       const bool is_unseen = request.verb == Verb::put && !operation->is_ok() &&
                              !request.expected && request.lock == Lock() &&
@@ -200,6 +221,10 @@ class Judge {
       }
     }
     model.hindsight = KeyModel::Hindsight::of(keys_.at({bucket, key}));
+    model.is_torn = is_torn(keys_.at({bucket, key}));
+    for (const Operation* const operation : keys_.at({bucket, key})) {
+      if (is_at_risk(*operation)) model.at_risk.insert(operation);
+    }
     const auto is_early = [&](const Operation* operation) {
       return operation->start < versioned_since;
     };

@@ -33,8 +33,14 @@ struct Expectations {
   Promise promise = Promise::linearizable;
   /// From this time until the final reads, a node may be unable to refresh such copies.
   Duration first_fault = Duration::max();
+  /// False if the group cannot commit in the end, because an uncommitted record stops the refresh.
+  bool are_final_copies_fresh = true;
   Duration lifecycle_day{};  ///< the age at which a lifecycle rule expires a version
   Duration max_staleness{};  ///< how long before its request a plain get may take effect
+  /// An `async` primary was lost for good. Writes that overlap this period may be lost with the
+  /// primary, unless they are protections.
+  Duration at_risk_from = Duration::max();
+  Duration at_risk_until = Duration::min();
 };
 
 /// Checks the history of each key, bucket and access key against the reference model (model.h).

@@ -6,6 +6,8 @@
 
 #include <utility>
 
+#include "sim/swarm/liveness.h"
+
 namespace godwit::swarm {
 namespace {
 
@@ -294,6 +296,39 @@ TEST_F(JudgeTest, ARevokedKeyWorksOnlyWhileANodeMayCacheIt) {
   add(use, refused("AccessDenied"));
   EXPECT_THAT(rules(), ElementsAre("a revoked access key exists"));
   EXPECT_THAT(rules({.first_fault = 3s}), IsEmpty());
+}
+
+TEST_F(JudgeTest, only_the_last_async_writes_may_vanish_with_their_primary) {
+  put("v1");
+  const Duration acknowledged = put("v2").end;
+  list_at_end({"v1"});
+  const auto rules_after_loss = [&](Duration time) {
+    return rules({.promise = Promise::eventually_linearizable,
+                  .at_risk_from = time - 3s,
+                  .at_risk_until = time});
+  };
+  EXPECT_THAT(rules_after_loss(acknowledged + 1s), IsEmpty());
+  EXPECT_THAT(rules_after_loss(acknowledged + 4s),
+              ElementsAre("after an async failover, a version is lost"));
+}
+
+std::string rule_of(const Loss& loss, const Outage& outage) {
+  return judge_outage(loss, outage).value_or(Violation()).rule;
+}
+
+TEST(LivenessTest, writes_must_resume_in_time_if_the_survivors_satisfy_the_mode) {
+  EXPECT_EQ(rule_of({.survivors = 2}, {8s, 8s}), "");
+  EXPECT_EQ(rule_of({.survivors = 2}, {8s, 9s}),
+            "writes resume late after the loss of the primary");
+  EXPECT_EQ(
+      rule_of({.on_insufficient_acks = OnInsufficientAcks::degrade, .is_primary = false}, {1s}),
+      "writes never resume after the loss of a target");
+}
+
+TEST(LivenessTest, only_reads_must_resume_with_too_few_survivors) {
+  EXPECT_EQ(rule_of({.survivors = 1}, {8s}), "");
+  EXPECT_EQ(rule_of({.mode = Mode::sync, .survivors = 2, .is_primary = false}, {1s}), "");
+  EXPECT_EQ(rule_of({.survivors = 1}, {}), "reads never resume after the loss of the primary");
 }
 
 }  // namespace

@@ -71,12 +71,13 @@ class KeyStep {
     for (const Version& version : state_) {
       const bool has_id = id.empty() || version.id == id;
       if (version.content == content && has_id) return true;
-      if (!may_be_gone(version)) break;
+      if (!may_be_gone(version) && !model_.is_torn) break;
     }
     return false;
   }
   [[nodiscard]] bool may_be_absent() const {
-    return state_.empty() || state_.front().content.empty() || is_old(state_.front());
+    return state_.empty() || model_.is_torn || state_.front().content.empty() ||
+           is_old(state_.front());
   }
 
   /// Returns true if adding the version `id` now contradicts the order of the final listing.
@@ -122,6 +123,9 @@ class KeyStep {
       if (std::erase_if(state, has_id) > 0 && id != kNullId) {
         objection = "a version ID is used twice";
       } else if (!is_out_of_order(id)) {
+        const bool deletes_older = state.size() < state_.size() &&
+                                   (state_.front().id != kNullId || state_.front().content.empty());
+        if (deletes_older && model_.at_risk.contains(&operation_)) states.push_back(state);
         state.insert(state.begin(),
                      {id, is_seen ? content : "unseen", written, request_.lock, inherited_tag()});
         states.push_back(std::move(state));
@@ -179,7 +183,7 @@ class KeyStep {
 
   Step<Versions> list(const std::vector<ShownVersion>& listed) {
     for (const ShownVersion& shown : listed) {
-      if (shown.is_latest != (&shown == &listed.front())) {
+      if (shown.is_latest != (&shown == &listed.front()) && !model_.is_torn) {
         return std::unexpected(listed.front().content.empty()
                                    ? "the newest entry is a marker, but not the latest"
                                    : "the newest entry is a version, but not the latest");

@@ -47,6 +47,12 @@ struct KeyModel {
   /// Writes may have been hidden for a while, as after a failover in `async` mode. An acknowledged
   /// write then applies even if its condition is false, and tags are not compared.
   bool allows_hidden_writes = false;
+  /// The key's history has survived the loss of an `async` primary, but its latest change has not.
+  /// Any version may then be current. See "Failover to a store that lags" in docs/known-limits.md.
+  bool is_torn = false;
+  /// The writes that may have been lost with such a primary. By the same defect, a new null version
+  /// can be lost although the deletion of its predecessor has arrived.
+  std::set<const Operation*> at_risk = {};
 
   /// What the whole history reveals. Without this knowledge, the search would try every order of
   /// concurrent writes, and every position for each write without a response.

@@ -5,9 +5,21 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/swarm/operation.h"
+
 namespace godwit::swarm {
 
 using namespace std::chrono_literals;
+
+namespace {
+
+/// Returns true if a new primary can read the victim's objects during the fault.
+bool leaves_store_readable(Ingredient fault) {
+  return fault == Ingredient::cut_from_etcd || fault == Ingredient::store_stalls ||
+         fault == Ingredient::catalog_errors || fault == Ingredient::catalog_full;
+}
+
+}  // namespace
 
 Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& story,
                  std::function<void()> after_fault)
@@ -18,17 +30,32 @@ Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& s
       after_fault_(std::move(after_fault)),
       member_change_(world, plan, cluster, story) {
   cluster.on_change([this](const std::string& store) {
+    watch_primary();
     if (store != watched_store_) return;
     ++changes_;
     changed_.notify_all();
   });
 }
 
+/// With a third store, a new primary must read that store's changes, and then tell the coordinator.
+void Nemesis::watch_primary() {
+  if (std::exchange(primary_, cluster_.primary()) == cluster_.primary()) return;
+  const Duration takeover = 2s + 4 * cluster_.options().coordinator_delay;
+  if (cluster_.stores().size() > 2 && now() + takeover > victim_returns_)
+    are_failovers_clean_ = false;
+}
+
 asio::awaitable<void> Nemesis::run() {
   co_await wait_until(Plan::kStart);
   first_fault_ = member_change_.start();
-  if (plan_.has(Ingredient::lost_messages) || plan_.has(Ingredient::late_writes))
+  if (plan_.has(Ingredient::lost_messages) || plan_.has(Ingredient::late_writes) ||
+      plan_.has(Ingredient::slow_witness))
     first_fault_ = now();
+  if (plan_.has(Ingredient::slow_witness)) {
+    const Duration latency = Dice(plan_.seed, "latency").between(1s, 2s);
+    story_.add(fmt::format("the witness needs {} s per request", seconds_of(latency)));
+    cluster_.options().coordinator_delay = latency - cluster_.options().round_trip;
+  }
   if (plan_.has(Ingredient::lost_messages)) cluster_.lose(0.02);
   if (plan_.has(Ingredient::late_writes)) cluster_.options().late = 0.02;
   std::uint64_t number = 0;
@@ -63,6 +90,7 @@ asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
   if (plan_.has(Ingredient::mid_request)) co_await until_changed(victim, changes);
   story_.add(fmt::format("{} of {}", name_of(episode.fault), victim));
   const Dice for_successor{dice.next()};
+  victim_returns_ = leaves_store_readable(episode.fault) ? now() : episode.end;
   co_await inject(episode.fault, victim, dice);
   after_fault_();
   if (hits_primary && plan_.has(Ingredient::repeated_failovers)) {
@@ -95,11 +123,15 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
     case Ingredient::blackout: co_await lose_power_everywhere(); break;
     case Ingredient::takeover:
       co_await cluster_.kill(node, dice.chance(50) ? Crash::process : Crash::power);
-      co_await wait_until(now() + dice.between(0s, 4s));
+      victim_returns_ = now() + dice.between(0s, 4s);
+      co_await wait_until(victim_returns_);
       story_.add("another machine serves " + store);
       if (!node.is_up && !node.config.empty()) co_await cluster_.start(node);
       break;
-    case Ingredient::freeze: cluster_.freeze(node, dice.between(1s, 10s)); break;
+    case Ingredient::freeze:
+      victim_returns_ = now() + dice.between(1s, 10s);
+      cluster_.freeze(node, victim_returns_ - now());
+      break;
     case Ingredient::cut_from_nodes: cluster_.network().cut(node.name, true); break;
     case Ingredient::cut_from_etcd: node.reaches_etcd = false; break;
     case Ingredient::cut_off:
@@ -171,6 +203,7 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
 asio::awaitable<void> Nemesis::move_primary(Node& node, MoveOptions options) {
   co_await node.world->until_running();
   const Context context = Context(*node.world).with_timeout(10s);
+  if (options.kind == MoveKind::failover) are_failovers_clean_ = false;
   const auto moved = co_await node.group->move_primary(context, options);
   story_.add(fmt::format("the operator moves the primary at {}: {}", node.name,
                          moved ? "done" : moved.error().message()));

@@ -20,17 +20,21 @@ class Nemesis {
           std::function<void()> after_fault);
   Nemesis(Nemesis&&) = delete;
 
-  /// Runs from `Plan::kStart` to `Plan::end`. Afterwards, all faults have ended and all members
+  /// Runs from `Plan::kStart` to `Plan::end`. Afterwards, all episodes have ended and all members
   /// run.
   [[nodiscard]] asio::awaitable<void> run();
   /// Waits until the change of the members is complete. Returns false if it never completes.
   [[nodiscard]] asio::awaitable<bool> finish_member_change();
   /// Returns the time of the first fault or change of the members, or `Duration::max()`.
   [[nodiscard]] Duration first_fault() const { return first_fault_; }
+  /// Returns false if a new primary may have met the former primary before it could record that it
+  /// holds every commit, or if the operator has ordered a failover.
+  [[nodiscard]] bool are_failovers_clean() const { return are_failovers_clean_; }
 
  private:
   using Node = sim::Cluster::Node;
 
+  void watch_primary();
   [[nodiscard]] asio::awaitable<void> play(const Episode& episode, Dice dice);
   [[nodiscard]] asio::awaitable<void> until_changed(std::string store, std::size_t changes);
   [[nodiscard]] asio::awaitable<void> inject(Ingredient fault, const std::string& store,
@@ -51,6 +55,9 @@ class Nemesis {
   std::function<void()> after_fault_;
   MemberChange member_change_;
   Duration first_fault_ = Duration::max();
+  bool are_failovers_clean_ = true;
+  std::string primary_ = cluster_.primary();  ///< as of the last change of any store
+  Duration victim_returns_{};                 ///< from the latest fault
   std::string watched_store_;
   std::size_t changes_ = 0;  ///< of `watched_store_`
   ConditionVariable changed_;

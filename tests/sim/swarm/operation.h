@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/duration.h"
 
 namespace godwit::swarm {
@@ -53,6 +54,15 @@ inline constexpr const char* kAllow = "allow";
 inline constexpr const char* kNullId = "null";
 /// Ends a content that was uploaded in parts, and therefore has another ETag than its copies.
 inline constexpr char kInParts = '*';
+/// Precedes the size in a content such as "v1+4096", whose body is padded or cut to that size.
+inline constexpr char kSized = '+';
+
+inline constexpr const char* kDocs = "docs";
+/// The bucket that another program has made in the store.
+inline constexpr const char* kExisting = "existing";
+/// Begins the keys that a store may refuse. Some of their versions have `kRefusedMetadata`.
+inline constexpr const char* kRefusedPrefix = "refused/";
+inline constexpr const char* kRefusedMetadata = "refused";
 
 struct Lock {
   bool is_retained = false;  ///< under a compliance retention that outlasts the run
@@ -71,6 +81,7 @@ struct Request {
   std::optional<std::string> expected = {};  ///< a put's condition: a content, or "" for absent
   Lock lock = {};                            ///< of a put
   std::string location = {};                 ///< of a new bucket; empty for the default
+  Bytes bytes_per_second = 0;                ///< of the client's connection; 0 for no limit
   bool operator==(const Request&) const = default;
 };
 

@@ -55,6 +55,9 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"encryption", 25},
     {"events", 20, kPrimary},
     {"locations", 20, kPrimary},
+    {"hostile_values", 20},
+    {"prefilled", 15, kPrimary},
+    {"direct_writer", 12, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
@@ -72,11 +75,18 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"store_stalls", 15},
     {"catalog_errors", 12},
     {"catalog_full", 12},
+    {"primary_lost", 29, kPrimary},
+    {"target_lost", 8, kPrimary},
+    {"target_hangs", 6, kPrimary},
+    {"stale_site", 6, kEtcd},
     {"mid_request", 60},
     {"repeated_failovers", 30, kPrimary | kThreeStores},
     {"lost_messages", 12, kNodes},
     {"late_writes", 12},
     {"clock_skew", 25, kEtcd},
+    {"slow_witness", 15, kEtcd},
+    {"slow_transfers", 7, kPrimary},
+    {"refusals", 18, kPrimary},
     {"vendors", 25},
     {"distance", 50},
     {"short_timeouts", 30},
@@ -85,6 +95,10 @@ static_assert(kIngredients.size() == std::to_underlying(Ingredient::short_timeou
 
 bool is_episode(Ingredient ingredient) {
   return ingredient >= Ingredient::switchover && ingredient <= Ingredient::catalog_full;
+}
+
+bool is_disaster(Ingredient ingredient) {
+  return ingredient >= Ingredient::primary_lost && ingredient <= Ingredient::stale_site;
 }
 
 void draw_group(Dice& dice, Plan& plan) {
@@ -99,8 +113,7 @@ void draw_group(Dice& dice, Plan& plan) {
 
 /// Gives each ingredient its own dice, so that a new ingredient leaves most plans as they are.
 bool is_drawn(const IngredientRow& row, std::uint64_t seed) {
-  for (const char letter : row.name) seed = Dice{seed, static_cast<std::uint64_t>(letter)}.next();
-  return Dice{seed}.chance(row.percent);
+  return Dice(seed, row.name).chance(row.percent);
 }
 
 void draw_ingredients(Plan& plan) {
@@ -110,28 +123,36 @@ void draw_ingredients(Plan& plan) {
   if (plan.has_node_per_store && plan.topology != Topology::leaderless) offers |= kChangingMembers;
   for (std::size_t i = 0; i < kIngredients.size(); ++i) {
     const IngredientRow& row = kIngredients[i];
-    if (is_drawn(row, plan.seed) && (row.needs & ~offers) == 0) {
-      plan.drawn.insert(static_cast<Ingredient>(i));
-    }
+    const auto ingredient = static_cast<Ingredient>(i);
+    if (is_disaster(ingredient) && std::ranges::any_of(plan.drawn, is_disaster)) continue;
+    if (is_drawn(row, plan.seed) && (row.needs & ~offers) == 0) plan.drawn.insert(ingredient);
   }
+  // A last store accepts writes only with `degrade`, which `godwit init` chooses for two sites.
+  const bool leaves_one_store = plan.stores == 2 && std::ranges::any_of(plan.drawn, is_disaster);
+  if (plan.drawn.contains(Ingredient::stale_site) ||
+      (leaves_one_store && Dice(plan.seed, "init").chance(70)))
+    plan.drawn.insert(Ingredient::degrade);
   constexpr std::array kVersioned{Ingredient::versions, Ingredient::suspension, Ingredient::locks};
   if (std::ranges::none_of(kVersioned,
                            [&](Ingredient each) { return plan.drawn.contains(each); })) {
     plan.drawn.erase(Ingredient::restore);
   }
+  // No store leaves while the primary has holes, and the simulated operator resolves none.
+  if (plan.drawn.contains(Ingredient::leaving)) plan.drawn.erase(Ingredient::refusals);
   // Lifecycle rules follow the primary's clock, so the model could not tell when an object expires.
   if (plan.drawn.contains(Ingredient::lifecycle)) plan.drawn.erase(Ingredient::clock_skew);
 }
 
-/// Schedules two to four faults, if any was drawn. Faults that were drawn but are not scheduled
-/// leave the plan.
+/// Schedules two to four faults, if any was drawn, and one less before a fault that never heals.
+/// Faults that were drawn but are not scheduled leave the plan.
 void draw_episodes(Dice& dice, Plan& plan) {
   std::vector<Ingredient> faults;
   std::ranges::copy_if(plan.drawn, std::back_inserter(faults), is_episode);
   std::erase_if(plan.drawn, is_episode);
   const Duration shortest = plan.drawn.contains(Ingredient::repeated_failovers) ? 12s : 1s;
   plan.end = Plan::kStart;
-  for (std::size_t left = 2 + dice.below(3); left > 0; --left) {
+  const std::size_t fewest = std::ranges::any_of(plan.drawn, is_disaster) ? 1 : 2;
+  for (std::size_t left = fewest + dice.below(3); left > 0; --left) {
     const Duration start = plan.end + dice.between(2s, 5s);
     plan.end = start + dice.between(shortest, shortest + 14s);
     if (faults.empty()) continue;
@@ -185,11 +206,21 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   for (const Ingredient each : required) {
     if (is_episode(each) && plan.drawn.insert(each).second) plan.episodes.back().fault = each;
   }
+  if (required.contains(Ingredient::slow_witness)) plan.drawn.insert(Ingredient::witness);
   if (plan.drawn.contains(Ingredient::takeover)) plan.drawn.erase(Ingredient::witness);
+  if (!plan.drawn.contains(Ingredient::witness)) plan.drawn.erase(Ingredient::slow_witness);
   // A config with shards has only one group.
   if (required.contains(Ingredient::locations) && !required.contains(Ingredient::shards))
     plan.drawn.erase(Ingredient::shards);
   if (plan.drawn.contains(Ingredient::shards)) plan.drawn.erase(Ingredient::locations);
+  // A location has only the buckets that clients have created there.
+  if (plan.drawn.contains(Ingredient::locations)) {
+    plan.drawn.erase(Ingredient::prefilled);
+    plan.drawn.erase(Ingredient::direct_writer);
+  }
+  // Bodies of 8 MiB or more are streamed, but take long to hash. Both sizes keep a transfer above
+  // the endpoint's minimum of 16 KiB/s.
+  plan.large_size = dice.chance(20) ? 8 * kMiB + 1 : 2 * kMiB;
   plan.enabled = plan.drawn;
   return plan;
 }

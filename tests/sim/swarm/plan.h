@@ -34,14 +34,17 @@ enum class Ingredient : std::uint8_t {
   scrub,  ///< every store reads all its objects every few seconds
   joining,
   leaving,
-  witness,      ///< a witness takes the place of etcd, also in the faults that name etcd
-  degrade,      ///< writes go on without lost targets
-  failback,     ///< the role returns to the first primary after a second in sync
-  stale_reads,  ///< the group has `max_staleness`
-  shards,       ///< the group is one of two shards, and its stores hold objects of the other
-  encryption,   ///< two of three puts and copies use SSE-S3
-  events,       ///< a webhook receives the events of the bucket "docs"
-  locations,    ///< the group is a location, and a second group holds the names of the buckets
+  witness,         ///< a witness takes the place of etcd, also in the faults that name etcd
+  degrade,         ///< writes go on without lost targets
+  failback,        ///< the role returns to the first primary after a second in sync
+  stale_reads,     ///< the group has `max_staleness`
+  shards,          ///< the group is one of two shards, and its stores hold objects of the other
+  encryption,      ///< two of three puts and copies use SSE-S3
+  events,          ///< a webhook receives the events of the bucket "docs"
+  locations,       ///< the group is a location, and a second group holds the names of the buckets
+  hostile_values,  ///< keys, tags, metadata and sizes are at the limits of the endpoint
+  prefilled,       ///< the first primary's store has objects before the group exists
+  direct_writer,   ///< another program keeps writing to that store
   // Faults that last for an episode.
   switchover,
   stop,
@@ -60,12 +63,20 @@ enum class Ingredient : std::uint8_t {
   store_stalls,
   catalog_errors,  ///< commits of a node's catalogs fail with I/O errors
   catalog_full,
+  // Faults that follow the episodes, and never heal. A plan has at most one of them.
+  primary_lost,
+  target_lost,
+  target_hangs,  ///< its writes hang, while its reads work
+  stale_site,    ///< the primary is lost after all targets have been down for long
   // Conditions that last for the whole run.
   mid_request,         ///< a fault begins just after the victim's store has changed
   repeated_failovers,  ///< the successor is replaced too, before the former primary returns
   lost_messages,
   late_writes,
   clock_skew,
+  slow_witness,    ///< each request takes up to two seconds
+  slow_transfers,  ///< a large object takes `kSlowTransfer` to reach a target or a client
+  refusals,        ///< one store refuses some objects; see `RefusalRule`
   vendors,         ///< each store has the limits of a hosted service
   distance,        ///< nodes are 100 ms apart
   short_timeouts,  ///< see `Cluster::short_timeouts`
@@ -78,8 +89,11 @@ using Ingredients = std::set<Ingredient>;
 /// Parses the result of `to_text`. Errors: invalid_argument, with the valid names.
 [[nodiscard]] Result<Ingredients> parse_ingredients(std::string_view text);
 
-/// The shard of the buckets "docs" and "vault", with `Ingredient::shards`.
+/// The shard of the lasting buckets, with `Ingredient::shards`.
 inline constexpr Shard kSimulatedShard{1, 2};
+
+/// Longer than `max_failover_lag`, and than every timeout of a request.
+inline constexpr Duration kSlowTransfer = std::chrono::seconds(100);
 
 /// One fault. Times count from the start of the run.
 struct Episode {
@@ -104,7 +118,8 @@ struct Plan {
   /// A subset of `drawn`. The run skips the requests and faults of the other drawn ingredients.
   Ingredients enabled;
   std::vector<Episode> episodes;
-  Duration end{};  ///< when the clients stop
+  Duration end{};        ///< of the episodes and of their clients
+  Bytes large_size = 0;  ///< of the objects of `Ingredient::slow_transfers`
 
   /// Returns the plan of a seed, with all drawn ingredients enabled. The plan also has the
   /// `required` ingredients, and a group that allows them.
@@ -112,6 +127,11 @@ struct Plan {
 
   [[nodiscard]] bool has(Ingredient ingredient) const { return enabled.contains(ingredient); }
   [[nodiscard]] bool has_primary() const { return topology == Topology::primary_replica; }
+  /// Returns true if the run ends with one store less, and the others must serve.
+  [[nodiscard]] bool loses_store() const {
+    return has(Ingredient::primary_lost) || has(Ingredient::target_lost) ||
+           has(Ingredient::target_hangs);
+  }
   /// Describes the group, for example as "semi_sync, 3 nodes".
   [[nodiscard]] std::string shape() const;
 };

@@ -8,11 +8,16 @@
 
 #include "replica/format/stamp.h"
 #include "replica/format/upload_state.h"
+#include "replica/state/archive.h"
 #include "sim/region.h"
 #include "sim/swarm/catalog_check.h"
+#include "sim/swarm/disaster.h"
 #include "sim/swarm/nemesis.h"
+#include "sim/swarm/outsider.h"
+#include "sim/swarm/store_faults.h"
 #include "sim/swarm/subscriber.h"
 #include "sim/swarm/workload.h"
+#include "store/escaping/overflow.h"
 #include "support/hooks.h"
 #include "support/store_calls.h"
 #include "support/vendor_store.h"
@@ -26,6 +31,8 @@ using sim::Cluster;
 /// The length of a day for lifecycle rules.
 constexpr Duration kShortDay = 4s;
 constexpr Duration kMaxStaleness = 2s;
+/// The time in which a healthy `async` target receives a small write.
+constexpr Duration kMaxAsyncLag = 3s;
 /// An object of the other shard. It differs in each store, and must stay so.
 constexpr const char* kNeighbour = "d/k";
 
@@ -57,13 +64,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
-  if (plan.has(Ingredient::vendors)) {
-    options.wrap = [seed = plan.seed](const std::string& name, std::unique_ptr<Store> store) {
-      Dice dice{seed, static_cast<std::uint64_t>(name.front())};
-      return std::make_unique<test::VendorStore>(std::move(store),
-                                                 dice.any_of(test::kVendorProfiles));
-    };
-  }
+  options.detection.others_write = plan.has(Ingredient::direct_writer);
   if (plan.has(Ingredient::lifecycle))
     options.environment = {
         {test::require_hook(TestHook::lifecycle_day), format_duration(kShortDay)}};
@@ -80,7 +81,11 @@ std::string problem_in(const GroupStatus& status, const std::string& primary) {
   for (const TargetStatus& target : status.targets) {
     if (target.health != Health::healthy)
       return fmt::format("an unhealthy target: {} {}", target.name, target.last_error);
-    if (!target.caught_up) {
+    if (status.topology == Topology::primary_replica && target.standing != Standing::in_sync)
+      return "a target that is not in sync: " + target.name;
+    const bool lacks_only_holes =
+        target.holes > 0 && target.tasks == 0 && target.dead_letters == target.holes;
+    if (!target.caught_up && !lacks_only_holes) {
       return fmt::format(
           "a target that lags: {} has {} tasks, {} dead letters and {} writes in doubt. {}",
           target.name, target.tasks, target.dead_letters, target.in_doubt, target.last_error);
@@ -107,31 +112,29 @@ bool is_replicated(const std::string& key) {
 /// belongs to a bucket with a location, even if the key does not name its bucket, as with parts and
 /// events.
 bool may_be_at_home(const std::string& key) {
-  constexpr std::array kAllowed{".godwit/group", ".godwit/probes/", ".godwit/system/buckets/",
-                                ".godwit/system/data-keys/", ".godwit/system/keys/"};
+  constexpr std::array kAllowed{
+      ".godwit/group",           ".godwit/overflow/",         ".godwit/probes/",
+      ".godwit/system/buckets/", ".godwit/system/data-keys/", ".godwit/system/keys/"};
   return key.contains(Workload::kRoamingPrefix) ||
          std::ranges::any_of(kAllowed, [&](const char* part) { return key.contains(part); });
 }
 
+bool has_undelivered_events(const Cluster::Node* node) {
+  return node->gateway->metrics().events[Subscriber::kWebhook].waiting > 0;
+}
+
 class Run {
  public:
-  Run(const Plan& plan, Detail detail) : plan_(plan), story_(world_, detail) {}
+  Run(const Plan& plan, Detail detail) : plan_(plan), story_(world_, detail) {
+    cluster_.options().wrap = std::bind_front(&Run::wrap, this);
+  }
 
   Report run() {
     if (!world_.run(play())) violate("the run never ends");
     for (const std::string& key : cluster_.keys_written_at_home()) {
       if (!may_be_at_home(key)) violate("data leaves its location", key);
     }
-    Expectations expectations{.first_fault = nemesis_.first_fault(), .lifecycle_day = kShortDay};
-    // Only the roaming buckets can have objects in the home group.
-    const bool has_failed_over =
-        cluster_.has_failed_over() ||
-        (plan_.has(Ingredient::buckets) && cluster_.has_failed_over(Cluster::kHomeGroup));
-    if (plan_.mode == Mode::async && has_failed_over)
-      expectations.promise = Promise::eventually_linearizable;
-    if (plan_.has(Ingredient::stale_reads)) expectations.max_staleness = kMaxStaleness;
-    if (!plan_.has_primary()) expectations.promise = Promise::last_write_wins;
-    std::ranges::move(judge(client_.history(), expectations), std::back_inserter(violations_));
+    std::ranges::move(judge(client_.history(), expectations()), std::back_inserter(violations_));
     for (const Operation& operation : client_.history()) {
       const std::string result = operation.is_ok() ? "ok" : operation.response.error;
       world_.mark(fmt::format("{}: {}", name_of(operation.request.verb),
@@ -145,8 +148,66 @@ class Run {
     violations_.push_back({std::move(rule), std::move(details)});
   }
   asio::awaitable<void> sleep(Duration duration) { (co_await context_.sleep(duration)).value(); }
+  [[nodiscard]] Duration now() { return world_.mono_now().time_since_epoch(); }
+
+  std::unique_ptr<Store> wrap(const std::string& name, std::unique_ptr<Store> store) {
+    if (plan_.has(Ingredient::refusals) && name == refusal_.store)
+      store = with_refusals(std::move(store), world_, refusal_);
+    if (plan_.has(Ingredient::slow_transfers)) {
+      store = with_slow_uploads(std::move(store),
+                                {plan_.large_size / (kSlowTransfer / 1s),
+                                 [this, name] { return cluster_.primary() != name; }});
+    }
+    if (!plan_.has(Ingredient::vendors)) return store;
+    Dice dice{plan_.seed, static_cast<std::uint64_t>(name.front())};
+    store =
+        std::make_unique<test::VendorStore>(std::move(store), dice.any_of(test::kVendorProfiles));
+    return escaping::with_overflow(world_, std::move(store));
+  }
+
+  [[nodiscard]] bool may_have_lost_writes() const {
+    return plan_.mode == Mode::async && disaster_.has_hit_primary();
+  }
+
+  [[nodiscard]] Expectations expectations() const {
+    Expectations expected{.first_fault = std::min(nemesis_.first_fault(), disaster_time_),
+                          .are_final_copies_fresh = disaster_.permits_writes(),
+                          .lifecycle_day = kShortDay};
+    // Only the roaming buckets can have objects in the home group.
+    const bool has_failed_over =
+        cluster_.has_failed_over() ||
+        (plan_.has(Ingredient::buckets) && cluster_.has_failed_over(Cluster::kHomeGroup));
+    if (plan_.mode == Mode::async && has_failed_over)
+      expected.promise = Promise::eventually_linearizable;
+    if (may_have_lost_writes()) {
+      expected.at_risk_from = disaster_time_ - kMaxAsyncLag;
+      expected.at_risk_until = disaster_time_;
+    }
+    if (plan_.has(Ingredient::stale_reads)) expected.max_staleness = kMaxStaleness;
+    if (!plan_.has_primary()) expected.promise = Promise::last_write_wins;
+    return expected;
+  }
 
   asio::awaitable<void> play() {
+    co_await set_up();
+    co_await play_episodes();
+    // G4 does not wait for a good status, so the disaster strikes even without one.
+    bool is_serving = co_await recover();
+    if (is_serving) co_await check_recovered_state();
+    are_failovers_clean_ = nemesis_.are_failovers_clean();  // a lost primary never returns
+    if (plan_.loses_store()) is_serving = co_await lose_store();
+    if (is_serving) co_await check_final_state();
+    if (is_serving && plan_.has(Ingredient::stale_site)) {
+      if (auto violation = co_await disaster_.leave_only_stale_sites())
+        violations_.push_back(*std::move(violation));
+    }
+    check_invariants();
+    co_await cluster_.close();
+  }
+
+  asio::awaitable<void> set_up() {
+    if (plan_.has(Ingredient::refusals)) story_.add(refusal_.to_string());
+    co_await outsider_.prefill();
     for (Store* const store : cluster_.stores()) {
       if (!plan_.has(Ingredient::shards)) break;
       (co_await test::put_object(context_, *store, kNeighbour, store->identity().url)).value();
@@ -161,15 +222,53 @@ class Run {
         world_.mono_now() > MonoTime(Plan::kStart)) {
       violate("a new group is not ready in time");
     }
+  }
+
+  asio::awaitable<void> play_episodes() {
     TaskGroup actors(world_.executor());
     actors.spawn(workload_.run());
     actors.spawn(nemesis_.run());
+    actors.spawn(outsider_.run());
+    if (plan_.has(Ingredient::slow_transfers) && !plan_.loses_store())
+      actors.spawn(workload_.transfer_slowly(Plan::kStart));
     co_await actors.join();
     if (!co_await nemesis_.finish_member_change())
       violate("the change of the members never completes");
-    co_await check_final_state();
-    check_invariants();
-    co_await cluster_.close();
+  }
+
+  /// Destroys a store under load. Returns true if service has resumed in time.
+  asio::awaitable<bool> lose_store() {
+    TaskGroup clients(world_.executor());
+    disaster_time_ = now() + Dice(plan_.seed, "time").between(5s, 6s);
+    if (plan_.has(Ingredient::slow_transfers)) {
+      // An `async` target that lacks an acknowledged write for that long would be stale.
+      if (plan_.mode != Mode::async) disaster_time_ += FailoverConfig().max_lag;
+      clients.spawn(
+          workload_.transfer_slowly(plan_.mode == Mode::async ? disaster_time_ - 2s : now()));
+    }
+    clients.spawn(workload_.run_around(disaster_time_));
+    const std::optional<Violation> violation = co_await disaster_.strike(disaster_time_);
+    co_await clients.join();
+    if (violation) violations_.push_back(*violation);
+    co_await sleep(Expectations::kMaxCacheAge);
+    if (!violation && disaster_.permits_writes()) co_await until_survivors_agree();
+    co_return !violation;
+  }
+
+  /// Waits until the surviving stores are equal.
+  asio::awaitable<void> until_survivors_agree() {
+    // Inherited events count as undelivered until the former primary returns.
+    for (int seconds = 0;
+         seconds < 60 && std::ranges::any_of(running_nodes(cluster_), has_undelivered_events);
+         ++seconds)
+      co_await sleep(1s);
+    std::string difference;
+    for (Duration pause = 1s; pause < 5min; pause *= 2) {
+      difference = co_await find_difference(Cluster::kGroup);
+      if (difference.empty()) co_return;
+      co_await sleep(pause);
+    }
+    violate("the survivors never agree", difference);
   }
 
   /// Checks the catalogs of all nodes, including stopped nodes. Reports each rule only once.
@@ -185,11 +284,16 @@ class Run {
     }
   }
 
-  asio::awaitable<void> check_final_state() {
-    if (!co_await until_all_is_well()) co_return;
+  /// Waits until the stores have stopped changing. Returns false if the status stays bad.
+  asio::awaitable<bool> recover() {
+    const bool is_well = co_await until_all_is_well();
+    if (plan_.has(Ingredient::direct_writer)) co_await outsider_.scan();
     co_await workload_.stop_expiry();
     co_await sleep(Expectations::kMaxCacheAge);
-    if (!co_await until_all_is_well()) co_return;
+    co_return is_well&& co_await until_all_is_well();
+  }
+
+  asio::awaitable<void> check_recovered_state() {
     story_.add("all is well");
     for (const std::string& group : cluster_.groups()) {
       if ((co_await find_difference(group)).empty()) continue;
@@ -198,15 +302,56 @@ class Run {
       const std::string difference = co_await find_difference(group);
       if (!difference.empty()) violate("all is well, but the stores differ", difference);
     }
+  }
+
+  /// Checks that nothing awaits review, unless an acknowledged write may have lost a conflict.
+  asio::awaitable<void> check_reviews() {
+    if (expectations().promise != Promise::linearizable || !are_failovers_clean_) co_return;
+    if (cluster_.has_failed_over()) world_.mark("a failover is clean");
+    for (const std::string& name : cluster_.nodes().front().config) {
+      const std::unique_ptr<Store> store = cluster_.view_of(name);
+      const auto entries = (co_await replica::archived_names(context_, *store)).value();
+      if (!entries.empty())
+        co_return violate("a conflict awaits review without cause",
+                          name + " has " + entries.front());
+    }
+  }
+
+  /// Returns true if an injected fault that has not healed explains the failure of a final request.
+  [[nodiscard]] bool is_explained(const Operation& failed) const {
+    const Request& request = failed.request;
+    // A write that the survivors cannot commit blocks the reads of its subject.
+    const auto blocks = [&](const Operation& write) {
+      return write.is_write() && write.end > disaster_time_ - 1s &&
+             write.request.bucket == request.bucket &&
+             (write.request.key == request.key || write.request.key.empty());
+    };
+    if (!disaster_.permits_writes() && std::ranges::any_of(client_.history(), blocks)) return true;
+    if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
+        !failed.got("ServiceUnavailable"))
+      return false;
+    // The only good copy can be unreadable, or can have been in a store that is gone.
+    const bool is_holder_lost = !disaster_.victim().empty() && disaster_.victim() != refusal_.store;
+    return refusal_.calls == RefusalRule::Calls::reads || is_holder_lost;
+  }
+
+  asio::awaitable<void> check_final_state() {
+    co_await check_reviews();
     client_.begin_final_reads();
+    co_await outsider_.read_everything();
     co_await workload_.read_everything();
-    if (plan_.has(Ingredient::events)) {
+    if (plan_.has(Ingredient::events) && disaster_.permits_writes() && !may_have_lost_writes()) {
       const bool is_exact = plan_.mode != Mode::async || !cluster_.has_failed_over();
       std::ranges::move(subscriber_.check(client_, is_exact), std::back_inserter(violations_));
     }
-    co_await workload_.write_everywhere();
-    const auto failed = std::ranges::find_if(client_.history(), [](const Operation& operation) {
-      return operation.is_final && !operation.is_decided();
+    if (disaster_.permits_writes()) co_await workload_.write_everywhere();
+    const auto failed = std::ranges::find_if(client_.history(), [this](const Operation& operation) {
+      // A transfer that keeps moving must not fail unless a fault interrupts it.
+      const bool is_undisturbed =
+          operation.request.key.starts_with(Workload::kLargePrefix) &&
+          operation.end < (plan_.loses_store() ? disaster_time_ : nemesis_.first_fault());
+      return (operation.is_final || is_undisturbed) && !operation.is_decided() &&
+             !is_explained(operation);
     });
     if (failed != client_.history().end())
       violate("all is well, but a request fails", failed->to_string());
@@ -226,8 +371,7 @@ class Run {
           problem = problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup));
           if (!problem.empty()) problem.insert(0, "in the home group ");
         }
-        if (problem.empty() && node.gateway->metrics().events[Subscriber::kWebhook].waiting > 0)
-          problem = "undelivered events";
+        if (problem.empty() && has_undelivered_events(&node)) problem = "undelivered events";
         reporter = node.name;
       }
       if (problem.empty()) co_return true;
@@ -246,7 +390,8 @@ class Run {
 
   /// Reads the stores directly, and describes a key on which they differ. Returns "" if none does.
   asio::awaitable<std::string> find_difference(const std::string& group) {
-    const Cluster::Names members = cluster_.members(cluster_.nodes().front(), group);
+    Cluster::Names members = cluster_.members(cluster_.nodes().front(), group);
+    members.erase(disaster_.victim());
     std::map<std::string, std::map<std::string, std::string>> digests;  // by key and store
     for (const std::string& name : members) {
       const auto neighbour = co_await test::read_object(context_, cluster_.store(name), kNeighbour);
@@ -259,7 +404,7 @@ class Run {
       for (const ListEntry& entry : entries) {
         const bool is_skipped =
             plan_.has_primary() && plan_.mode == Mode::async && replica::is_upload_state(entry.key);
-        if (is_replicated(entry.key) && !is_skipped)
+        if (is_replicated(entry.key) && !is_skipped && !entry.key.contains(kRefusedPrefix))
           digests[entry.key][name] = co_await fingerprint(store, entry.key);
       }
     }
@@ -285,6 +430,11 @@ class Run {
   Client client_{world_, cluster_, story_};
   Workload workload_{world_, plan_, cluster_, client_};
   Nemesis nemesis_{world_, plan_, cluster_, story_, [this] { check_invariants(); }};
+  Outsider outsider_{world_, plan_, cluster_, client_};
+  Disaster disaster_{world_, plan_, cluster_, story_};
+  const RefusalRule refusal_ = RefusalRule::draw(plan_);
+  bool are_failovers_clean_ = true;
+  Duration disaster_time_ = Duration::max();
   std::vector<Violation> violations_;
 };
 

@@ -19,14 +19,18 @@ struct Report {
   std::map<std::string, std::uint64_t> coverage_marks = {};
 };
 
-/// Runs the clients and faults of a plan, ends the faults, and checks that:
+/// Runs the clients and faults of a plan, ends the episodes, and checks that:
 ///
 /// 1. within five minutes, every node reports a healthy group whose targets have caught up;
 /// 2. that status is true: all stores hold the same objects, versions and system records;
 /// 3. every node serves reads and writes;
 /// 4. the reference model explains all responses, including those of the final reads (judge.h);
 /// 5. no data of a bucket with a location was ever written to the home group;
-/// 6. the catalogs keep their invariants, also after each fault (catalog_check.h).
+/// 6. the catalogs keep their invariants, also after each fault (catalog_check.h);
+/// 7. nothing awaits review, unless an acknowledged write may have lost a conflict.
+///
+/// A fault that never heals strikes between the checks 2 and 3, under load. Service must then
+/// resume in time (liveness.h), and the survivors must pass the other checks.
 [[nodiscard]] Report run(const Plan& plan, Detail detail);
 
 }  // namespace godwit::swarm

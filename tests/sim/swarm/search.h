@@ -114,6 +114,8 @@ class Search {
   /// Returns true if an equal optional request can take effect instead, and cannot wait longer.
   [[nodiscard]] bool has_twin(const Prefix& prefix, std::size_t index, Duration horizon) const {
     const Candidate& own = candidates_[index];
+    // No other request can have created the version whose ID this request has reported.
+    if (!own.operation->response.versions.empty()) return false;
     for (std::size_t i = 0; i < candidates_.size() && candidates_[i].earliest <= horizon; ++i) {
       const Candidate& other = candidates_[i];
       const bool is_more_urgent =

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "sim/swarm/hostile.h"
 #include "support/scripted_transport.h"
 
 namespace godwit::swarm {
@@ -103,7 +104,8 @@ void Subscriber::receive(const std::string& json) {
   Event event{field("eventName"), field("versionId"), field("eTag"), field("sequencer")};
   if (story_.tells_everything())
     story_.add(fmt::format("event    {} {}", field("key"), line_of(event)));
-  Events& events = events_[field("key")];
+  const std::string key = field("key");
+  Events& events = events_[key.substr(0, key.find(kSuffixMark))];
   event.is_late = !events.empty() && event.sequencer <= newest_of(events).sequencer;
   events.push_back(std::move(event));
 }

@@ -12,7 +12,6 @@ namespace {
 using namespace std::chrono_literals;
 using enum Workload::Kind;
 
-constexpr const char* kDocs = "docs";
 constexpr const char* kVault = "vault";
 constexpr const char* kExpiringPrefix = "tmp/";
 constexpr std::size_t kClients = 6;
@@ -86,9 +85,12 @@ bool names_key(Verb verb) {
 Workload::Workload(World& world, const Plan& plan, sim::Cluster& cluster, Client& client)
     : world_(world), plan_(plan), cluster_(cluster), client_(client) {
   if (plan.has(Ingredient::encryption)) client.use_encryption();
+  if (plan.has(Ingredient::hostile_values)) client.use_hostile_values(plan.seed);
   slots_ = {{kKey},
             {kKey},
             {kKey, Ingredient::lifecycle, kExpiringPrefix},
+            {kKey, Ingredient::refusals, kRefusedPrefix},
+            {kKey, Ingredient::prefilled},
             {kLockableKey, Ingredient::locks},
             {kLockableKey, Ingredient::locks},
             {kSettings, plan.drawn.contains(Ingredient::suspension) ? Ingredient::suspension
@@ -109,14 +111,6 @@ Workload::Workload(World& world, const Plan& plan, sim::Cluster& cluster, Client
   }
 }
 
-std::vector<Workload::Node*> Workload::running_nodes() const {
-  std::vector<Node*> nodes;
-  for (Node& node : cluster_.nodes()) {
-    if (node.is_up) nodes.push_back(&node);
-  }
-  return nodes;
-}
-
 asio::awaitable<void> Workload::set_up() {
   std::vector<Request> requests{{Verb::create_bucket, kDocs}};
   if (plan_.has(Ingredient::versions))
@@ -133,27 +127,57 @@ asio::awaitable<void> Workload::set_up() {
 }
 
 asio::awaitable<void> Workload::run() {
+  std::vector<Duration> faults;
+  for (const Episode& episode : plan_.episodes) faults.push_back(episode.start);
+  return run_clients(Plan::kStart, plan_.end, std::move(faults));
+}
+
+asio::awaitable<void> Workload::run_around(Duration time) {
+  return run_clients(time - 4s, time + 6s, {time - 200ms});
+}
+
+asio::awaitable<void> Workload::transfer_slowly(Duration time) {
+  (co_await world_.sleep_until(MonoTime(time), CancelToken())).value();
+  const std::string key = fmt::format("{}{:02}", kLargePrefix, subjects_.size());
+  subjects_.push_back({.bucket = kDocs, .key = key});
+  Dice dice{plan_.seed, "slow_transfers"};
+  const Bytes rate = plan_.large_size / 20;
+  // The simulated network delivers only whole bodies, so a slow client calls the primary's node.
+  const bool is_slow = dice.chance(30);
+  Node& node =
+      is_slow ? cluster_.node_of(cluster_.primary()) : *dice.any_of(running_nodes(cluster_));
+  Request put{Verb::put, kDocs, key};
+  put.value = fmt::format("{}{}{}", key, kSized, plan_.large_size);
+  if (dice.chance(50) && plan_.has(Ingredient::multipart)) put.value += kInParts;
+  if (is_slow) put.bytes_per_second = rate;
+  if ((co_await client_.send(node, put)).status != Status::ok) co_return;
+  world_.mark("a slow transfer succeeds");
+  co_await client_.send(node, {.bucket = kDocs, .key = key, .bytes_per_second = rate});
+}
+
+asio::awaitable<void> Workload::run_clients(Duration start, Duration end,
+                                            std::vector<Duration> faults) {
   TaskGroup clients(world_.executor());
   const std::size_t per_node = kClients / std::min<std::size_t>(cluster_.nodes().size(), 3);
-  std::uint64_t number = 0;
   for (Node& node : cluster_.nodes()) {
-    for (std::size_t i = 0; i < per_node; ++i) clients.spawn(run_client(node, ++number));
+    for (std::size_t i = 0; i < per_node; ++i)
+      clients.spawn(run_client(node, ++clients_, start, end));
   }
-  for (const Episode& episode : plan_.episodes) {
+  for (const Duration fault : faults) {
     for (std::size_t slot = 0; slot < slots_.size() && plan_.has(Ingredient::mid_request); ++slot) {
-      clients.spawn(write_at_fault(episode.start, slot));
+      clients.spawn(write_at_fault(fault, slot));
     }
   }
   co_await clients.join();
 }
 
 /// Gives each interval its own dice, so that a slow response changes no later request.
-asio::awaitable<void> Workload::run_client(Node& node, std::uint64_t number) {
+asio::awaitable<void> Workload::run_client(Node& node, std::uint64_t number, Duration start,
+                                           Duration end) {
   for (std::uint64_t turn = 0;; ++turn) {
     Dice dice{plan_.seed, number, turn};
-    const Duration time =
-        Plan::kStart + kRequestInterval * turn + dice.between(0s, kRequestInterval);
-    if (time >= plan_.end) break;
+    const Duration time = start + kRequestInterval * turn + dice.between(0s, kRequestInterval);
+    if (time >= end) break;
     if (MonoTime(time) < world_.mono_now()) continue;
     (co_await world_.sleep_until(MonoTime(time), CancelToken())).value();
     Slot& slot = choose_slot(dice);
@@ -215,6 +239,7 @@ void Workload::renew(Slot& slot, Dice& dice) {
                   .bucket = slot.kind == kLockableKey ? kVault : kDocs,
                   .key = fmt::format("{}k{:02}", slot.prefix, number),
                   .writes_left = 4 + dice.below(16)};
+  if (slot.needs == Ingredient::prefilled) subject.bucket = kExisting;
   if (slot.kind == kSettings) subject = {.kind = kSettings, .bucket = kDocs, .writes_left = 1000};
   if (slot.kind == kBucket) subject.bucket = fmt::format("bucket{:02}", number);
   while (slot.kind == kBucket && plan_.has(Ingredient::shards) &&
@@ -286,6 +311,9 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
         request.lock.is_retained = sometimes(Ingredient::locks, 10);
         break;
       }
+      if (plan_.drawn.contains(Ingredient::hostile_values) &&
+          sometimes(Ingredient::hostile_values, 10))
+        request.value = with_hostile_size(subject, request.value, dice);
       if (sometimes(Ingredient::multipart, 30)) request.value += kInParts;
       if (sometimes(Ingredient::conditions, 40)) request.expected = subject.content;
       if (subject.kind == kLockableKey) request.lock = {dice.chance(15), dice.chance(10)};
@@ -308,6 +336,15 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
     default: break;
   }
   return request;
+}
+
+/// Chooses an empty body, or a size at which godwit changes how it buffers, encrypts or pushes.
+std::string Workload::with_hostile_size(Subject& subject, const std::string& content, Dice& dice) {
+  constexpr std::array kLimits{4 * kKiB, 16 * kKiB, 64 * kKiB, 256 * kKiB};
+  // The judge tells the puts of a key apart by their contents, and all empty bodies are equal.
+  if (dice.chance(30) && !std::exchange(subject.has_been_empty, true)) return {kSized, '0'};
+  const Bytes limit = dice.any_of(kLimits);
+  return fmt::format("{}{}{}", content, kSized, limit - 1 + dice.below(3));
 }
 
 void Workload::learn(Subject& subject, const Request& request, const Response& response,
@@ -340,12 +377,12 @@ void Workload::learn(Subject& subject, const Request& request, const Response& r
 
 asio::awaitable<void> Workload::stop_expiry() {
   for (const char* const bucket : buckets_with_rule(plan_)) {
-    co_await client_.send(*running_nodes().front(), {Verb::set_lifecycle, bucket});
+    co_await client_.send(*running_nodes(cluster_).front(), {Verb::set_lifecycle, bucket});
   }
 }
 
 asio::awaitable<void> Workload::read_everything() {
-  const std::vector<Node*> nodes = running_nodes();
+  const std::vector<Node*> nodes = running_nodes(cluster_);
   TaskGroup readers(world_.executor());
   const Subject vault{.kind = kSettings, .bucket = kVault};
   if (plan_.has(Ingredient::locks)) readers.spawn(read_subject(vault, *nodes.front()));
@@ -381,13 +418,13 @@ asio::awaitable<void> Workload::read_subject(const Subject& subject, Node& node)
   for (const ShownVersion& version : listing.versions) ids.insert(version.id);
   for (const std::string& id : ids) {
     co_await client_.send(node, {Verb::get_version, subject.bucket, subject.key, id});
-    if (plan_.has(Ingredient::tags))
+    if (plan_.has(Ingredient::tags) || plan_.has(Ingredient::hostile_values))
       co_await client_.send(node, {Verb::get_tags, subject.bucket, subject.key, id});
   }
 }
 
 asio::awaitable<void> Workload::write_everywhere() {
-  const std::vector<Node*> nodes = running_nodes();
+  const std::vector<Node*> nodes = running_nodes(cluster_);
   for (Node* const node : nodes) {
     co_await client_.send(
         *node, {.verb = Verb::put, .bucket = kDocs, .key = "last-" + node->name, .value = "last"});

@@ -23,6 +23,9 @@ class Workload {
   /// All other buckets are in the location.
   static constexpr const char* kRoamingPrefix = "roaming-";
 
+  /// Begins the keys of `transfer_slowly`.
+  static constexpr const char* kLargePrefix = "large";
+
   /// All arguments must outlive this object.
   Workload(World& world, const Plan& plan, sim::Cluster& cluster, Client& client);
 
@@ -31,6 +34,10 @@ class Workload {
   /// Runs the clients of all nodes from `Plan::kStart` to `Plan::end`, and waits for their
   /// requests.
   [[nodiscard]] asio::awaitable<void> run();
+  /// Runs the clients again from four seconds before a fault at `time` until six seconds after it.
+  [[nodiscard]] asio::awaitable<void> run_around(Duration time);
+  /// Puts a large object at `time`, and reads the object back slowly if the put succeeds.
+  [[nodiscard]] asio::awaitable<void> transfer_slowly(Duration time);
   /// Deletes the lifecycle rules, so that the stores stop changing.
   [[nodiscard]] asio::awaitable<void> stop_expiry();
   /// Reads every subject and every known version. Each running node serves some of the reads.
@@ -58,6 +65,7 @@ class Workload {
     std::size_t writes_left = 0;
     bool allows_races = false;  ///< otherwise, a write waits for the response to the previous write
     std::size_t writes_in_flight = 0;
+    bool has_been_empty = false;
     std::optional<Verb> failed_verb = {};     ///< of the latest failed write
     bool seems_to_exist = false;              ///< only for a kBucket
     std::vector<ShownVersion> versions = {};  ///< oldest first, including deleted versions
@@ -74,7 +82,10 @@ class Workload {
     Subject* subject = nullptr;
   };
 
-  [[nodiscard]] asio::awaitable<void> run_client(Node& node, std::uint64_t number);
+  [[nodiscard]] asio::awaitable<void> run_clients(Duration start, Duration end,
+                                                  std::vector<Duration> faults);
+  [[nodiscard]] asio::awaitable<void> run_client(Node& node, std::uint64_t number, Duration start,
+                                                 Duration end);
   [[nodiscard]] asio::awaitable<void> write_at_fault(Duration start, std::size_t slot);
   [[nodiscard]] asio::awaitable<void> act(Node& node, Slot& slot, Verb last_verb, Dice dice,
                                           std::string name);
@@ -86,9 +97,10 @@ class Workload {
                                                     const std::string& name) const;
   [[nodiscard]] static const ShownVersion* choose_version(const Subject& subject, Verb verb,
                                                           Dice& dice);
+  [[nodiscard]] static std::string with_hostile_size(Subject& subject, const std::string& content,
+                                                     Dice& dice);
   void learn(Subject& subject, const Request& request, const Response& response, Dice& dice) const;
   [[nodiscard]] asio::awaitable<void> read_subject(const Subject& subject, Node& node);
-  [[nodiscard]] std::vector<Node*> running_nodes() const;
 
   World& world_;
   const Plan& plan_;
@@ -96,6 +108,7 @@ class Workload {
   Client& client_;
   std::vector<Slot> slots_;
   std::list<Subject> subjects_;
+  std::uint64_t clients_ = 0;  ///< that have started
 };
 
 }  // namespace godwit::swarm
