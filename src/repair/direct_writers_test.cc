@@ -71,6 +71,54 @@ TEST_F(DirectWriters, a_mirror_tool_works_night_after_night) {
   EXPECT_EQ(list(), "day4ledger");
 }
 
+TEST_F(DirectWriters, an_unreadable_object_is_a_hole_until_it_is_readable_or_deleted) {
+  mirror({{"bad1", "1"}, {"bad2", "1"}});
+  outages_["sgp1"] = group::Outage::hides_bad;
+  open();
+  EXPECT_EQ(list(), "bad1bad2");
+  EXPECT_EQ(get("bad1"), "unavailable");
+  EXPECT_EQ(group_->status().primary_holes, 2U);
+  erase("sgp1", "bad2");
+  outages_["sgp1"] = group::Outage::none;
+  wait(3min);
+  EXPECT_EQ(list(), "bad1");
+  EXPECT_EQ(held("bad1"), "1|1|1");
+  EXPECT_THAT(review(), IsEmpty());
+}
+
+TEST_F(DirectWriters, an_unreadable_overwrite_is_a_hole_and_the_targets_keep_their_copies) {
+  open();
+  ASSERT_TRUE(put("bad", "1"));
+  wait(5s);
+  outages_["sgp1"] = group::Outage::hides_bad;
+  for (const std::string body : {"22", "333"}) {
+    scribble("sgp1", "bad", body);
+    EXPECT_EQ(scan().written, 1U);
+    wait(10s);
+    EXPECT_EQ(get("bad"), "unavailable");
+    EXPECT_EQ(held("bad"), body + "|1|1");
+  }
+  outages_["sgp1"] = group::Outage::none;
+  wait(3min);
+  EXPECT_EQ(held("bad"), "333|333|333");
+}
+
+TEST_F(DirectWriters, an_unreadable_copy_does_not_hide_a_write_after_the_loss_of_the_catalogs) {
+  open();
+  ASSERT_TRUE(put("bad", "1"));
+  wait(5s);
+  ASSERT_TRUE(run(group_->close()));
+  group_.reset();
+  outages_["sgp1"] = group::Outage::hides_bad;
+  open("/empty");
+  wait(30s);
+  EXPECT_EQ(get("bad", {.from = "nyc3"}), "1");
+  outages_["sgp1"] = group::Outage::none;
+  wait(3min);
+  EXPECT_EQ(get("bad"), "1");
+  EXPECT_EQ(group_->status().primary_holes, 0U);
+}
+
 TEST_F(DirectWriters, listings_and_status_are_true_while_a_mirrored_store_is_compared) {
   mirror({{"a", "1"}, {"b", "1"}, {"old", "1"}});
   open();

@@ -12,7 +12,7 @@ import pytest
 
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.gateway import KEY_SECTION, client_of, raises_s3_error
-from support.memory_s3 import Response
+from support.memory_s3 import Object, Response
 from support.minio import Minio
 from support.ports import reserve_port
 from support.vendors import credentials_of
@@ -488,6 +488,50 @@ def test_a_dry_run_lists_what_is_lost_and_writes_nothing(godwit, minio, old):
     assert plans["locked"]["not_imported"] == []
     assert [line.split(":")[0] for line in plans["restricted"]["not_imported"]] == ["policy", "access"]
     assert "godwit-system" not in [each["Name"] for each in old.list_buckets()["Buckets"]]
+
+
+@pytest.mark.parametrize("methods, status, code", [
+    ("HEAD GET", 400, "InvalidRequest"), ("HEAD GET", 403, "AccessDenied"), ("GET", 403, "InvalidObjectState")],
+    ids=["customer_key", "policy", "archived"])
+def test_unreadable_objects_are_listed_and_reported_until_they_are_resolved(daemon, methods, status, code):
+    with FakeS3() as service:
+        objects = service.memory.buckets["bucket"].objects
+        unreadable = {key: Object(b"old") for key in ("deleted", "released", "rewritten")}
+        objects.update(unreadable, usual=Object(b"old"))
+        service.rules.append(lambda request: (
+            request.method in methods and request.key in unreadable
+            and objects.get(request.key) is unreadable.get(request.key) and refuse(status, code)))
+        s3 = adopt(daemon, service.url("*"), CREDENTIALS)
+
+        def copies():
+            return {path.name: path.read_bytes() for path in (daemon.home / "new/bucket").iterdir()}
+
+        eventually(lambda: "3 holes" in str(attention(daemon)))
+        assert daemon.cli("status", expect=None).returncode != 0
+        assert "bucket/released" in daemon.cli("review", expect=None).stdout
+        assert when_served(s3.list_objects_v2, Bucket="bucket")["KeyCount"] == 4
+
+        when_served(s3.delete_object, Bucket="bucket", Key="deleted")
+        when_served(s3.put_object, Bucket="bucket", Key="rewritten", Body=b"new")
+        del unreadable["released"]
+
+        def is_resolved():
+            daemon.cli("jobs", "sync", expect=None)  # Retries the holes without their back-off.
+            return not {"holes", "dead_letters"} & attention(daemon).keys()
+
+        eventually(is_resolved)
+        eventually(lambda: copies() == {"released": b"old", "rewritten": b"new", "usual": b"old"})
+        daemon.stop()
+
+
+def test_an_unreadable_object_does_not_block_the_import_of_its_bucket(daemon, minio, old):
+    with FakeS3(upstream=minio.url) as service:
+        service.rules.append(lambda request: (request.bucket, request.key) == ("versioned", "k")
+                             and refuse(400, "InvalidRequest"))
+        s3 = adopt(daemon, service.url("*"), credentials_of(minio))
+        assert when_served(s3.list_objects_v2, Bucket="versioned")["KeyCount"] == 2
+        assert "versions (3): their current objects cannot be read" in losses(daemon, "versioned")
+        daemon.stop()
 
 
 @pytest.mark.quick

@@ -32,6 +32,7 @@ enum class Outage : std::uint8_t {
   hangs,
   denies_bad,    ///< puts of keys that start with "bad" are denied
   fails_bad,     ///< the same puts fail with a transient error
+  hides_bad,     ///< HEADs and GETs of those keys are denied
   is_busy,       ///< every request takes kBusyLatency
   is_saturated,  ///< like is_slow, and serves 80 HEADs a second
   stalls_slow,   ///< HEADs of the key "slow" take half a minute
@@ -69,6 +70,7 @@ class FailingStore final : public ForwardingStore {
     GODWIT_CO_CHECK(co_await answer(context));
     if (outage_ == Outage::stalls_slow && key == "slow")
       GODWIT_CO_CHECK(co_await context.sleep(30s));
+    GODWIT_CO_CHECK(check_readable(key));
     if (!key.starts_with(kOwnKeys)) ++requests_.heads;
     co_return co_await inner().head(context, key);
   }
@@ -78,6 +80,7 @@ class FailingStore final : public ForwardingStore {
     GODWIT_CO_CHECK(co_await answer(context));
     if (outage_ == Outage::hangs_gets) GODWIT_CO_CHECK(co_await hang(context));
     if (outage_ == Outage::fails_gets) co_return fail(Code::unavailable, "cannot read");
+    GODWIT_CO_CHECK(check_readable(key));
     if (key != ".godwit/group") ++requests_.gets;
     co_return co_await inner().get(context, key, options);
   }
@@ -106,6 +109,10 @@ class FailingStore final : public ForwardingStore {
   }
 
  private:
+  Result<void> check_readable(const std::string& key) const {
+    if (outage_ != Outage::hides_bad || !key.starts_with("bad")) return {};
+    return fail(Error(Code::permission_denied, "not this one").at(location_of(*this, "get", key)));
+  }
   static Task<void> hang(const Context& context) {
     const MonoTime end =
         std::min(context.deadline(), context.world().mono_now() + kStalledRequestTimeout);

@@ -202,7 +202,14 @@ Task<void> VersionImporter::import_key(const Bucket& bucket, const KeyVersions& 
   const Object object{bucket, bucket.prefix + versions.front().entry.key};
   std::optional<group::ReadResult> current;
   if (check_user_key(object.key)) {
-    GODWIT_CO_TRY(current, co_await head_if_present(object));
+    auto head = co_await head_if_present(object);
+    // The response to a HEAD has no code that would tell a policy from wrong credentials, so wait
+    // for the scan to make that distinction.
+    if (!head && head.error().reason() == Reason::hole) {
+      losses_["their current objects cannot be read"] += versions.size();
+      co_return Result<void>();
+    }
+    GODWIT_CO_TRY(current, std::move(head));
   }
   std::set<std::string> imported;
   if (versions.size() > 1 && check_user_key(object.key)) {

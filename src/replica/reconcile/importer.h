@@ -70,13 +70,13 @@ class Importer {
   /// Returns true if a new primary has yet to import the objects that other programs wrote to its
   /// store while it was a target.
   [[nodiscard]] bool awaits_import() const { return accepts_writes() && has_unmanaged_; }
+  /// Returns the epoch for another program's write or delete.
+  [[nodiscard]] std::uint32_t epoch() const;
 
   [[nodiscard]] ExternalChanges& throttle() { return throttle_; }
   [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
 
  private:
-  /// Returns the epoch for another program's write or delete.
-  [[nodiscard]] std::uint32_t epoch() const;
   enum class IfLosing : std::uint8_t { skip, record };
   [[nodiscard]] Task<bool> take_version(const Context& context, const Held& held,
                                         const ObjectInfo& object, const Stamp& stamp,

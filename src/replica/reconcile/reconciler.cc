@@ -32,10 +32,28 @@ bool is_being_rebuilt(const catalog::Catalog& catalog, const StoreTrust& trust) 
   return trust.is_renewed() || !catalog.self().is_complete || !catalog.self().may_vote;
 }
 
-/// Returns true if `version` was imported from `object`, which another program wrote.
-bool is_original(const ObjectInfo& object, const catalog::Version& version) {
+/// Returns true if `version` was imported from the object `etag`, which another program wrote.
+bool is_original(const std::optional<std::string>& etag, const catalog::Version& version) {
   const catalog::SharedContent& content = version.content;
-  return content && !content->crc && content->label.empty() && content->etag == object.etag;
+  return content && !content->crc && content->label.empty() && content->etag == etag;
+}
+
+/// Returns the entry of `key` in the store's listing, or nullopt.
+Task<std::optional<ListEntry>> find_listed(const Context& context, Store& store,
+                                           const std::string& key) {
+  const auto listing = store.list({.prefix = key, .page_size = 1});
+  GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
+  if (page.empty() || page.front().key != key) co_return std::nullopt;
+  co_return std::move(page.front());
+}
+
+/// Returns true if a listing alone proves that a later write has replaced the `recorded` object.
+/// Only hashes are compared, because other ETags can differ between a listing and a HEAD.
+bool has_overwritten(const ListEntry& listed, const StoredObject& recorded, HybridTime written) {
+  const bool has_hashes = ContentEtag::parse(listed.etag) && ContentEtag::parse(recorded.etag);
+  const bool differs = listed.size != recorded.size || (has_hashes && listed.etag != recorded.etag);
+  return differs && !recorded.etag.empty() &&
+         listed.modified >= std::chrono::floor<std::chrono::seconds>(written.wall());
 }
 
 /// Returns true if `key` is a current or older version in a bucket with object lock.
@@ -102,10 +120,8 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
   auto head = co_await head_if_exists(context, core_.store, key);
   core_.report_if_damaged(key, head);
-  if (!head && is_refusal(head.error())) {
-    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
-    if (entry.stored.is_hole()) co_return ExternalChange::none;
-  }
+  if (!head && is_refusal(head.error()))
+    co_return co_await reconcile_unreadable(context, held, head.error());
   GODWIT_CO_TRY(const auto object, std::move(head));
   // The previous write may have finished, with its result still queued for commit.
   const bool is_pending = core_.catalog.pending().contains(key);
@@ -133,6 +149,48 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   co_return change;
 }
 
+/// Handles a key whose HEAD the store refuses. If another program has written the object, for
+/// example with SSE-C, imports it as a hole, so that it is listed and reported instead of omitted.
+/// Errors: also `refusal` if the key is no hole afterwards.
+Task<ExternalChange> Reconciler::reconcile_unreadable(const Context& context, const Held& held,
+                                                      const Error& refusal) {
+  const std::string& key = held.key();
+  Holes& holes = installer_.holes();
+  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  Result<ExternalChange> no_import = std::unexpected(refusal);
+  if (entry.stored.is_hole()) {
+    no_import = ExternalChange::none;
+    GODWIT_CO_TRY(const catalog::Hole hole, co_await holes.find(context, key));
+    if (!record.expected || !is_original(hole.leftover, *record.expected)) co_return no_import;
+    entry.stored.etag = *hole.leftover;
+  }
+  // Without its stamp, one of godwit's own writes would look like an external write.
+  const bool may_be_own = core_.catalog.pending().contains(key) || core_.exposed.contains(key) ||
+                          trust_.copy() ||
+                          (entry.position != 0 && is_being_rebuilt(core_.catalog, trust_));
+  if (!core_.roles.has_primary || record.is_at_target || !kind_of(key).is_user_data || may_be_own)
+    co_return no_import;
+  GODWIT_CO_TRY(const auto listed, co_await find_listed(context, core_.store, key));
+  if (!listed) co_return no_import;
+  if (record.expected && !has_overwritten(*listed, entry.stored, record.expected->time))
+    co_return no_import;
+
+  GODWIT_CO_CHECK(co_await trust_.marker_state(context));  // proves that other keys can be read
+  const auto head = [&] { return core_.store.head(context, key); };
+  Result<ObjectInfo> last = std::unexpected(refusal);
+  last = co_await holes.insist(context, held, std::move(last), head);
+  if (!calls_for_hole(last)) co_return core_.in_doubt_error(key);
+  // A new catalog may not know yet that the group wrote the object. That version must then win.
+  const LocalWrite write{
+      .time = HybridTime::at(listed->modified),
+      .content = std::make_shared<const catalog::Content>(catalog::Content{.etag = listed->etag}),
+      .epoch = entry.position == 0 ? 0 : importer_.epoch()};
+  const std::string cause = refusal.to_string();
+  GODWIT_CO_CHECK(co_await holes.write(context, held, write, listed->size, cause, listed->etag));
+  co_return ExternalChange::written;
+}
+
 /// Closes a hole if `object` (null: no object) is its version or a later write. Otherwise records
 /// the object as the hole's leftover, which the next write of the key may replace.
 Task<ExternalChange> Reconciler::reconcile_hole(const Context& context, const Held& held,
@@ -144,18 +202,22 @@ Task<ExternalChange> Reconciler::reconcile_hole(const Context& context, const He
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   const bool is_late = stamp && core_.exposed.is_abandoned(key, stamp->dot);
   const bool is_new = object != nullptr && etag != hole.leftover;
+  const bool was_unreadable = record.expected && is_original(hole.leftover, *record.expected);
+  if (was_unreadable && !object && core_.is_source() && core_.options.detection.propagate_deletes)
+    co_return co_await reconcile_absence(context, held, record, options);
   const bool is_external = is_new && !stamp && !record.is_at_target && !trust_.copy() &&
-                           kind_of(key).is_user_data && object->modified > hole.since;
+                           kind_of(key).is_user_data &&
+                           (was_unreadable || object->modified > hole.since);
   if (is_external || (stamp && !is_late && !record.seen.covers(stamp->dot))) {
     if (kind_of(key).has_value_in_catalog)
       co_return co_await reconcile_system_record(context, held, record, object);
     co_return co_await reconcile_object(context, held, *object, record, options);
   }
   const bool is_filled =
-      object == nullptr ? !record.expected
-                        : record.expected &&
-                              (stamp ? is_new && stamp->dot == record.expected->dot
-                                     : core_.is_source() && is_original(*object, *record.expected));
+      object == nullptr
+          ? !record.expected
+          : record.expected && (stamp ? is_new && stamp->dot == record.expected->dot
+                                      : core_.is_source() && is_original(etag, *record.expected));
   if (is_filled) {
     const auto stored = object ? StoredObject{object->size, object->etag} : StoredObject();
     GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));

@@ -89,6 +89,8 @@ class Reconciler {
                                                     const KeyRecord& record,
                                                     const ObjectInfo* object,
                                                     ReconcileOptions options);
+  [[nodiscard]] Task<ExternalChange> reconcile_unreadable(const Context& context, const Held& held,
+                                                          const Error& refusal);
   [[nodiscard]] Task<ExternalChange> reconcile_absence(const Context& context, const Held& held,
                                                        const KeyRecord& record,
                                                        ReconcileOptions options);
