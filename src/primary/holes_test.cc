@@ -91,6 +91,8 @@ const std::vector<Operation> kEveryRequest{Operation::put, Operation::copy, Oper
 INSTANTIATE_TEST_SUITE_P(
     , AnyRefusal,
     testing::Values(Denial(), Denial{.error = Error(Code::invalid_argument, "not this one")},
+                    Denial{.error = Error(Code::precondition_failed, "not this one")
+                                        .with_service_code("Immutable")},
                     Denial{.error = http_500()}, Denial{.operations = kEveryRequest},
                     Denial{.operations = kEveryRequest, .error = http_500()}));
 
@@ -210,6 +212,14 @@ TEST_F(HolesTest, an_initial_sync_ends_despite_objects_that_either_store_refuses
   EXPECT_EQ(status("nyc3").holes, 151U);
   EXPECT_EQ(review({.start_after = "dead_letter/nyc3/frozen", .most = 200}).size(), 150U);
   EXPECT_EQ(get("quirk1"), "1");
+}
+
+TEST_F(HolesTest, an_object_that_the_primary_refuses_to_give_is_read_from_a_target) {
+  start();
+  ASSERT_TRUE(put("quirk", "1"));
+  wait(1s);
+  denials_["sgp1"] = {.part = "quirk", .operations = kEveryRequest};
+  EXPECT_EQ(get("quirk"), "1");
 }
 
 TEST_F(HolesTest, a_switchover_works_and_the_only_copy_then_stays) {

@@ -326,7 +326,7 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
   };
   Border border{.away = &away_[store],
                 .stalls = &stalled_[store],
-                .rejected_key = &rejected_keys_[store],
+                .rejected_keys = &rejected_keys_[store],
                 .on_put = on_put,
                 .on_remove = [this, store] { on_change_(store); },
                 .lateness = lateness,

@@ -146,10 +146,12 @@ class Cluster {
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
   /// Makes the writes of `store` hang, while its reads work.
   void set_stalled(const std::string& store, bool is_stalled) { stalled_[store] = is_stalled; }
-  /// Makes `store` reject the puts of `key` as invalid.
-  void set_rejected(const std::string& store, const std::string& key) {
-    rejected_keys_[store] = key;
+  /// Makes `store` fail the writes below `prefix` with `code`, until `accept_all`.
+  void reject(const std::string& store, const std::string& prefix,
+              Code code = Code::invalid_argument) {
+    rejected_keys_[store][prefix] = code;
   }
+  void accept_all(const std::string& store) { rejected_keys_[store].clear(); }
   /// Sets the fraction of lost requests and responses, between nodes and to etcd.
   void lose(double share);
   /// Sets a hook that runs whenever a node has changed an object in `store`.
@@ -214,7 +216,7 @@ class Cluster {
   Names keys_written_at_home_;
   std::map<std::string, bool> away_;
   std::map<std::string, bool> stalled_;
-  std::map<std::string, std::string> rejected_keys_;
+  std::map<std::string, std::map<std::string, Code>> rejected_keys_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
   Names failed_over_;  ///< groups

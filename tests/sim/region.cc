@@ -79,6 +79,7 @@ class Guarded final : public ForwardingStore {
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
     GODWIT_CO_CHECK(reach());
+    GODWIT_CO_CHECK(check_accepted(key));
     const bool is_inside = &source.store->driver() == &driver();
     const auto late = is_inside ? border_.lateness() : std::nullopt;
     if (!late) {
@@ -153,8 +154,12 @@ class Guarded final : public ForwardingStore {
     return {};
   }
   [[nodiscard]] Result<void> check_accepted(const std::string& key) const {
-    if (border_.rejected_key == nullptr || key != *border_.rejected_key) return {};
-    return fail(Error(Code::invalid_argument, "rejected")
+    if (border_.rejected_keys == nullptr) return {};
+    const auto rule = std::ranges::find_if(*border_.rejected_keys, [&key](const auto& rejected) {
+      return key.starts_with(rejected.first);
+    });
+    if (rule == border_.rejected_keys->end()) return {};
+    return fail(Error(rule->second, "rejected")
                     .with(godwit::Outcome::not_applied)
                     .at(location_of(*this, "put", key)));
   }

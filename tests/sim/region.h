@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,8 +17,8 @@ struct Border {
   const bool* away = nullptr;
   /// While true, puts and deletes wait, as on a stalled disk. Null: never.
   const bool* stalls = nullptr;
-  /// The key whose puts the store rejects as invalid. Null: none.
-  const std::string* rejected_key = nullptr;
+  /// The prefixes of the keys that the store does not write, each with its error. Null: none.
+  const std::map<std::string, Code>* rejected_keys = nullptr;
   /// Called on every request to the store.
   std::function<void()> on_call = [] {};
   /// Called when an object is written, or when a write is scheduled to take effect after a delay.

@@ -39,14 +39,14 @@ bool holds_body(const ReplicaCore& core, const std::string& key, const catalog::
   return version && entry.stored.gap == catalog::Gap::none && body_id(key, *version) == body;
 }
 
-Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer& self,
+Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer* self,
                           const std::string& key, const catalog::Version& version) {
   const std::string body = body_id(key, version);
   // The current object comes first, because a version moves from there into the history.
   std::vector<std::string> rows{std::string(catalog::client_key_of(key))};
   if (kind_of(rows.front()).is_user_data) rows.push_back(version_key(rows.front(), body));
   std::vector<Peer*> replicas = core.peers;
-  replicas.insert(replicas.begin(), &self);
+  if (self != nullptr) replicas.insert(replicas.begin(), self);
   for (Peer* const replica : replicas) {
     if (!replica->last_error().empty()) continue;
     const Context bounded = context.with_timeout(core.options.probe_timeout);
@@ -55,7 +55,7 @@ Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer&
       if (found) co_return found;
       if (is_not_found(found) || is_refusal(found.error())) continue;
       // The caller could otherwise record a hole, and then replace the only copy.
-      if (replica == &self) co_return found;
+      if (replica == self) co_return found;
       core.report("look for the data of a hole", found);
       break;
     }

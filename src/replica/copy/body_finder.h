@@ -19,11 +19,12 @@ struct FoundBody {
 [[nodiscard]] bool holds_body(const ReplicaCore& core, const std::string& key,
                               const catalog::Entry& entry, const std::string& body);
 
-/// Searches the store of `self`, and then all other stores, for the data of `version`, a version of
-/// `key`. The data may be a current object, an older version or a stash, under any write ID.
-/// Errors: unavailable with Reason::hole if no reachable store has the data; those of `self`.
-/// Cost: up to two catalog reads per store, and a HEAD. Thread safety: engine executor only.
-[[nodiscard]] Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer& self,
+/// Searches the store of `self`, unless that is null, and then all other stores, for the data of
+/// `version`, a version of `key`. The data may be a current object, an older version or a stash,
+/// under any write ID. Errors: unavailable with Reason::hole if no reachable store has the data;
+/// those of `self`. Cost: up to two catalog reads per store, and a HEAD. Thread safety: engine
+/// executor only.
+[[nodiscard]] Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer* self,
                                         const std::string& key, const catalog::Version& version);
 
 /// Returns the error for `key` while no reachable store can supply its data.

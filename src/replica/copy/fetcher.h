@@ -82,7 +82,7 @@ class Fetcher {
   /// Calls `find_body` for this replica.
   [[nodiscard]] Task<FoundBody> locate(const Context& context, const std::string& key,
                                        const catalog::Version& version) const {
-    return find_body(context, core_, self_, key, version);
+    return find_body(context, core_, &self_, key, version);
   }
   /// Returns the peer's state of `key`, and sets `opened` to a GET of the current version if both
   /// agree. A GET that is sent later misses a key that is rewritten within each round trip.

@@ -13,7 +13,9 @@ Task<ReadResult> read_hole(const Context& context, const ReplicaCore& core, cons
   if (!version) co_return no_such_object();
   GetResult object{.body = std::make_unique<MemoryBody>(std::string())};
   if (has_body(key, *version)) {
-    GODWIT_CO_TRY(const FoundBody found, co_await fetcher.locate(context, key, *version));
+    auto finding = state.stored.is_hole() ? fetcher.locate(context, key, *version)
+                                          : find_body(context, core, nullptr, key, *version);
+    GODWIT_CO_TRY(const FoundBody found, co_await std::move(finding));
     object.info = found.object;
     if (options != nullptr) {
       GODWIT_CO_CHECK(resolve_range(*options, found.object.size));

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "replica/format/marker.h"
 #include "replica/read/history_listing.h"
 #include "replica/read/hole_reader.h"
 #include "replica/write/history.h"
@@ -25,6 +26,11 @@ Task<catalog::KeyState> find_public(ReplicaCore& core, const std::string& key) {
   return core.policies.is_empty() ? core.catalog.find(key) : find_with_imported_labels(core, key);
 }
 
+Result<Head> head_of(const ReplicaCore& core, Result<ReadResult> got) {
+  if (!got) return std::unexpected(std::move(got).error());
+  return Head{std::move(got->object.info), std::move(got->version), core.options.name};
+}
+
 }  // namespace
 
 Task<ReadResult> Reader::get(const Context& context, const std::string& key,
@@ -43,7 +49,8 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
     core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) {
       // The store may have checked the range or the ETag against a late write.
-      if (attempt > 0 || !core_.exposed.contains(key)) co_return std::unexpected(response.error());
+      if (attempt > 0 || !core_.exposed.contains(key))
+        co_return co_await read_elsewhere(context, key, &options, response.error());
       GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
       continue;
     }
@@ -92,15 +99,13 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (core_.catalog.self().holes > 0) {
       GODWIT_CO_TRY(const auto hole, co_await find_hole(context, key));
-      if (hole) {
-        GODWIT_CO_TRY(ReadResult got,
-                      co_await read_hole(context, core_, fetcher_, key, *hole, nullptr));
-        co_return Head{std::move(got.object.info), std::move(got.version), core_.options.name};
-      }
+      if (hole)
+        co_return head_of(core_, co_await read_hole(context, core_, fetcher_, key, *hole, nullptr));
     }
     auto response = co_await core_.store.head(context, key);
     core_.report_if_damaged(key, response);
-    if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
+    if (!response && !is_not_found(response))
+      co_return head_of(core_, co_await read_elsewhere(context, key, nullptr, response.error()));
     ObjectInfo* const object = response ? &*response : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
     std::optional<Version> version = identify(key, object, state);
@@ -109,6 +114,26 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
   }
   co_return core_.in_doubt_error(key);
+}
+
+/// Reads `key` from another store if the primary's `error` is a refusal of this one object.
+/// Otherwise, or if no other store has the object, returns `error`.
+Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::string& key,
+                                        const GetOptions* options, Error error) {
+  if (!core_.roles.has_primary || core_.is_target() || !is_refusal(error) || !trust_.is_known())
+    co_return fail(std::move(error));
+  GODWIT_CO_CHECK(co_await settle_catalog(context));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
+  const bool is_valid = options == nullptr || resolve_range(*options, state.stored.size);
+  if (!is_valid || state.pending || state.record.versions.size() != 1 || state.stored.is_removed())
+    co_return fail(std::move(error));
+  // A primary that fails all reads must be noticed, and replaced.
+  const GetOptions whole;
+  if (!co_await core_.store.get(context, kMarkerKey, whole)) co_return fail(std::move(error));
+  Result<ReadResult> refused = fail(std::move(error));
+  core_.report("read an object", refused);
+  Result<ReadResult> got = co_await read_hole(context, core_, fetcher_, key, state, options);
+  co_return got ? std::move(got) : std::move(refused);
 }
 
 /// Returns the row of `key` if the key is a hole, and otherwise nullopt.

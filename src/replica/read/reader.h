@@ -49,6 +49,8 @@ class Reader {
                                                 Checksum* checksum = nullptr) const;
   [[nodiscard]] Task<std::optional<catalog::KeyState>> find_hole(const Context& context,
                                                                  const std::string& key);
+  [[nodiscard]] Task<ReadResult> read_elsewhere(const Context& context, const std::string& key,
+                                                const GetOptions* options, Error error);
   [[nodiscard]] Task<bool> needs_merge(const std::string& key);
 
   ReplicaCore& core_;

@@ -35,8 +35,12 @@ using Held = KeyLocks::Held;
 /// and lost connections are no refusals.
 [[nodiscard]] inline bool is_refusal(const Error& error) {
   const Code code = error.code();
-  const bool is_refused = code == Code::invalid_argument || code == Code::permission_denied ||
-                          code == Code::unsupported ||
+  // Services also answer with 409 or 412 if an object is immutable, leased or archived.
+  const std::string& name = error.service_code();
+  const bool is_conflict = code == Code::precondition_failed && !name.empty() &&
+                           name != "PreconditionFailed" && name != "ConditionalRequestConflict";
+  const bool is_refused = is_conflict || code == Code::invalid_argument ||
+                          code == Code::permission_denied || code == Code::unsupported ||
                           (code == Code::unavailable && error.reason() == Reason::server_error);
   return is_refused && !error.where().store.empty();
 }

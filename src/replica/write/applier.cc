@@ -407,7 +407,9 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       extended.record.context.raise(effect.after->dot);
       co_return co_await apply_once(context, held, peer, extended, opened);
     }
-    if (stored.error().code() != Code::precondition_failed) co_return fail(Error(stored.error()));
+    if (stored.error().code() != Code::precondition_failed ||
+        (attempt > 0 && is_refusal(stored.error())))
+      co_return fail(Error(stored.error()));
     // Another program wrote the object. Record or archive that object, and try again.
     const ReconcileOptions options{.offer = &offer, .offered_by = &peer};
     GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held, options));

@@ -16,8 +16,8 @@ godwit_add_test(scripted_test
           interrupted_return_test.cc members_test.cc progress_test.cc script_fixture.cc
   DEPS swarm_client)
 set_tests_properties(scripted_test PROPERTIES COST 2000)  # The longest test must start first.
-godwit_add_test(local_reads_test SOURCES local_reads_test.cc records_test.cc script_fixture.cc
-                DEPS swarm_client)
+godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc records_test.cc
+                script_fixture.cc DEPS swarm_client)
 godwit_add_test(after_failover_test SOURCES after_failover_test.cc script_fixture.cc
                 DEPS swarm_client)
 godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS swarm_client)

@@ -1,0 +1,132 @@
+// Two sites, of which the second refuses one key and its older versions.
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+class RefusedKey : public ScriptedTest {
+ protected:
+  void SetUp() override {
+    ScriptedTest::SetUp();
+    first_ = put("first");
+    settle();
+    cluster_.reject("b", "docs/k", Code::permission_denied);
+    cluster_.reject("b", ".godwit/versions/docs/k", Code::permission_denied);
+  }
+  [[nodiscard]] static bool is_versioned() { return GetParam().versioning == "Enabled"; }
+  /// Returns true if a version can be read. The judge checks its content.
+  bool can_read(const std::string& id) {
+    return send({Verb::get_version, "docs", "k", id}).status == Status::ok;
+  }
+  void rejoin() {
+    reconnect_all();
+    EXPECT_TRUE(until([this] {
+      return primary_node().replicas().status().targets.at(0).standing == Standing::in_sync;
+    }));
+  }
+  /// Ends the refusals, and waits until all holes are filled.
+  void heal() {
+    cluster_.accept_all("b");
+    bring_back();
+    EXPECT_TRUE(until([this] { return primary_node().replicas().status().primary_holes == 0; }));
+    if (is_versioned()) must({Verb::list_versions, "docs", "k"});
+  }
+
+  std::string first_;
+};
+
+class HoleAtTarget : public RefusedKey {};
+INSTANTIATE_TEST_SUITE_P(
+    , HoleAtTarget,
+    testing::Values(Variant{.stores = 2, .degrades = true},
+                    Variant{.stores = 2, .versioning = "Enabled", .degrades = true},
+                    Variant{.mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
+    testing::PrintToStringParamName());
+
+TEST_P(HoleAtTarget, allows_a_failover_and_is_filled_from_the_former_primary) {
+  put("second");
+  wait(3s);
+  fail_over();
+  must({Verb::put, "docs", "other", "", "other"});
+  EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).status, 503U);
+  EXPECT_EQ(send_unjudged({"GET", "/docs?list-type=2&prefix=k"}).element("Size"), "6");
+  if (is_versioned()) EXPECT_TRUE(can_read(first_));
+  rejoin();
+  EXPECT_EQ(read(), "second");
+  heal();
+  EXPECT_TRUE(holds("b", "docs/k", "second"));
+}
+
+TEST_P(HoleAtTarget, is_overwritten_without_the_loss_of_a_version) {
+  const std::string second = put("second");
+  wait(3s);
+  fail_over();
+  cluster_.accept_all("b");
+  put("third");
+  heal();
+  EXPECT_EQ(read(), "third");
+  if (is_versioned()) EXPECT_TRUE(can_read(first_) && can_read(second));
+}
+
+TEST_P(HoleAtTarget, does_not_keep_a_former_primary_with_a_leftover_behind) {
+  interrupt({Verb::put, "docs", "k", "", "leftover"}, "leftover");
+  rejoin();
+  EXPECT_EQ(read(), GetParam().mode == Mode::async ? "leftover" : "first");
+  heal();
+}
+
+class VersionedHoles : public RefusedKey {};
+INSTANTIATE_TEST_SUITE_P(, VersionedHoles,
+                         testing::Values(Variant{
+                             .stores = 2, .versioning = "Enabled", .degrades = true}),
+                         testing::PrintToStringParamName());
+
+TEST_P(VersionedHoles, keep_a_delete_marker_and_the_version_below_it) {
+  must({Verb::remove, "docs", "k"});
+  fail_over();
+  EXPECT_EQ(read(), "NoSuchKey");
+  must({Verb::list_versions, "docs", "k"});
+  EXPECT_TRUE(can_read(first_));
+}
+
+TEST_P(VersionedHoles, leave_local_reads_working) {
+  must({Verb::put, "docs", "other", "", "other"});
+  put("second");
+  wait(10s);
+  const MonoTime sent = world_.mono_now();
+  EXPECT_EQ(send({Verb::get, "docs", "other"}, "b").status, Status::ok);
+  EXPECT_LT(world_.mono_now() - sent, 100ms);
+  EXPECT_EQ(send({Verb::get, "docs", "k"}, "b").status, Status::ok);
+}
+
+TEST_P(VersionedHoles, let_an_upload_with_refused_parts_succeed) {
+  cluster_.reject("b", ".godwit/parts/");
+  const std::string content = std::string("parts") + kInParts;
+  must({Verb::put, "docs", "other", "", content});
+  fail_over();
+  EXPECT_EQ(send({Verb::get, "docs", "other"}).status, Status::ok);
+}
+
+class RefusedPut : public RefusedKey {};
+INSTANTIATE_TEST_SUITE_P(, RefusedPut,
+                         testing::Values(Variant{.stores = 2},
+                                         Variant{.stores = 2, .versioning = "Enabled"},
+                                         Variant{.mode = Mode::sync, .versioning = "Suspended"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(RefusedPut, fails_and_leaves_its_key_usable) {
+  for (const char* const content : {"second", "third"}) {
+    EXPECT_NE(send({Verb::put, "docs", "k", "", content}).status, Status::ok);
+    EXPECT_EQ(read(), "first");
+  }
+  EXPECT_TRUE(holds("b", "docs/k", "first"));
+  must({Verb::list_versions, "docs", "k"});
+  must({Verb::remove, "docs", "k"});
+  EXPECT_EQ(read(), "NoSuchKey");
+  heal();
+}
+
+}  // namespace
+}  // namespace godwit::swarm
