@@ -1,5 +1,6 @@
 #include "catalog/catalog.h"
 
+#include <mutex>
 #include <tuple>
 
 #include "base/packing.h"
@@ -37,6 +38,50 @@ Result<void> run_steps(std::vector<Catalog::Step>& steps, CatalogTables& tables,
   return {};
 }
 
+std::unexpected<Error> unresponsive(const kv::Database& database, Code code) {
+  const std::string place =
+      database.is_remote() ? "the catalog's database" : "the disk of data_dir";
+  return fail(code, place + " does not respond");
+}
+
+/// Runs `work`, which reads `database` and must own its other data, on a reader thread.
+template <class F>
+asio::awaitable<std::invoke_result_t<F&>> run_read(const Context& context, const Bulkhead& threads,
+                                                   const kv::Database& database, F work) {
+  auto result = co_await threads.run(context, {}, std::move(work));
+  if (result || result.error().code() != Code::timed_out) co_return result;
+  co_return unresponsive(database, Code::timed_out);
+}
+
+/// Decodes the rows of a walk for a caller's visitor, which a stuck walk may outlive. Thread-safe.
+class LentVisitor {
+ public:
+  LentVisitor(char table, const Catalog::EntryVisitor& visit) : table_(table), visit_(&visit) {}
+
+  kv::WalkStep operator()(std::string_view key, std::string_view value) {
+    Result<Entry> entry = decode_entry(value);
+    const std::lock_guard lock(mutex_);
+    if (!entry) decoded_ = std::unexpected(entry.error());
+    if (!entry || visit_ == nullptr) return {.stops = true};
+    kv::WalkStep step = (*visit_)(key.substr(1), *entry);
+    if (!step.skip_to.empty()) step.skip_to = table_ + step.skip_to;
+    return step;
+  }
+
+  /// Ends the use of the caller's visitor. Fails if a row could not be decoded.
+  Result<void> take_back() {
+    const std::lock_guard lock(mutex_);
+    visit_ = nullptr;
+    return decoded_;
+  }
+
+ private:
+  const char table_;
+  std::mutex mutex_;
+  const Catalog::EntryVisitor* visit_;
+  Result<void> decoded_;
+};
+
 }  // namespace
 
 ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)); }
@@ -66,8 +111,7 @@ Catalog::Catalog(World& world, std::unique_ptr<kv::Database> database)
       wake_(world.executor()),
       changed_(world.executor()),
       tasks_(world.executor()) {
-  if (database_->is_remote())
-    prefetcher_ = std::make_unique<Prefetcher>(world, *threads_, *database_);
+  if (database_->is_remote()) prefetcher_ = std::make_unique<Prefetcher>(*threads_, *database_);
 }
 
 Catalog::~Catalog() = default;
@@ -126,9 +170,7 @@ Task<void> Catalog::wait_for(const Context& context, Batch& batch) {
   while (!batch.is_done) {
     std::ignore = co_await batch.done.wait(endless_, world_.mono_now() + kContextCheckInterval);
     const Result<void> waiting = batch.is_done ? Result<void>() : context.check();
-    if (waiting) continue;
-    const std::string place = prefetcher_ ? "the catalog's database" : "the disk of data_dir";
-    co_return fail(waiting.error().code(), place + " does not respond");
+    if (!waiting) co_return unresponsive(*database_, waiting.error().code());
   }
   co_return batch.result;
 }
@@ -139,14 +181,14 @@ Task<void> Catalog::commit(const Context& context, Read read) {
   co_return co_await wait_for(context, *batch);
 }
 
-Task<FeedPage> Catalog::read_feed(FeedPosition after, std::size_t limit) {
-  FeedPage page;
-  Read read = [&page, after, limit](const CatalogTables& tables) -> Result<void> {
-    GODWIT_TRY(page, tables.page(after, limit));
+Task<FeedPage> Catalog::read_feed(const Context& context, FeedPosition after, std::size_t limit) {
+  const auto page = std::make_shared<FeedPage>();
+  Read read = [page, after, limit](const CatalogTables& tables) -> Result<void> {
+    GODWIT_TRY(*page, tables.page(after, limit));
     return {};
   };
-  GODWIT_CO_CHECK(co_await commit(endless_, std::move(read)));
-  co_return page;
+  GODWIT_CO_CHECK(co_await commit(context, std::move(read)));
+  co_return std::move(*page);
 }
 
 Task<FeedPage> Catalog::read_history(const Context& context, const std::string& key,
@@ -173,7 +215,7 @@ Task<FeedEntry> Catalog::read_key(const Context& context, const std::string& key
   co_return std::move(*offer);
 }
 
-Task<KeyState> Catalog::find(const std::string& key) const {
+Task<KeyState> Catalog::find(const Context& context, const std::string& key) const {
   // Read the pending write first: if the write ends meanwhile, the row read below has its result.
   const auto pending = pending_.find(key);
   KeyState state;
@@ -182,20 +224,22 @@ Task<KeyState> Catalog::find(const std::string& key) const {
     state.change = pending->second.change;
     state.expected_object = pending->second.expected_object;
   }
-  auto work = [&database = *database_, &key]() -> Result<Entry> {
-    GODWIT_TRY(const auto row, database.get(record_key(key)));
-    return row ? decode_entry(*row) : Entry{};
-  };
   Result<Entry> entry;
   auto cached = database_->get_cached(record_key(key));
   if (!cached && prefetcher_) {
-    GODWIT_CO_CHECK(co_await prefetcher_->fetch(record_key(key)));
+    const Result<void> fetched = co_await prefetcher_->fetch(context, record_key(key));
+    if (!fetched && !context.check()) co_return unresponsive(*database_, fetched.error().code());
+    GODWIT_CO_CHECK(fetched);
     cached = database_->get_cached(record_key(key));
   }
   if (cached) {
     if (cached->value) entry = decode_entry(*cached->value);
   } else {
-    entry = co_await threads_->run_to_end(Traffic::reads, std::move(work));
+    auto work = [this, key]() -> Result<Entry> {
+      GODWIT_TRY(const auto row, database_->get(record_key(key)));
+      return row ? decode_entry(*row) : Entry{};
+    };
+    entry = co_await run_read(context, *threads_, *database_, std::move(work));
   }
   GODWIT_CO_CHECK(entry);
   state.record = std::move(entry->record);
@@ -218,7 +262,7 @@ Task<std::optional<LastComparison>> Catalog::last_comparison() const {
     if (!row) return std::nullopt;
     return decode_comparison(*row);
   };
-  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+  co_return co_await run_read(endless_, *threads_, *database_, std::move(work));
 }
 
 Task<std::vector<kv::Row>> Catalog::exposures(const std::string& after) const {
@@ -227,12 +271,12 @@ Task<std::vector<kv::Row>> Catalog::exposures(const std::string& after) const {
     for (kv::Row& row : rows) row.key.erase(0, 1);
     return rows;
   };
-  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+  co_return co_await run_read(endless_, *threads_, *database_, std::move(work));
 }
 
-Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
+Task<std::vector<CatalogRow>> Catalog::rows(const Context& context, const std::string& prefix,
                                             const std::string& after) const {
-  auto work = [&]() -> Result<std::vector<CatalogRow>> {
+  auto work = [this, prefix, after]() -> Result<std::vector<CatalogRow>> {
     const kv::Range range = rows_below(record_key(prefix), record_key(after));
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<CatalogRow> rows;
@@ -242,12 +286,13 @@ Task<std::vector<CatalogRow>> Catalog::rows(const std::string& prefix,
     }
     return rows;
   };
-  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+  co_return co_await run_read(context, *threads_, *database_, std::move(work));
 }
 
-Task<std::vector<CatalogRow>> Catalog::held_deletes(const std::string& after,
+Task<std::vector<CatalogRow>> Catalog::held_deletes(const Context& context,
+                                                    const std::string& after,
                                                     std::size_t limit) const {
-  auto work = [&]() -> Result<std::vector<CatalogRow>> {
+  auto work = [this, after, limit]() -> Result<std::vector<CatalogRow>> {
     kv::Range range = rows_below(held_key(""), held_key(after));
     range.max_rows = limit;
     GODWIT_TRY(const auto found, database_->scan(range));
@@ -260,11 +305,11 @@ Task<std::vector<CatalogRow>> Catalog::held_deletes(const std::string& after,
     }
     return rows;
   };
-  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+  co_return co_await run_read(context, *threads_, *database_, std::move(work));
 }
 
-Task<std::vector<HoleRow>> Catalog::holes(const std::string& after) const {
-  auto work = [&]() -> Result<std::vector<HoleRow>> {
+Task<std::vector<HoleRow>> Catalog::holes(const Context& context, const std::string& after) const {
+  auto work = [this, after]() -> Result<std::vector<HoleRow>> {
     GODWIT_TRY(const auto found, database_->scan(rows_below(hole_key(""), hole_key(after))));
     std::vector<HoleRow> rows;
     for (const kv::Row& row : found) {
@@ -275,28 +320,19 @@ Task<std::vector<HoleRow>> Catalog::holes(const std::string& after) const {
     }
     return rows;
   };
-  co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+  co_return co_await run_read(context, *threads_, *database_, std::move(work));
 }
 
-Task<void> Catalog::walk_table(char table, const std::string& prefix, const std::string& first,
-                               const EntryVisitor& visit) const {
-  Result<void> decoded;
-  const kv::RowVisitor visit_row = [&](std::string_view key, std::string_view value) {
-    Result<Entry> entry = decode_entry(value);
-    if (!entry) {
-      decoded = std::unexpected(std::move(entry).error());
-      return kv::WalkStep{.stops = true};
-    }
-    kv::WalkStep step = visit(key.substr(1), *entry);
-    if (!step.skip_to.empty()) step.skip_to = table + step.skip_to;
-    return step;
+Task<void> Catalog::walk_table(const Context& context, char table, const std::string& prefix,
+                               const std::string& first, const EntryVisitor& visit) const {
+  const auto visitor = std::make_shared<LentVisitor>(table, visit);
+  const kv::Range all = rows_below(table + prefix, "");
+  auto work = [this, visitor, from = std::max(all.first, table + first), end = all.end] {
+    return database_->walk(from, end, std::ref(*visitor));
   };
-  auto work = [&]() -> Result<void> {
-    const kv::Range all = rows_below(table + prefix, "");
-    return database_->walk(std::max(all.first, table + first), all.end, visit_row);
-  };
-  GODWIT_CO_CHECK(co_await threads_->run_to_end(Traffic::reads, std::move(work)));
-  co_return decoded;
+  const Result<void> walked = co_await run_read(context, *threads_, *database_, std::move(work));
+  const Result<void> decoded = visitor->take_back();
+  co_return walked ? decoded : walked;
 }
 
 Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) const {
@@ -304,16 +340,16 @@ Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) co
   if (prefix == first_segment(prefix)) {
     if (const auto cached = database_->get_cached(usage_key(prefix)))
       co_return decode_usage(cached->value);
-    auto work = [&]() -> Result<Usage> {
+    auto work = [this, prefix]() -> Result<Usage> {
       GODWIT_TRY(const auto row, database_->get(usage_key(prefix)));
       return decode_usage(row);
     };
-    co_return co_await threads_->run_to_end(Traffic::reads, std::move(work));
+    co_return co_await run_read(context, *threads_, *database_, std::move(work));
   }
   Usage usage;
   for (std::string after;;) {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(const std::vector<CatalogRow> batch, co_await rows(prefix, after));
+    GODWIT_CO_TRY(const std::vector<CatalogRow> batch, co_await rows(context, prefix, after));
     if (batch.empty()) co_return usage;
     for (const CatalogRow& row : batch) usage.add(usage_of(row.key, row.entry));
     after = batch.back().key;
@@ -406,6 +442,7 @@ Task<void> Catalog::close() {
   is_closing_ = true;
   wake_.notify_one();
   co_await tasks_.join();
+  co_await threads_->join();
   wake();
   co_return Result<void>();
 }

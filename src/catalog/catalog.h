@@ -52,8 +52,14 @@ struct HoleRow {
 /// The durable, asynchronous interface to CatalogTables. Concurrent calls are batched so that they
 /// share one fsync (group commit).
 ///
-/// Errors: all calls can fail with a database error. The call then has no effect; in particular, an
-/// write stays logged as pending if `finish` fails. Thread safety: engine executor only.
+/// Errors: all calls can fail with a database error. The call then has no effect; in particular, a
+/// write stays logged as pending if `finish` fails.
+///
+/// No caller waits for a hung database: a call fails with cancelled or timed_out about a second
+/// after its `context` has ended. Only a `write` without a context waits to the end, for callers
+/// that must know whether their step was committed.
+///
+/// Thread safety: engine executor only.
 class Catalog {
  public:
   /// Opens or creates a catalog. Fails with precondition_failed if another process has it open.
@@ -91,46 +97,44 @@ class Catalog {
   void will_read(std::string_view key);
   /// Returns true if the catalog had the row `kReplacedKey` when it was opened.
   [[nodiscard]] bool was_replaced() const { return was_replaced_; }
+  /// Returns the URL of the catalog's database, or "" if the catalog is in `data_dir`.
+  [[nodiscard]] std::string_view database_url() const { return database_->url(); }
   /// Sets a boolean field of ReplicaState, such as `is_paused`.
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
   /// `write_behind` does not wait: it calls `on_commit` on the executor with the commit's result.
   using OnCommit = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, OnCommit on_commit);
   /// Returns up to `limit` changes after position `after`. Fsyncs first: peers see durable state.
-  [[nodiscard]] Task<FeedPage> read_feed(FeedPosition after, std::size_t limit);
+  [[nodiscard]] Task<FeedPage> read_feed(const Context& context, FeedPosition after,
+                                         std::size_t limit);
   /// Like `read_feed`, for the older versions of `key`. See CatalogTables::history_page.
   [[nodiscard]] Task<FeedPage> read_history(const Context& context, const std::string& key,
                                             FeedPosition after, std::size_t limit);
 
   /// Returns the current versions of one key, for a peer. Fsyncs first, so the result is durable.
-  /// With a `context`, stops waiting for a hung disk as `write` does.
   [[nodiscard]] Task<FeedEntry> read_key(const Context& context, const std::string& key);
-  [[nodiscard]] Task<FeedEntry> read_key(const std::string& key) { return read_key(endless_, key); }
   /// Returns the committed state of `key` without waiting for queued writes.
-  [[nodiscard]] Task<KeyState> find(const std::string& key) const;
+  [[nodiscard]] Task<KeyState> find(const Context& context, const std::string& key) const;
 
   /// Returns the entry of `key` after all queued writes, including those from `write_behind`.
-  /// With a `context`, stops waiting for a hung disk as `write` does.
   [[nodiscard]] Task<Entry> find_latest(const Context& context, const std::string& key);
-  [[nodiscard]] Task<Entry> find_latest(const std::string& key) {
-    return find_latest(endless_, key);
-  }
 
   /// Returns the next batch of rows whose keys start with `prefix` and sort after `after`, in key
   /// order. An empty result marks the end.
-  [[nodiscard]] Task<std::vector<CatalogRow>> rows(const std::string& prefix,
+  [[nodiscard]] Task<std::vector<CatalogRow>> rows(const Context& context,
+                                                   const std::string& prefix,
                                                    const std::string& after) const;
   /// Calls `visit` on the blocking pool for the committed rows whose keys start with `prefix`,
   /// from the key `first` on. All keys are object keys, including kv::WalkStep::skip_to.
   using EntryVisitor = std::function<kv::WalkStep(std::string_view key, Entry& entry)>;
-  [[nodiscard]] Task<void> walk(const std::string& prefix, const std::string& first,
-                                const EntryVisitor& visit) const {
-    return walk_table('r', prefix, first, visit);
+  [[nodiscard]] Task<void> walk(const Context& context, const std::string& prefix,
+                                const std::string& first, const EntryVisitor& visit) const {
+    return walk_table(context, 'r', prefix, first, visit);
   }
   /// Like `walk`, for the older versions that have a label. All keys come from `history_name`.
-  [[nodiscard]] Task<void> walk_history(const std::string& prefix, const std::string& first,
-                                        const EntryVisitor& visit) const {
-    return walk_table('v', prefix, first, visit);
+  [[nodiscard]] Task<void> walk_history(const Context& context, const std::string& prefix,
+                                        const std::string& first, const EntryVisitor& visit) const {
+    return walk_table(context, 'v', prefix, first, visit);
   }
   /// Counts the committed user objects below `prefix`. Cost: constant for "" and for a first
   /// segment such as "photos/". Other prefixes need a scan, which fails when `context` ends.
@@ -141,14 +145,16 @@ class Catalog {
   void watch_records(RecordWatcher watcher) { record_watcher_ = std::move(watcher); }
   /// Returns a counter of the changes of the system records in `folder`, such as "keys".
   [[nodiscard]] std::uint64_t generation(std::string_view folder) const;
-  /// Waits until all queued writes are committed. Stops waiting for a hung disk as `write` does.
+  /// Waits until all queued writes are committed.
   [[nodiscard]] Task<void> drain(const Context& context);
   /// Returns up to `limit` keys after `after` whose external delete awaits review.
-  [[nodiscard]] Task<std::vector<CatalogRow>> held_deletes(const std::string& after,
+  [[nodiscard]] Task<std::vector<CatalogRow>> held_deletes(const Context& context,
+                                                           const std::string& after,
                                                            std::size_t limit) const;
   /// Returns the next batch of holes after the key `after`, including closed ones that still have
   /// their details. An empty result marks the end.
-  [[nodiscard]] Task<std::vector<HoleRow>> holes(const std::string& after) const;
+  [[nodiscard]] Task<std::vector<HoleRow>> holes(const Context& context,
+                                                 const std::string& after) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
   /// Returns the next batch of exposed keys after `after`, each with the value that was put at its
   /// `exposure_key`. An empty result marks the end.
@@ -172,7 +178,7 @@ class Catalog {
   [[nodiscard]] Task<void> close();
 
  private:
-  [[nodiscard]] Task<void> walk_table(char table, const std::string& prefix,
+  [[nodiscard]] Task<void> walk_table(const Context& context, char table, const std::string& prefix,
                                       const std::string& first, const EntryVisitor& visit) const;
 
   using Read = std::move_only_function<Result<void>(const CatalogTables&)>;

@@ -10,12 +10,12 @@ namespace godwit::catalog {
 namespace {
 
 /// Queues a change that needs no fsync, and reads the change feed in the same batch.
-Task<FeedPage> change_and_read(Catalog& catalog) {
+Task<FeedPage> change_and_read(Context context, Catalog& catalog) {
   const auto change = [](CatalogTables& tables, RowBatch& changes) {
     return tables.take(changes, "k", after_write({}, {2, 1}, HybridTime{1}, {}));
   };
   catalog.write_behind(change, [](const Result<void>& committed) { EXPECT_TRUE(committed); });
-  co_return co_await catalog.read_feed(0, 1);
+  co_return co_await catalog.read_feed(context, 0, 1);
 }
 
 TEST(Catalog, a_change_that_a_peer_has_read_survives_a_power_loss) {
@@ -23,7 +23,8 @@ TEST(Catalog, a_change_that_a_peer_has_read_survives_a_power_loss) {
   kv::SimEngine engine([] { return std::uint64_t{0}; });  // a crash loses all unsynced data
   const std::string directory = "catalog";
   const auto catalog = test::run_task(world, Catalog::open(world, engine, directory)).value();
-  EXPECT_EQ(test::run_task(world, change_and_read(*catalog)).value().offers.size(), 1U);
+  EXPECT_EQ(test::run_task(world, change_and_read(Context(world), *catalog)).value().offers.size(),
+            1U);
 
   engine.crash(Crash::power);
   EXPECT_TRUE(test::run_task(world, catalog->close()));
@@ -72,9 +73,9 @@ TEST(Catalog, a_failed_prefetch_does_not_hide_a_reload) {
   };
   EXPECT_FALSE(test::run_task(world, catalog->write(broken, kv::Durability::now)));
   engine.is_failing = true;
-  EXPECT_FALSE(test::run_task(world, catalog->read_feed(0, 1)));
+  EXPECT_FALSE(test::run_task(world, catalog->read_feed(Context(world), 0, 1)));
   engine.is_failing = false;
-  EXPECT_TRUE(test::run_task(world, catalog->read_feed(0, 1)));
+  EXPECT_TRUE(test::run_task(world, catalog->read_feed(Context(world), 0, 1)));
   EXPECT_TRUE(is_reloaded);
   EXPECT_TRUE(test::run_task(world, catalog->close()));
 }

@@ -124,10 +124,13 @@ Task<Fetched> copy_if_present(const Context& context, const ReplicaSet& replicas
 }
 
 /// Returns true if `source` has a change of `key`, possibly still pending, that `target` lacks.
-Task<bool> is_ahead(const Member& source, const Member& target, const std::string& key) {
+Task<bool> is_ahead(const Context& context, const Member& source, const Member& target,
+                    const std::string& key) {
   using replica::Pending;
-  GODWIT_CO_TRY(const auto current, co_await target.replica->record_of(key, Pending::left_out));
-  GODWIT_CO_TRY(const auto offer, co_await source.replica->record_of(key, Pending::included));
+  GODWIT_CO_TRY(const auto current,
+                co_await target.replica->record_of(context, key, Pending::left_out));
+  GODWIT_CO_TRY(const auto offer,
+                co_await source.replica->record_of(context, key, Pending::included));
   co_return is_news(offer, current);
 }
 
@@ -251,7 +254,8 @@ Task<void> CatchUp::ensure_write(const Context& context, const replica::ClientWr
   const bool has_primary = replicas_.roles().has_primary;
   const WriteParams& options = write.options;
   if (member_.lacks_keys) {
-    GODWIT_CO_TRY(const bool is_versioned, co_await member_.replica->is_versioned(write.key));
+    GODWIT_CO_TRY(const bool is_versioned,
+                  co_await member_.replica->is_versioned(context, write.key));
     if (is_versioned) GODWIT_CO_CHECK(co_await ensure_key(context, write.key));
     if (needs_history(write.operation)) GODWIT_CO_CHECK(co_await ensure_range(context));
   }
@@ -275,7 +279,7 @@ Task<void> CatchUp::copy_local_changes(const Context& context, const std::string
     return !member->replica->status().pending.contains(key);
   });
   for (const Member* const from : others) {
-    GODWIT_CO_TRY(const bool has_change, co_await is_ahead(*from, member_, key));
+    GODWIT_CO_TRY(const bool has_change, co_await is_ahead(context, *from, member_, key));
     if (!has_change) continue;
     context.world().mark("a store learns what others know before it checks a condition");
     if (from->is_paused() || member_.is_paused()) {
@@ -330,7 +334,7 @@ Task<void> CatchUp::ensure_version(const Context& context, const std::string& ke
     }
     // A source's store may hold the version before the source's catalog has recorded it.
     GODWIT_CO_TRY(const auto record,
-                  co_await member_.replica->record_of(key, replica::Pending::left_out));
+                  co_await member_.replica->record_of(context, key, replica::Pending::left_out));
     if (record.context.covers(version)) co_return Result<void>();
     GODWIT_CO_CHECK(co_await context.sleep(pause));
   }

@@ -458,7 +458,7 @@ Task<replica::Holding> Follower::accept(const Context& context, const replica::P
     GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
   GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
-  co_return co_await applier_.holding_of(push);
+  co_return co_await applier_.holding_of(context, push);
 }
 
 Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry,

@@ -44,7 +44,7 @@ Task<CatalogExcerpt> read_excerpt(const Context& context, const replica::Replica
   CatalogExcerpt excerpt{.clock = source.self().clock};
   for (std::string after;;) {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(auto rows, co_await source.rows(prefix, after));
+    GODWIT_CO_TRY(auto rows, co_await source.rows(context, prefix, after));
     if (rows.empty()) co_return excerpt;
     after = rows.back().key;
     for (catalog::CatalogRow& row : rows) {
@@ -91,10 +91,11 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
   co_return records;
 }
 
-Task<replica::VersioningPolicy> LocalView::versioning(const std::string& key) const {
+Task<replica::VersioningPolicy> LocalView::versioning(const Context& context,
+                                                      const std::string& key) const {
   replica::Replica& home = *replicas_.home().replica;
   if (!home.may_have_policies()) co_return replica::VersioningPolicy();
-  GODWIT_CO_TRY(const auto policy, co_await home.policy_of(key));
+  GODWIT_CO_TRY(const auto policy, co_await home.policy_of(context, key));
   co_return policy.value_or(replica::VersioningPolicy());
 }
 
@@ -123,14 +124,14 @@ bool LocalView::is_all_replicated() const {
   });
 }
 
-Task<bool> LocalView::is_replicated(const std::string& key, HybridTime time,
+Task<bool> LocalView::is_replicated(const Context& context, const std::string& key, HybridTime time,
                                     const std::string& label) const {
   const replica::Replica& home = *replicas_.home().replica;
-  GODWIT_CO_TRY(catalog::KeyState row, co_await home.committed_state(key));
+  GODWIT_CO_TRY(catalog::KeyState row, co_await home.committed_state(context, key));
   std::erase_if(row.record.versions, [time](const auto& version) { return version.time != time; });
   if (row.record.versions.empty() && !label.empty()) {
     const std::string older = replica::version_key(key, replica::Label::parse(label).id);
-    GODWIT_CO_TRY(row, co_await home.committed_state(older));
+    GODWIT_CO_TRY(row, co_await home.committed_state(context, older));
   }
   if (row.record.versions.empty()) co_return false;
   co_return std::ranges::all_of(replicas_.peers(), [&](const replica::Peer* peer) {

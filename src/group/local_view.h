@@ -43,7 +43,8 @@ class LocalView {
   /// Cost: constant for "" and for a first segment such as "photos/"; otherwise a catalog scan.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
   /// Returns the versioning policy for `key`. Usually performs no I/O.
-  [[nodiscard]] Task<replica::VersioningPolicy> versioning(const std::string& key) const;
+  [[nodiscard]] Task<replica::VersioningPolicy> versioning(const Context& context,
+                                                           const std::string& key) const;
 
   /// Returns the history of `key`. See replica::History::versions_of.
   [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
@@ -52,8 +53,8 @@ class LocalView {
   [[nodiscard]] bool is_all_replicated() const;
   /// Returns true if all stores are known to hold the version of `key` that was written at `time`.
   /// `label` is the version's label, or "".
-  [[nodiscard]] Task<bool> is_replicated(const std::string& key, HybridTime time,
-                                         const std::string& label) const;
+  [[nodiscard]] Task<bool> is_replicated(const Context& context, const std::string& key,
+                                         HybridTime time, const std::string& label) const;
   [[nodiscard]] bool has_several_stores() const;
   [[nodiscard]] bool has_primary() const;
   /// Returns true if one node orders all writes, so that the group supports conditional writes.

@@ -95,7 +95,7 @@ TEST_F(ThroughputTest, tombstones_are_dropped_in_small_batches) {
   const WriteParams options;
   for (std::size_t i = 0; i < 2 * kBatch + 1; ++i)
     ASSERT_TRUE(run(group_->remove(context_, fmt::format("k{}", i), options)));
-  const auto tombstones = [&] { return run(catalog.rows("k", ""))->size(); };
+  const auto tombstones = [&] { return run(catalog.rows(context_, "k", ""))->size(); };
   auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& changes) {
     return tables.collect(changes, {}, catalog::kEndOfFeed);
   };

@@ -179,7 +179,7 @@ Task<void> WritePath::send_parts(const Context& context, const Member& primary,
   const Voters only{.targets = {&target}, .needed = 1};
   const replica::Written current;
   for (std::string last;;) {
-    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(prefix, last));
+    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(context, prefix, last));
     if (rows.empty()) co_return Result<void>();
     for (const catalog::CatalogRow& row : rows) {
       const catalog::Entry& entry = row.entry;
@@ -214,7 +214,7 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
   for (Member* const member : members) {
     if (!member->replica->self().may_vote) others.push_back(member->replica.get());
     GODWIT_CO_TRY(const auto record,
-                  co_await member->replica->record_of(key, replica::Pending::left_out));
+                  co_await member->replica->record_of(context, key, replica::Pending::left_out));
     // The write's epoch hides the versions of earlier epochs, which are then archived.
     if (!predates(record, replicas_.roles().epoch)) versions.join(record.context);
   }
@@ -407,7 +407,7 @@ Task<replica::Push> WritePath::push_of(const Context& context, const Member& wri
   auto object = holds(entry.record.versions, write) ? written.object : nullptr;
   replica::Push push{writer.name(), replicas_.roles().epoch, write, std::move(entry),
                      std::move(object)};
-  GODWIT_CO_TRY(const bool is_versioned, co_await writer.replica->is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await writer.replica->is_versioned(context, key));
   if (!is_versioned) co_return push;
   const catalog::FeedPosition committed = commits_.committed_position(writer, key);
   GODWIT_CO_TRY(push.history, co_await writer.replica->read_history(context, key, committed));

@@ -175,7 +175,7 @@ S3Task<Reservation> Bucket::reserve(const std::string& key, std::optional<Bytes>
   const Result<Head> replaced = co_await group->head(head_context, key, reads);
   if (!replaced && replaced.error().code() == Code::not_found) GODWIT_CO_CHECK(fits_as_new);
   GODWIT_CO_CHECK(replaced);
-  GODWIT_CO_TRY(const auto policy, co_await group->local_view().versioning(key));
+  GODWIT_CO_TRY(const auto policy, co_await group->local_view().versioning(head_context, key));
   const Bytes freed = policy.state == replica::Versioning::off ? replaced->info.size : 0;
   GODWIT_CO_CHECK(check_quota(quota, used, {0, *size - std::min(*size, freed)}));
   co_return reservation;

@@ -44,10 +44,12 @@ ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::FeedEnt
 }
 
 /// Adds to `page` the external deletes at `member` that await review.
-Task<void> add_removals(const Member& member, const ReviewQuery& query, ReviewPage& page) {
+Task<void> add_removals(const Context& context, const Member& member, const ReviewQuery& query,
+                        ReviewPage& page) {
   const auto after = resume_point(query, ReviewKind::removal, member.name());
   if (!after) co_return Result<void>();
-  GODWIT_CO_TRY(const auto rows, co_await member.replica->held_deletes(*after, query.most));
+  GODWIT_CO_TRY(const auto rows,
+                co_await member.replica->held_deletes(context, *after, query.most));
   for (const catalog::CatalogRow& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item =
@@ -142,10 +144,11 @@ std::vector<ReviewItem> dead_letters(World& world, const ReplicaSet& replicas,
 }
 
 /// Adds the holes of `member` to `page`, as dead letters.
-Task<void> add_holes(const Member& member, const ReviewQuery& query, ReviewPage& page) {
+Task<void> add_holes(const Context& context, const Member& member, const ReviewQuery& query,
+                     ReviewPage& page) {
   auto after = resume_point(query, ReviewKind::dead_letter, member.name());
   for (std::size_t added = 0; after && added < query.most;) {
-    GODWIT_CO_TRY(const auto rows, co_await member.replica->holes(*after));
+    GODWIT_CO_TRY(const auto rows, co_await member.replica->holes(context, *after));
     if (rows.empty()) break;
     for (const auto& [key, entry, hole] : rows) {
       if (!entry.stored.is_hole()) continue;
@@ -252,8 +255,8 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   ReviewPage page;
   for (Member* const member : members) {
     co_await add_conflicts(context, stores.replicas().roles(), *member, query, page);
-    GODWIT_CO_CHECK(co_await add_removals(*member, query, page));
-    GODWIT_CO_CHECK(co_await add_holes(*member, query, page));
+    GODWIT_CO_CHECK(co_await add_removals(context, *member, query, page));
+    GODWIT_CO_CHECK(co_await add_holes(context, *member, query, page));
     if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
     for (ReviewItem& item : dead_letters(context.world(), stores.replicas(), *member)) {
       if (item.id > query.start_after) page.items.push_back(std::move(item));

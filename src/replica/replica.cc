@@ -72,7 +72,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
   if (loaded) loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->scrubber_.load();
-  if (loaded) loaded = co_await replica->core_.policies.refresh();
+  if (loaded) loaded = co_await replica->core_.policies.refresh(Context(world));
   if (!loaded) {
     replica->core_.report("close the replica", co_await replica->close());
     co_return std::unexpected(std::move(loaded).error());
@@ -106,7 +106,7 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
                                                     const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  co_return co_await core_.catalog.read_key(key);
+  co_return co_await core_.catalog.read_key(context, key);
 }
 
 Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {

@@ -457,7 +457,7 @@ TEST_F(ReplicaTest, deletes_persist_when_a_machine_is_copied_to_another_disk) {
 TEST_F(ReplicaTest, a_machine_moved_before_its_first_marker_rewrites_nothing) {
   put_everywhere("k", "1");
   const auto versions = [this] {
-    return run(a_.replica->record_of("k", Pending::left_out))->versions;
+    return run(a_.replica->record_of(context_, "k", Pending::left_out))->versions;
   };
   const auto before = versions();
   stop(a_);

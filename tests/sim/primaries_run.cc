@@ -613,7 +613,8 @@ class PrimariesRun {
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
     if (!may_be) co_return;
     // The delete's outcome is unknown. Record which versions it removes if it takes effect.
-    const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
+    const auto record =
+        co_await region.replica().record_of(context_, key, replica::Pending::left_out);
     if (record) doubted_.emplace(key, record->context);
     // If the process has crashed since, its catalog is unreadable, but the delete is still pending.
     const auto& pending = region.replica().status().pending;
@@ -674,7 +675,8 @@ class PrimariesRun {
     std::optional<catalog::Record> first;
     std::string shown;
     for (const Region& region : regions_) {
-      const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
+      const auto record =
+          co_await region.replica().record_of(context_, key, replica::Pending::left_out);
       // Read the store directly, because a read through the replica would repair any mismatch.
       const std::string there = co_await digest_at(context_, region.replica().store(), key);
       if (!first) {

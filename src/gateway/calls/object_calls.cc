@@ -161,8 +161,8 @@ asio::awaitable<void> add_replication_status(const Object& object, const group::
   if (!view.has_several_stores()) co_return;
   Result<bool> is_complete = view.is_all_replicated();
   if (!*is_complete)
-    is_complete =
-        co_await view.is_replicated(object.key, read.version.time, read.object.info.label);
+    is_complete = co_await view.is_replicated(object.bucket.operation_context(), object.key,
+                                              read.version.time, read.object.info.label);
   headers.add(kReplicationStatus, is_complete.value_or(false) ? "COMPLETED" : "PENDING");
 }
 

@@ -18,7 +18,8 @@ constexpr std::string_view kLegalHoldHeader = "x-amz-object-lock-legal-hold";
 
 /// Returns this node's view of the policy, which costs no I/O but can lag.
 Task<VersioningPolicy> local_versioning(const Object& object) {
-  return object.bucket.group->local_view().versioning(object.key);
+  const Context context = object.bucket.operation_context();
+  co_return co_await object.bucket.group->local_view().versioning(context, object.key);
 }
 
 /// Rejects a request before its body is read. The primary repeats this check.

@@ -89,7 +89,7 @@ class DeletedScan {
     for (std::size_t examined = 0;;) {
       GODWIT_CO_CHECK(context_.check());
       const std::string after = position();
-      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await home_.rows(context_, prefix, after));
       if (rows.empty()) break;
       for (const catalog::CatalogRow& row : rows) {
         if (row.key <= position()) continue;
@@ -129,7 +129,7 @@ class DeletedScan {
     key_ = std::move(key);
     deleted_.reset();
     if (!check_user_key(key_)) co_return Result<void>();
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await home_.committed_state(key_));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await home_.committed_state(context_, key_));
     if (!state.record.versions.empty()) co_return Result<void>();
     GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, key_));
     if (!all.empty() && all.front().replaced) deleted_ = all.front();
@@ -248,7 +248,7 @@ class Restore {
         std::string(phase == kKeys ? "" : replica::kVersionKeys) + options_.key;
     std::string after = report_.next.substr(1);
     while (true) {
-      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await home_.rows(context_, prefix, after));
       if (rows.empty()) break;
       for (const catalog::CatalogRow& row : rows) {
         if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
@@ -287,7 +287,8 @@ class Restore {
     // Use the time in the change feed position as the write time: a file's mtime can be wrong.
     if (entry.record.versions.empty() || !is_since(entry.position)) co_return Result<void>();
     // A prefix can span buckets that keep no versions. A delete there could not be undone.
-    GODWIT_CO_TRY(const auto horizon, co_await home_.history().horizon(key, /*is_prefix=*/false));
+    GODWIT_CO_TRY(const auto horizon,
+                  co_await home_.history().horizon(context_, key, /*is_prefix=*/false));
     const bool has_history = horizon && *horizon <= *options_.at;
     if (!is_since(entry.exists_since) || (options_.remove_newer && !has_history)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
@@ -429,7 +430,7 @@ Task<RestoreReport> restore(const Context& context, GroupInterface& group, group
                             const RestoreOptions& options, FindBucket find) {
   const Member& home = stores.replicas().home();
   GODWIT_CO_TRY(const auto horizon,
-                co_await home.replica->history().horizon(options.key, options.is_prefix));
+                co_await home.replica->history().horizon(context, options.key, options.is_prefix));
   GODWIT_CO_CHECK(check_restore(options, horizon, context.world().wall_now()));
   GODWIT_CO_CHECK(check_accepts_copies(home));
   GODWIT_CO_CHECK(co_await home.replica->until(context, replica::Ready::known));

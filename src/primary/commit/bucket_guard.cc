@@ -39,8 +39,8 @@ Task<bool> has_objects(const Context& context, const Member& primary, const std:
 
 /// Returns the first row below `prefix` that clients see as an object, a version or a delete marker
 /// in `folder`, or "".
-Task<std::string> first_entry(const Member& primary, const std::string& prefix,
-                              const std::string& folder) {
+Task<std::string> first_entry(const Context& context, const Member& primary,
+                              const std::string& prefix, const std::string& folder) {
   std::string found;
   const catalog::Catalog::EntryVisitor visit = [&](std::string_view key, catalog::Entry& entry) {
     const std::string_view owner = catalog::client_key_of(key);
@@ -50,7 +50,7 @@ Task<std::string> first_entry(const Member& primary, const std::string& prefix,
     if (exists && owner.starts_with(folder) && owner != folder) found = key;
     return kv::WalkStep{.stops = !found.empty()};
   };
-  GODWIT_CO_CHECK(co_await primary.replica->walk(prefix, visit));
+  GODWIT_CO_CHECK(co_await primary.replica->walk(context, prefix, visit));
   co_return found;
 }
 
@@ -71,7 +71,8 @@ Task<BucketGuard::Row> BucketGuard::find(const Context& context, const Member& p
   if (cached != rows_.end() && cached->second.generation == generation) co_return cached->second;
 
   const std::uint32_t epoch = epoch_;
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->committed_state(key));
+  GODWIT_CO_TRY(const catalog::KeyState state,
+                co_await primary.replica->committed_state(context, key));
   const catalog::Version* const version =
       chosen(node_.group.options().policy, state.record.versions);
   Row row{.generation = generation,
@@ -231,7 +232,8 @@ Task<Receipt> BucketGuard::remove(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await check_no_settings(context, primary, name));
   GODWIT_CO_CHECK(co_await check_empty(context, primary, write.key));
   const std::string any_key = write.key + '*';
-  GODWIT_CO_TRY(const auto versioning, co_await node_.group.local_view().versioning(any_key));
+  GODWIT_CO_TRY(const auto versioning,
+                co_await node_.group.local_view().versioning(context, any_key));
   if (versioning.has_lock && write.may_miss_versions) {
     co_return fail(Code::unavailable, "a former primary may hold locked versions of the bucket");
   }
@@ -282,7 +284,7 @@ Task<void> BucketGuard::check_empty(const Context& context, const Member& primar
 
   const std::vector<std::string> prefixes{folder, std::string(catalog::kVersionKeys) + folder};
   for (const std::string& prefix : prefixes) {
-    GODWIT_CO_TRY(const std::string entry, co_await first_entry(primary, prefix, folder));
+    GODWIT_CO_TRY(const std::string entry, co_await first_entry(context, primary, prefix, folder));
     if (entry.empty()) continue;
     if (gate_.is_enabled()) GODWIT_CO_CHECK(co_await gate_.confirm_key(context, primary, entry));
     co_return fail(Code::precondition_failed, "the bucket is not empty");

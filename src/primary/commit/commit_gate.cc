@@ -33,8 +33,8 @@ bool saw_pending_write(const catalog::KeyState& state, const CommitGate::Observa
 Task<catalog::FeedPosition> last_change(const Context& context, replica::Replica& primary,
                                         const std::string& key, catalog::FeedPosition after) {
   if (primary.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await primary.drain(context));
-  GODWIT_CO_TRY(const catalog::KeyState entry, co_await primary.committed_state(key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.is_versioned(key));
+  GODWIT_CO_TRY(const catalog::KeyState entry, co_await primary.committed_state(context, key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.is_versioned(context, key));
   catalog::FeedPage page{.end = after, .is_last = !is_versioned};
   while (!page.is_last) {
     GODWIT_CO_TRY(page, co_await primary.read_history(context, key, page.end));
@@ -46,7 +46,7 @@ Task<catalog::FeedPosition> last_change(const Context& context, replica::Replica
 Task<catalog::FeedPosition> observed_position(const Context& context, replica::Replica& primary,
                                               const std::string& key,
                                               CommitGate::Observation observed) {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.committed_state(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.committed_state(context, key));
   // Do not wait for other pending writes: a large upload leaves the old version readable.
   if (!saw_pending_write(state, observed)) co_return state.position;
   GODWIT_CO_TRY(const catalog::FeedEntry entry, co_await primary.read_resolved_key(context, key));
@@ -144,7 +144,7 @@ Task<void> CommitGate::confirm_below(const Context& context, const Member& prima
                                      const std::string& prefix) const {
   for (std::string after;;) {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(prefix, after));
+    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(context, prefix, after));
     if (rows.empty()) co_return Result<void>();
     for (const catalog::CatalogRow& row : rows) {
       if (commits_.is_committed(primary, row.key, row.entry.position)) continue;

@@ -18,7 +18,8 @@ Task<Receipt> Executor::execute(const Context& context, Member& primary,
     bucket.emplace(std::move(held));
     GODWIT_CO_CHECK(co_await buckets_.check(context, primary, write.options));
   }
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(write.key));
+  GODWIT_CO_TRY(const bool is_versioned,
+                co_await primary.replica->is_versioned(context, write.key));
   auto writing = is_versioned ? change_history(context, primary, write)
                               : refused_.write(context, primary, write);
   GODWIT_CO_TRY(Receipt receipt, co_await std::move(writing));

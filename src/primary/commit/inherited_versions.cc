@@ -24,7 +24,7 @@ bool is_rival(const catalog::Record& theirs, const catalog::Record& ours) {
 Task<void> InheritedVersions::secure(const Context& context, Member& primary,
                                      const std::string& key) {
   if (!gate_.is_enabled()) co_return Result<void>();
-  GODWIT_CO_TRY(const bool needs_rewrite, co_await is_contested(primary, key));
+  GODWIT_CO_TRY(const bool needs_rewrite, co_await is_contested(context, primary, key));
   if (!needs_rewrite) co_return Result<void>();
   node_.world.mark("an inherited version is written again");
   const auto rewritten = co_await rewrite(context, primary, key);
@@ -37,7 +37,8 @@ Task<void> InheritedVersions::secure(const Context& context, Member& primary,
 
 /// Returns true if a store that the primary does not query may hold a write of `key` that has a
 /// later epoch than the key's current state, and that was made without knowledge of that state.
-Task<bool> InheritedVersions::is_contested(const Member& primary, const std::string& key) {
+Task<bool> InheritedVersions::is_contested(const Context& context, const Member& primary,
+                                           const std::string& key) {
   const std::uint32_t epoch = node_.role.epoch();
   const auto has_epoch_since = [epoch](std::uint32_t written) {
     return std::max(written, catalog::kFirstEpoch) + 1 < epoch;
@@ -47,7 +48,8 @@ Task<bool> InheritedVersions::is_contested(const Member& primary, const std::str
   if (!has_failed_over || !has_epoch_since(catalog::kFirstEpoch)) co_return false;
   const std::vector<const replica::Peer*> unqueried = takeover_.unqueried();
   if (unqueried.empty()) co_return false;
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await primary.replica->committed_state(key));
+  GODWIT_CO_TRY(const catalog::KeyState state,
+                co_await primary.replica->committed_state(context, key));
   if (state.position == 0 || !has_epoch_since(epoch_of(state.record))) co_return false;
   // An object that is missing from the store cannot be rewritten, and must not become a delete.
   if (state.stored.gap != catalog::Gap::none && !state.stored.is_hole()) co_return false;
@@ -56,8 +58,8 @@ Task<bool> InheritedVersions::is_contested(const Member& primary, const std::str
     if (peer == primary.replica.get()) continue;  // `primary` was replaced during the call
     if (const auto member = replicas.find(peer->name())) {
       // The catalog of a local store is readable even if the store is lost.
-      GODWIT_CO_TRY(const catalog::Record theirs,
-                    co_await (*member)->replica->record_of(key, replica::Pending::included));
+      GODWIT_CO_TRY(const catalog::Record theirs, co_await (*member)->replica->record_of(
+                                                      context, key, replica::Pending::included));
       if (is_rival(theirs, state.record)) co_return true;
       continue;
     }

@@ -30,7 +30,8 @@ class InheritedVersions {
   [[nodiscard]] Task<void> secure(const Context& context, Member& primary, const std::string& key);
 
  private:
-  [[nodiscard]] Task<bool> is_contested(const Member& primary, const std::string& key);
+  [[nodiscard]] Task<bool> is_contested(const Context& context, const Member& primary,
+                                        const std::string& key);
   [[nodiscard]] Task<Receipt> rewrite(const Context& context, Member& primary,
                                       const std::string& key);
 

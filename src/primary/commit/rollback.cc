@@ -53,7 +53,8 @@ Task<bool> is_replaced_null(const Context& context, const Member& primary,
   // Without versioning, that epoch's row of the key decides. If the row has not arrived yet, a
   // rollback would defeat it too, although it may hold an acknowledged put.
   const std::string client_key(catalog::client_key_of(row.key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(client_key));
+  GODWIT_CO_TRY(const bool is_versioned,
+                co_await primary.replica->is_versioned(context, client_key));
   if (!is_versioned) co_return false;
   const std::string key = replica::version_key(client_key, replica::kAnyNullVersion);
   GODWIT_CO_TRY(const catalog::Entry tombstone, co_await primary.replica->entry_of(context, key));
@@ -73,7 +74,7 @@ Task<std::vector<catalog::FeedEntry>> related_rows(const Context& context, const
                                                    replica::Peer& former,
                                                    const catalog::FeedEntry& offer) {
   const std::string key(catalog::client_key_of(offer.key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
   if (!is_versioned && key == offer.key && labelled(offer.record) == nullptr)
     co_return std::vector{offer};
   // Read the key first, so that the history has every row that the key depends on.
@@ -111,7 +112,7 @@ Task<bool> revives_version(const Context& context, const Member& primary,
   GODWIT_CO_TRY(const bool is_defiant, co_await defies_later_epoch(context, primary, row));
   if (!is_defiant) co_return false;
   GODWIT_CO_TRY(const auto own,
-                co_await primary.replica->record_of(row.key, replica::Pending::left_out));
+                co_await primary.replica->record_of(context, row.key, replica::Pending::left_out));
   co_return is_news(row.record, own);
 }
 
@@ -150,9 +151,9 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
     }
     co_return co_await applier.apply(context, former, offer);
   }
-  GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(former, offer));
+  GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(context, former, offer));
   const std::string key(catalog::client_key_of(offer.key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
   // An earlier call may have failed after it adopted the write, and before it settled the key.
   bool may_be_unsettled = is_versioned && !offer.own->is_tentative() && takeover_.may_miss_writes();
   if (is_versioned && !is_leftover && !may_be_unsettled) {
@@ -294,7 +295,7 @@ Task<bool> Rollback::lost_its_bucket(const Context& context, const Member& prima
                                             context, primary, key, epoch_of_write(row)));
   if (!has_changed) co_return false;
   GODWIT_CO_TRY(const auto own,
-                co_await primary.replica->record_of(row.key, replica::Pending::left_out));
+                co_await primary.replica->record_of(context, row.key, replica::Pending::left_out));
   if (!is_news(row.record, own)) co_return row.own.has_value();
   // Replicas do not archive an older version that loses to a delete.
   const catalog::Version* const version = labelled(row.record);
@@ -313,7 +314,7 @@ Task<std::vector<Rollback::Verdict>> Rollback::verdicts_on(
   for (const catalog::FeedEntry& row : rows) {
     verdicts.push_back(Verdict::merge);
     GODWIT_CO_TRY(const bool is_leftover,
-                  co_await primary.replica->applier().is_leftover(former, row));
+                  co_await primary.replica->applier().is_leftover(context, former, row));
     if (!is_leftover) continue;
     GODWIT_CO_TRY(verdicts.back(), co_await verdict_on(context, primary, former, row));
     if (verdicts.back() == Verdict::adopt && row.own->is_tentative()) adopts_operation = true;
@@ -376,8 +377,8 @@ Task<Rollback::Verdict> Rollback::ask_others(const Context& context, Member& pri
       co_return fail(Code::unavailable, other->name() + " has not learned of the new primary");
     const Context limited = context.with_timeout(kWitnessTimeout);
     GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await other->read_key(limited, row.key));
-    GODWIT_CO_TRY(const auto own,
-                  co_await primary.replica->record_of(row.key, replica::Pending::left_out));
+    GODWIT_CO_TRY(const auto own, co_await primary.replica->record_of(context, row.key,
+                                                                      replica::Pending::left_out));
     if (theirs.record.context.covers(row.own->id)) {
       if (!was_passed_over(row, theirs, own)) co_return Verdict::merge;
       node_.world.mark("a new primary repeats the rollback of its predecessor");
@@ -386,7 +387,7 @@ Task<Rollback::Verdict> Rollback::ask_others(const Context& context, Member& pri
     const bool has_base =
         theirs.record.context.covers(row.own->base) && !own.context.covers(row.own->base);
     if (!has_base && !is_news(theirs.record, own)) continue;
-    GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(*other, theirs));
+    GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(context, *other, theirs));
     if (is_leftover || replicas.is_unavailable(*other)) co_return Verdict::adopt;
     GODWIT_CO_CHECK(co_await applier.apply(context, *other, theirs));
   }

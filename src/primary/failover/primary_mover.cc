@@ -131,9 +131,10 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
 }
 
 /// Adds the holes of `target` to `keys`, until these are more than kMaxUnreadToList.
-Task<void> add_holes_of(const replica::Replica& target, std::map<std::string, HybridTime>& keys) {
+Task<void> add_holes_of(const Context& context, const replica::Replica& target,
+                        std::map<std::string, HybridTime>& keys) {
   for (std::string after; target.self().holes > 0 && keys.size() <= kMaxUnreadToList;) {
-    GODWIT_CO_TRY(const std::vector<catalog::HoleRow> rows, co_await target.holes(after));
+    GODWIT_CO_TRY(const std::vector<catalog::HoleRow> rows, co_await target.holes(context, after));
     if (rows.empty()) break;
     for (const catalog::HoleRow& row : rows) {
       if (!row.entry.record.versions.empty())
@@ -495,7 +496,7 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   if (may_list) {
     const HybridTime now = replicas_.clock().last();
     GODWIT_CO_TRY(unread, co_await unread_by(context, *location.local->replica, to, now));
-    if (local != nullptr) GODWIT_CO_CHECK(co_await add_holes_of(*local->replica, unread));
+    if (local != nullptr) GODWIT_CO_CHECK(co_await add_holes_of(context, *local->replica, unread));
   }
   if (!may_list || unread.size() > kMaxUnreadToList) {
     // Only the failed catalog lists the keys that `to` lacks, or they are too many, so count them.
@@ -514,7 +515,8 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
                            are_commits_reachable(role_.state(), to.name(), unreachable);
   for (const auto& [key, changed] : unread) {
     if (!catalog::kind_of(key).is_user_data) continue;
-    GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
+    GODWIT_CO_TRY(const auto record,
+                  co_await primary.record_of(context, key, replica::Pending::included));
     bool is_safe = co_await has_applied(limited, to, key, record);
     if (is_safe) continue;
     ++report.lacking;

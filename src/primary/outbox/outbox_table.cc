@@ -59,7 +59,7 @@ Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
   GODWIT_CO_CHECK(co_await takeover.ensure_key(context, primary, key));
   GODWIT_CO_CHECK(co_await inherited.secure(context, primary, key));
   GODWIT_CO_TRY(const auto entry, co_await resolved_entry(context, *primary.replica, key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
   const catalog::Version* const current =
       chosen(node.group.options().policy, entry.record.versions);
   seen.changed_in = epoch_of(entry.record);

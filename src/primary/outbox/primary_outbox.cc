@@ -184,7 +184,7 @@ Task<void> PrimaryOutbox::load(const Context& context, const Member& primary) {
   GODWIT_CO_CHECK(co_await primary.replica->drain(context));
   for (std::string after;;) {
     GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(prefix, after));
+    GODWIT_CO_TRY(const auto rows, co_await primary.replica->rows(context, prefix, after));
     if (rows.empty()) break;
     for (const catalog::CatalogRow& row : rows) {
       if (!row.entry.record.versions.empty()) add(row.key);

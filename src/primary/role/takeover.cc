@@ -262,13 +262,13 @@ Task<void> Takeover::fetch_from(const Context& context, const Member& primary, c
                                 std::vector<catalog::Version>& skipped) {
   const std::string& key = entry.key;
   group::Follower& follower = replicas_.follower(primary, *source.peer);
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
   if (is_versioned && is_queried(source) && !primary.lacks_keys) {
     const Context limited = context.with_timeout(kSourceTimeout);
     GODWIT_CO_CHECK(co_await follower.replicate_history(context, limited, key));
   }
   GODWIT_CO_TRY(const auto own,
-                co_await primary.replica->record_of(key, replica::Pending::left_out));
+                co_await primary.replica->record_of(context, key, replica::Pending::left_out));
   // Apply a delete even if the primary has no such object: a copy of the object may be in flight.
   const bool is_removal = entry.position != 0 && entry.record.versions.empty();
   if (!is_removal && !is_news(entry.record, own)) co_return Result<void>();
@@ -295,7 +295,7 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
     if (fetched_settings_.size() == kMaxRememberedSettings) fetched_settings_.clear();
     if (epoch == role_.epoch()) fetched_settings_.insert(setting);
   }
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
   if (!is_versioned && !needs_history(write.operation)) co_return Result<void>();
   GODWIT_CO_CHECK(co_await ensure_key(context, primary, key));
   const auto is_awaited = [this](const Source& source) {

@@ -110,9 +110,10 @@ catalog::FeedPosition LocalReads::committed_position() const {
   return is_held_enough && is_settled ? catalog::kEndOfFeed : committed_;
 }
 
-Task<NewestRecord> LocalReads::confirm_key(const Member& store, const std::string& key) const {
+Task<NewestRecord> LocalReads::confirm_key(const Context& context, const Member& store,
+                                           const std::string& key) const {
   const catalog::FeedPosition committed = committed_position();
-  GODWIT_CO_TRY(catalog::KeyState state, co_await store.replica->committed_state(key));
+  GODWIT_CO_TRY(catalog::KeyState state, co_await store.replica->committed_state(context, key));
   if (state.position > committed) co_return std::nullopt;
   co_return std::move(state.record);
 }

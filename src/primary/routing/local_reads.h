@@ -44,7 +44,8 @@ class LocalReads {
   [[nodiscard]] Member* recent_store() const;
   /// Returns the store's versions of `key`, or nullopt if a version may be uncommitted. The
   /// read must then return one of these versions. Errors: catalog errors.
-  [[nodiscard]] Task<NewestRecord> confirm_key(const Member& store, const std::string& key) const;
+  [[nodiscard]] Task<NewestRecord> confirm_key(const Context& context, const Member& store,
+                                               const std::string& key) const;
   /// Returns true if all of the store's changes in `range` are known to be committed. Call after
   /// the listing. Errors: catalog errors.
   [[nodiscard]] Task<bool> confirm_range(const Context& context, const Member& store,

@@ -72,20 +72,21 @@ Task<T> read_unless_slow(const Context& context, Member& store, const Local& loc
 }
 
 /// Returns the primary's versions of `key`, or nullopt if its catalog may not match its store.
-Task<NewestRecord> resolved_record(const replica::Replica& primary, const std::string& key) {
+Task<NewestRecord> resolved_record(const Context& context, const replica::Replica& primary,
+                                   const std::string& key) {
   const bool is_recorded = primary.self().is_complete && !primary.status().pending.contains(key);
   if (!is_recorded) co_return std::nullopt;
-  co_return co_await primary.record_of(key, replica::Pending::left_out);
+  co_return co_await primary.record_of(context, key, replica::Pending::left_out);
 }
 
 /// Returns the `stores` that hold `wanted`, the primary's current versions of `key`.
-Task<std::vector<Member*>> fresh_stores(const std::vector<Member*>& stores, const std::string& key,
-                                        const NewestRecord& wanted) {
+Task<std::vector<Member*>> fresh_stores(const Context& context, const std::vector<Member*>& stores,
+                                        const std::string& key, const NewestRecord& wanted) {
   std::vector<Member*> fresh;
   if (!wanted) co_return fresh;
   for (Member* const store : stores) {
     GODWIT_CO_TRY(const auto own,
-                  co_await store->replica->record_of(key, replica::Pending::left_out));
+                  co_await store->replica->record_of(context, key, replica::Pending::left_out));
     if (!is_news(*wanted, own)) fresh.push_back(store);
   }
   co_return fresh;
@@ -206,7 +207,7 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
   }
   const auto own_store = [&] { return local_store(group::RequestKind::download, key, options); };
   if (Member* const store = own_store()) {
-    const Result<NewestRecord> committed = co_await local_reads_.confirm_key(*store, key);
+    const Result<NewestRecord> committed = co_await local_reads_.confirm_key(context, *store, key);
     if (committed && *committed) {
       Result<T> result = co_await read_unless_slow<T>(context, *store, local);
       const bool has_state = result || replica::is_not_found(result);
@@ -223,7 +224,7 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
   NewestRecord wanted;
   if (!order.empty()) {
     GODWIT_CO_TRY(wanted, co_await newest(context, key));
-    GODWIT_CO_TRY(order, co_await fresh_stores(order, key, wanted));
+    GODWIT_CO_TRY(order, co_await fresh_stores(context, order, key, wanted));
   }
   if (!order.empty()) {
     Member* const primary = lease_.locate_primary().local;
@@ -271,7 +272,7 @@ Task<Head> ReadRouter::head(const Context& context, const std::string& key,
 
 Task<NewestRecord> ReadRouter::newest(const Context& context, const std::string& key) {
   const auto local = [&](const Context& /*call*/, Member& primary) {
-    return resolved_record(*primary.replica, key);
+    return resolved_record(context, *primary.replica, key);
   };
   const auto remote = [&](const Context& call, OtherNode& node) {
     return node.newest(call, node_.role.state(), key);

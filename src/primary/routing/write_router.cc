@@ -12,10 +12,11 @@ namespace {
 
 /// Returns true if a retry supersedes an attempt of unknown outcome. Otherwise, the retry would
 /// evaluate a condition a second time, or add a second version.
-asio::awaitable<bool> is_idempotent(const Member& primary, const group::ClientWrite& write) {
+asio::awaitable<bool> is_idempotent(const Context& context, const Member& primary,
+                                    const group::ClientWrite& write) {
   if (write.options.expected || !replica::is_any<replica::Put, replica::Delete>(write.operation))
     co_return false;
-  const Result<bool> is_versioned = co_await primary.replica->is_versioned(write.key);
+  const Result<bool> is_versioned = co_await primary.replica->is_versioned(context, write.key);
   co_return is_versioned && !*is_versioned;
 }
 
@@ -139,7 +140,8 @@ asio::awaitable<WriteAttempt> WriteRouter::attempt(const Context& context, Membe
 
   if (error.reason() == Reason::bucket_deleted) co_return attempt;
   bool is_harmless = error.outcome() == Outcome::not_applied;
-  if (error.outcome() == Outcome::unknown) is_harmless = co_await is_idempotent(primary, write);
+  if (error.outcome() == Outcome::unknown)
+    is_harmless = co_await is_idempotent(context, primary, write);
 
   attempt.should_retry = fence.has_rejected() && is_harmless;
   if (!attempt.should_retry && is_harmless) {

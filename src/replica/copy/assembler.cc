@@ -117,26 +117,26 @@ Task<PutResult> rewrite_upload(const Context& context, Store& store, const std::
 
 }  // namespace
 
-Task<bool> Assembler::has_object(const std::string& key) const {
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+Task<bool> Assembler::has_object(const Context& context, const std::string& key) const {
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
   co_return !entry.record.versions.empty() &&
       (entry.stored.gap == catalog::Gap::none || kind_of(key).has_value_in_catalog);
 }
 
-Task<bool> Assembler::has_any_part(const std::string& id) const {
+Task<bool> Assembler::has_any_part(const Context& context, const std::string& id) const {
   const std::string prefix = std::string(kPartKeys) + id + '.';
   bool is_found = false;
   const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& entry) {
     is_found = !entry.record.versions.empty() && entry.stored.gap == catalog::Gap::none;
     return kv::WalkStep{.stops = is_found};
   };
-  GODWIT_CO_CHECK(co_await core_.catalog.walk(prefix, prefix, visit));
+  GODWIT_CO_CHECK(co_await core_.catalog.walk(context, prefix, prefix, visit));
   co_return is_found;
 }
 
-Task<UploadRecord> Assembler::find_upload(const std::string& id) const {
+Task<UploadRecord> Assembler::find_upload(const Context& context, const std::string& id) const {
   const std::string key = upload_record_key(id);
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
   const auto version = core_.winner(entry.record.versions);
   if (!version || !version->content) co_return no_such_upload();
   co_return decode_upload(version->content->value);
@@ -151,7 +151,7 @@ Task<std::string> Assembler::read_state(const Context& context, std::string key)
 asio::awaitable<void> Assembler::update_draft(const Context& context, const Held& part) {
   GODWIT_ASSERT(kind_of(part.key()).has_draft);
   if (!core_.store.capabilities().s3_uploads || part_number_in(part.key()) == 0) co_return;
-  const bool is_present = (co_await has_object(part.key())).value_or(false);
+  const bool is_present = (co_await has_object(context, part.key())).value_or(false);
   if (is_present && !drafts_early(core_.store)) co_return;
   const std::string id = upload_id_in(part.key());
   const auto upload = co_await locks_.acquire(context, id);
@@ -167,14 +167,14 @@ Task<void> Assembler::add_part(const Context& context, const Held& upload,
                                const std::string& source) {
   if (!drafts_.contains(upload.key())) {
     if (drafts_.size() >= kMaxDrafts) co_return Result<void>();
-    const auto record = co_await find_upload(upload.key());
+    const auto record = co_await find_upload(context, upload.key());
     if (is_not_found(record)) co_return Result<void>();  // aborted, or the record arrives later
     GODWIT_CO_CHECK(record);
     const PutOptions options;
     GODWIT_CO_CHECK(co_await create_draft(context, upload, record->key, options));
   }
   GODWIT_CO_TRY(const ObjectInfo part, co_await core_.store.head(context, source));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(source));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, source));
   const auto version = core_.winner(entry.record.versions);
   const std::string original = version && version->content ? version->content->etag : "";
   // The part may be a copy of a peer's damaged file, so leave it for the completion to verify.

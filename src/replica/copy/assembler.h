@@ -31,11 +31,11 @@ class Assembler {
                                          const transfer::Uploaded& upload, PutOptions options);
 
   /// Returns true if the catalog lists an object for `key` in this store, or holds its value.
-  [[nodiscard]] Task<bool> has_object(const std::string& key) const;
+  [[nodiscard]] Task<bool> has_object(const Context& context, const std::string& key) const;
   /// Returns true if this store has at least one part of the upload `id`.
-  [[nodiscard]] Task<bool> has_any_part(const std::string& id) const;
+  [[nodiscard]] Task<bool> has_any_part(const Context& context, const std::string& id) const;
   /// Reads the record of the upload `id` from the catalog. Errors: also not_found.
-  [[nodiscard]] Task<UploadRecord> find_upload(const std::string& id) const;
+  [[nodiscard]] Task<UploadRecord> find_upload(const Context& context, const std::string& id) const;
   /// Reads a small object, such as a part list, from the store. Errors: also not_found.
   [[nodiscard]] Task<std::string> read_state(const Context& context, std::string key) const;
 

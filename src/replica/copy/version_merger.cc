@@ -76,7 +76,7 @@ Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& conte
 Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::string& key,
                                             const GetOptions& options, ReadResult current,
                                             IfMissing missing) {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   std::vector<catalog::Version> others = state.record.versions;
   const catalog::Version* const latest = chosen(core_.options.policy, others);
   const auto stamp = core_.stamp(current.object.info, key);
@@ -136,7 +136,7 @@ Task<void> VersionMerger::drop_replaced(const Context& context) {
     if (page.empty()) co_return Result<void>();
     after = page.back().name;
     for (const Archived& entry : page) {
-      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
+      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, entry.key));
       const bool is_needed = std::ranges::any_of(state.record.versions, [&](const auto& version) {
         return archive_key(version.dot, entry.key).ends_with(entry.name);
       });

@@ -64,7 +64,7 @@ Task<std::vector<ListEntry>> list_catalog(const Context& context, const ReplicaC
       resume = key;
       return kv::WalkStep{.stops = true};
     };
-    GODWIT_CO_CHECK(co_await core.catalog.walk(range.prefix, first, visit));
+    GODWIT_CO_CHECK(co_await core.catalog.walk(context, range.prefix, first, visit));
   }
   co_return std::move(builder.page);
 }

@@ -60,10 +60,10 @@ class CheckedListing final : public Listing {
     GODWIT_CO_TRY(Entries page, co_await listing.next(context));
     suspects.merge(core_.exposed.keys());
     if (core_.catalog.self().holes > 0)
-      GODWIT_CO_CHECK(co_await add_holes(page.empty() ? "" : page.back().key, suspects));
+      GODWIT_CO_CHECK(co_await add_holes(context, page.empty() ? "" : page.back().key, suspects));
     for (ListEntry& entry : page) {
       if (entry.is_prefix) continue;
-      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(entry.key));
+      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, entry.key));
       const auto version = core_.winner(state.record.versions);
       if (version && entry.etag == state.stored.etag) set_listed_attributes(entry, *version);
     }
@@ -71,9 +71,10 @@ class CheckedListing final : public Listing {
   }
 
   /// Adds the holes that belong in the page that ends with `last` to `suspects`.
-  Task<void> add_holes(std::string last, std::set<std::string>& suspects) const {
+  Task<void> add_holes(const Context& context, std::string last,
+                       std::set<std::string>& suspects) const {
     for (std::string after = range_.start_after; last.empty() || after < last;) {
-      GODWIT_CO_TRY(const auto rows, co_await core_.catalog.holes(after));
+      GODWIT_CO_TRY(const auto rows, co_await core_.catalog.holes(context, after));
       if (rows.empty()) break;
       for (const catalog::HoleRow& row : rows) {
         if (is_in_page(row.key, last)) suspects.insert(row.key);
@@ -87,7 +88,7 @@ class CheckedListing final : public Listing {
   Task<Head> describe(const Context& context, const std::string& key) {
     Result<Head> head = co_await reader_.head_stored(context, key);
     if (head || head.error().reason() != Reason::hole) co_return head;
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
     const auto version = core_.winner(state.record.versions);
     if (!version) co_return no_such_object();
     Head hole{.info = {.key = key, .size = state.stored.size}};

@@ -47,10 +47,10 @@ struct HistoryPage {
   }
 
   /// Updates the entries of imported current versions. Runs on the engine's executor.
-  Task<void> add_imported_labels(ReplicaCore& core) {
+  Task<void> add_imported_labels(const Context& context, ReplicaCore& core) {
     for (auto& [name, version] : unlabelled) {
       const std::string key(key_in(name));
-      GODWIT_CO_CHECK(co_await add_imported_label(core, key, version));
+      GODWIT_CO_CHECK(co_await add_imported_label(context, core, key, version));
       if (version.label().empty()) continue;
       Label label = Label::of(version);
       label.is_latest = true;
@@ -64,7 +64,8 @@ struct HistoryPage {
 
 }  // namespace
 
-Task<std::vector<ListEntry>> list_history(ReplicaCore& core, ListOptions range) {
+Task<std::vector<ListEntry>> list_history(const Context& context, ReplicaCore& core,
+                                          ListOptions range) {
   range.prefix.erase(0, kHistoryKeys.size());
   range.start_after.erase(0, kHistoryKeys.size());
   HistoryPage page{range};
@@ -87,8 +88,8 @@ Task<std::vector<ListEntry>> list_history(ReplicaCore& core, ListOptions range) 
     return name.starts_with(range.prefix) ? page.add(name, row, *version, label) : kv::WalkStep();
   };
   const std::string key_prefix(key_in(range.prefix));
-  GODWIT_CO_CHECK(co_await core.catalog.walk(key_prefix, first_key, add_current));
-  GODWIT_CO_CHECK(co_await page.add_imported_labels(core));
+  GODWIT_CO_CHECK(co_await core.catalog.walk(context, key_prefix, first_key, add_current));
+  GODWIT_CO_CHECK(co_await page.add_imported_labels(context, core));
   page.visited = 0;
   // The key in which the page starts has had its latest entry.
   latest.try_emplace(first_key, Label{.id = "~"});
@@ -101,7 +102,8 @@ Task<std::vector<ListEntry>> list_history(ReplicaCore& core, ListOptions range) 
     if (top != latest.end() && is_leftover(label, top->second)) return kv::WalkStep();
     return page.add(name, row, version, label);
   };
-  GODWIT_CO_CHECK(co_await core.catalog.walk_history(range.prefix, range.start_after, add_older));
+  GODWIT_CO_CHECK(
+      co_await core.catalog.walk_history(context, range.prefix, range.start_after, add_older));
   std::vector<ListEntry> entries;
   for (auto& [name, entry] : page.entries) {
     if (entries.size() < range.page_size) entries.push_back(std::move(entry));

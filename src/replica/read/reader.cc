@@ -14,16 +14,19 @@ constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
 
 namespace {
 
-Task<catalog::KeyState> find_with_imported_labels(ReplicaCore& core, const std::string& key) {
-  GODWIT_CO_TRY(catalog::KeyState state, co_await core.catalog.find(key));
+Task<catalog::KeyState> find_with_imported_labels(const Context& context, ReplicaCore& core,
+                                                  const std::string& key) {
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core.catalog.find(context, key));
   for (catalog::Version& version : state.record.versions)
-    GODWIT_CO_CHECK(co_await add_imported_label(core, key, version));
+    GODWIT_CO_CHECK(co_await add_imported_label(context, core, key, version));
   co_return state;
 }
 
 /// Returns the state of `key` as clients see it.
-Task<catalog::KeyState> find_public(ReplicaCore& core, const std::string& key) {
-  return core.policies.is_empty() ? core.catalog.find(key) : find_with_imported_labels(core, key);
+Task<catalog::KeyState> find_public(const Context& context, ReplicaCore& core,
+                                    const std::string& key) {
+  return core.policies.is_empty() ? core.catalog.find(context, key)
+                                  : find_with_imported_labels(context, core, key);
 }
 
 Result<Head> head_of(const ReplicaCore& core, Result<ReadResult> got) {
@@ -38,7 +41,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   if (kind_of(key).has_value_in_catalog)
     co_return co_await get_system_record(context, key, options);
-  GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
+  GODWIT_CO_TRY(const bool merges, co_await needs_merge(context, key));
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (core_.catalog.self().holes > 0) {
@@ -55,7 +58,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
       continue;
     }
     ObjectInfo* const object = response ? &response->info : nullptr;
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
     Checksum checksum;
     std::optional<Version> version = identify(key, object, state, &checksum);
     if (!version) {
@@ -84,7 +87,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
 
 Task<Head> Reader::head(const Context& context, const std::string& key) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
-  GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
+  GODWIT_CO_TRY(const bool merges, co_await needs_merge(context, key));
   if (!merges) co_return co_await head_stored(context, key);
   const GetOptions options;
   GODWIT_CO_TRY(ReadResult merged, co_await get(context, key, options));
@@ -107,7 +110,7 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     if (!response && !is_not_found(response))
       co_return head_of(core_, co_await read_elsewhere(context, key, nullptr, response.error()));
     ObjectInfo* const object = response ? &*response : nullptr;
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
     std::optional<Version> version = identify(key, object, state);
     if (version && !response) co_return std::unexpected(response.error());
     if (version) co_return Head{*std::move(response), *std::move(version), core_.options.name};
@@ -123,7 +126,7 @@ Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::strin
   if (!core_.roles.has_primary || core_.is_target() || !is_refusal(error) || !trust_.is_known())
     co_return fail(std::move(error));
   GODWIT_CO_CHECK(co_await settle_catalog(context));
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(core_, key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
   const bool is_valid = options == nullptr || resolve_range(*options, state.stored.size);
   if (!is_valid || state.pending || state.record.versions.size() != 1 || state.stored.is_removed())
     co_return fail(std::move(error));
@@ -139,13 +142,13 @@ Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::strin
 /// Returns the row of `key` if the key is a hole, and otherwise nullopt.
 Task<std::optional<catalog::KeyState>> Reader::find_hole(const Context& context,
                                                          const std::string& key) {
-  GODWIT_CO_TRY(catalog::KeyState state, co_await find_public(core_, key));
+  GODWIT_CO_TRY(catalog::KeyState state, co_await find_public(context, core_, key));
   // The store may hold a write that has closed the hole, and that the row does not show yet.
   const bool is_being_replaced = state.pending && !holds(state.record.versions, *state.pending);
   if (state.stored.is_hole() && (is_being_replaced || !trust_.is_known())) {
     GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
     GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
-    GODWIT_CO_TRY(state, co_await find_public(core_, key));
+    GODWIT_CO_TRY(state, co_await find_public(context, core_, key));
   }
   if (!state.stored.is_hole()) co_return std::nullopt;
   co_return state;
@@ -194,7 +197,7 @@ Task<std::vector<ListEntry>> Reader::list_versions(const Context& context,
     if (!(older ? older->key : key).starts_with(names.substr(0, names.find('\0')))) continue;
     GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
   }
-  co_return co_await list_history(core_, range);
+  co_return co_await list_history(context, core_, range);
 }
 
 /// Reads a system record from the catalog. Uses the store only if the row may be outdated.
@@ -208,7 +211,7 @@ Task<ReadResult> Reader::get_system_record(const Context& context, const std::st
     GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
     GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
   }
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   const auto version = core_.winner(state.record.versions);
   if (!version || !version->content) co_return no_such_object();
   const std::string& value = version->content->value;
@@ -220,9 +223,9 @@ Task<ReadResult> Reader::get_system_record(const Context& context, const std::st
 }
 
 /// Returns true if a read of `key` may have to merge several versions.
-Task<bool> Reader::needs_merge(const std::string& key) {
+Task<bool> Reader::needs_merge(const Context& context, const std::string& key) {
   if (!core_.options.merger) co_return false;
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   // A pending write may add a version.
   co_return state.record.versions.size() > 1 || state.pending.has_value();
 }
@@ -235,7 +238,7 @@ Task<Vote> Reader::vote(const Context& context, const std::string& key) {
   const auto current = co_await head(context, key);
   if (!current && !is_not_found(current) && current.error().reason() != Reason::hole)
     co_return std::unexpected(current.error());
-  GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(catalog::KeyState state, co_await core_.catalog.find(context, key));
   state.record.context = seen(state.record, clock);
   // The store may have applied a pending write without having responded yet.
   const auto stamp = current ? core_.stamp(current->info, key) : Stamp{.dot = kNoObject};

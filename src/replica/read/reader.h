@@ -51,7 +51,7 @@ class Reader {
                                                                  const std::string& key);
   [[nodiscard]] Task<ReadResult> read_elsewhere(const Context& context, const std::string& key,
                                                 const GetOptions* options, Error error);
-  [[nodiscard]] Task<bool> needs_merge(const std::string& key);
+  [[nodiscard]] Task<bool> needs_merge(const Context& context, const std::string& key);
 
   ReplicaCore& core_;
   StoreTrust& trust_;

@@ -68,7 +68,7 @@ Task<void> Holes::take(const Context& context, const Held& held, const catalog::
   const std::string& key = held.key();
   GODWIT_CO_TRY(const StoredObject stored,
                 co_await open(context, held, change, size, std::move(hole)));
-  GODWIT_CO_CHECK(co_await intents_.give_up(held));
+  GODWIT_CO_CHECK(co_await intents_.give_up(context, held));
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
     GODWIT_CHECK(tables.take(changes, key, change));

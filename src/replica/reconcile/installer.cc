@@ -71,8 +71,8 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
 Task<StoredObject> Installer::reinstall(const Context& context, const Held& held,
                                         const transfer::Precondition& replaced,
                                         const Fetcher::Source& source) {
-  GODWIT_CO_CHECK(co_await intents_.give_up(held));
-  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  GODWIT_CO_CHECK(co_await intents_.give_up(context, held));
+  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context, held.key()));
   const auto version = core_.winner(entry.record.versions);
   const Record same_versions{.versions = std::move(entry.record.versions), .context = {}};
   GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, version));
@@ -84,7 +84,7 @@ Task<void> Installer::restore(const Context& context, const Held& held,
                               const ObjectInfo* object, const Fetcher::Source& source) {
   core_.world.mark("a store is given what it should have");
   ++restored_;
-  GODWIT_CO_TRY(catalog::Entry old, co_await core_.catalog.find_latest(held.key()));
+  GODWIT_CO_TRY(catalog::Entry old, co_await core_.catalog.find_latest(context, held.key()));
   const Record same_versions{.versions = std::move(old.record.versions), .context = {}};
   GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, expected));
   const transfer::Precondition replaced = precondition_of(object);
@@ -122,7 +122,7 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
     co_return Result<void>();
   }
   core_.lost.raise(lost);
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   const bool object_survives = object && !(stamp && is_replaced(records, lost, stamp->dot));
@@ -174,7 +174,7 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
                                                 const Fetcher::CopyRequest& retained) {
   const auto name = parse_version_key(retained.key);
   if (!name) co_return no_such_object();
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(name->key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, name->key));
   const auto current = core_.winner(entry.record.versions);
   if (!current || version_id(*current) != name->id || entry.stored.is_hole())
     co_return no_such_object();

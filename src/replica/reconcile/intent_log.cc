@@ -105,7 +105,7 @@ Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held&
     // found that the write took effect.
     bool is_resolved = (co_await resolve(context, held)).has_value();
     if (!is_resolved) is_resolved = (co_await resolve(context, held)).has_value();
-    auto entry = co_await core_.catalog.find_latest(held.key());
+    auto entry = co_await core_.catalog.find_latest(context, held.key());
     if (!entry) co_return fail(std::move(error));
     // A delete that took effect is simply repeated, because it leaves no version to look for.
     if (holds(entry->record.versions, *intent.own)) {
@@ -219,7 +219,7 @@ Task<StoredObject> IntentLog::end(const Context& context, const Held& held,
 Task<void> IntentLog::commit_exposed(const Context& context, const Held& held,
                                      const StoredObject& stored) {
   const std::string& key = held.key();
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   // The written version is new, or is an earlier conflict's loser that the change brings back.
   std::vector<catalog::Version> versions = state.change.versions;
   std::ranges::copy(state.record.versions, std::back_inserter(versions));
@@ -307,14 +307,15 @@ Stamp IntentLog::stamp(const Intent& intent, HybridTime removal_time) const {
 
 Task<void> IntentLog::protect_current(const Context& context, const Held& held) {
   if (!core_.exposed.can_change(held.key(), core_.world.mono_now())) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  GODWIT_CO_TRY(const catalog::Entry entry,
+                co_await core_.catalog.find_latest(context, held.key()));
   co_return co_await safety_copies_.save_current(context, held, entry.record, entry.stored);
 }
 
 Task<void> IntentLog::confirm_pending(const Context& context) {
   for (const auto& [key, window_end] : std::map(in_doubt_)) {
     GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
     if (!state.pending || !in_doubt_.contains(key)) continue;
     GODWIT_CO_CHECK(co_await finish_if_known(context, held, state));
   }
@@ -362,10 +363,10 @@ Task<void> IntentLog::until_resolved(const Context& context, const Held& held) {
   }
 }
 
-Task<void> IntentLog::give_up(const Held& held) {
+Task<void> IntentLog::give_up(const Context& context, const Held& held) {
   const std::string& key = held.key();
   if (!in_doubt_.contains(key)) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   if (state.pending) {
     const catalog::ReplicaState& self = core_.catalog.self();
     const bool is_own = state.change.context.of(self.id) > self.clock.of(self.id);
@@ -429,7 +430,7 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held, IfUn
   const auto write = in_doubt_.find(key);
   if (write == in_doubt_.end()) co_return true;
   const MonoTime window_end = write->second;
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   if (state.pending) {
     // Nobody has observed a pending write of an exposed key, so its outcome does not matter.
     const bool is_unobserved = core_.exposed.contains(key);

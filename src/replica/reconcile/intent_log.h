@@ -87,7 +87,7 @@ class IntentLog {
   [[nodiscard]] Task<void> until_resolved(const Context& context, const Held& held);
   /// Abandons the key's in-doubt copy, if any, without a request to the store, which refuses the
   /// key. Errors: also unavailable if the write originates here, or too many writes are abandoned.
-  [[nodiscard]] Task<void> give_up(const Held& held);
+  [[nodiscard]] Task<void> give_up(const Context& context, const Held& held);
   /// Checks each in-doubt write, undoes late writes of exposed keys, and ends expired exposures.
   /// Abandons only the writes of earlier epochs. Returns the first error. Call this periodically.
   [[nodiscard]] Task<void> resolve_all(const Context& context);

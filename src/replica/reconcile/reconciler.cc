@@ -57,16 +57,17 @@ bool has_overwritten(const ListEntry& listed, const StoredObject& recorded, Hybr
 }
 
 /// Returns true if `key` is a current or older version in a bucket with object lock.
-Task<bool> is_lockable(PolicyCache& policies, std::string key) {
+Task<bool> is_lockable(const Context& context, PolicyCache& policies, std::string key) {
   if (auto name = parse_version_key(key)) key = std::move(name->key);
-  GODWIT_CO_TRY(const auto policy, co_await policies.find(key));
+  GODWIT_CO_TRY(const auto policy, co_await policies.find(context, key));
   co_return policy.value_or(VersioningPolicy()).has_lock;
 }
 
 }  // namespace
 
-Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+Task<std::optional<Version>> Reconciler::match(const Context& context, const std::string& key,
+                                               const ObjectInfo* object) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   co_return match(key, object, state);
 }
 
@@ -97,10 +98,10 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
   return public_version(*expected, core_.options.region);
 }
 
-Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+Task<KeyRecord> Reconciler::key_record(const Context& context, const std::string& key) const {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   const auto expected = core_.winner(state.record.versions);
-  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key));
+  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(context, key));
   const bool is_fixed = kind_of(key).is_immutable || (policy && policy->has_lock);
   // Treat a change of an immutable or lockable object as damage, not as a new write.
   const bool is_at_target = !importer_.accepts_writes() || (expected && is_fixed);
@@ -125,11 +126,11 @@ Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& h
   GODWIT_CO_TRY(const auto object, std::move(head));
   // The previous write may have finished, with its result still queued for commit.
   const bool is_pending = core_.catalog.pending().contains(key);
-  if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));
-  GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(context, key));
+  GODWIT_CO_TRY(const auto version, co_await match(context, key, object ? &*object : nullptr));
   if (version && options.matched != nullptr) *options.matched = object;
   if (version) co_return ExternalChange::none;
-  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   const auto stamp = object ? core_.stamp(*object, key) : Stamp{.dot = kNoObject};
   Result<ExternalChange> change;
   if (record.stored.is_hole()) {
@@ -157,7 +158,7 @@ Task<ExternalChange> Reconciler::reconcile_unreadable(const Context& context, co
   const std::string& key = held.key();
   Holes& holes = installer_.holes();
   GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
-  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   Result<ExternalChange> no_import = std::unexpected(refusal);
   if (entry.stored.is_hole()) {
     no_import = ExternalChange::none;
@@ -269,7 +270,7 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
                                                    ReconcileOptions options) {
   const Detection& detection = core_.options.detection;
   // Only a delete by ID removes a version of a bucket with S3 versioning.
-  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(held.key()));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(context, held.key()));
   const bool is_user_key = !kind_of(held.key()).is_immutable && !is_versioned;
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   const bool may_predate_promotion =
@@ -312,7 +313,8 @@ Task<Finding> Reconciler::classify_object(const Context& context, const ObjectIn
   if (finding == Finding::unknown_write && record.expected && !trust_.copy() &&
       !is_being_rebuilt(core_.catalog, trust_)) {
     // A forged stamp in one store must not replace a locked version in all stores.
-    GODWIT_CO_TRY(const bool may_be_locked, co_await is_lockable(core_.policies, info.key));
+    GODWIT_CO_TRY(const bool may_be_locked,
+                  co_await is_lockable(context, core_.policies, info.key));
     if (may_be_locked) co_return Finding::replaced_write;
   }
   // Another program can forge a stamp from the future, which would win every later conflict.
@@ -347,7 +349,7 @@ Task<bool> Reconciler::keep_unmanaged(const Context& context, const Held& held,
     co_return true;
   }
   const catalog::FeedEntry& offer = *options.offer;
-  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(held.key()));
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, held.key()));
   const catalog::VersionVector known = seen(own.record, core_.catalog.self().clock);
   const auto offered = core_.winner(merge(own.record, known, offer.record).versions);
   if (!offered && own.position != 0) co_return true;  // the object postdates the key's delete
@@ -431,7 +433,7 @@ Task<void> Reconciler::reconcile_for_read(const Context& context, const std::str
   GODWIT_CO_CHECK(co_await reconcile(context, held));
   const bool is_pending = core_.catalog.pending().contains(key);
   if (object == nullptr || importer_.accepts_writes() || is_pending) co_return Result<void>();
-  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   if (!record.expected) co_return no_such_object();
   co_return Result<void>();
 }
@@ -453,7 +455,7 @@ Task<ExternalChange> Reconciler::import_change(const Context& context, const std
   const Context lock_context = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(lock_context, key));
   if (hint.etag) {
-    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
     const bool is_recorded =
         hint.etag->empty() ? entry.record.versions.empty() : *hint.etag == entry.stored.etag;
     if (is_recorded) co_return ExternalChange::own_write;
@@ -463,20 +465,22 @@ Task<ExternalChange> Reconciler::import_change(const Context& context, const std
   GODWIT_CO_TRY(const ExternalChange change, co_await reconcile(context, held, options));
   importer_.throttle().forget(key);
   // `read_key` fsyncs the catalog, which makes the imported change durable.
-  if (change != ExternalChange::none) GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));
+  if (change != ExternalChange::none)
+    GODWIT_CO_CHECK(co_await core_.catalog.read_key(context, key));
   co_return change;
 }
 
 Task<void> Reconciler::undo_removal(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
   if (!entry.stored.is_removed()) {
     co_return fail(Code::not_found, fmt::format("'{}' is not awaiting review", key));
   }
   const auto expected = core_.winner(entry.record.versions);
   GODWIT_CO_CHECK(co_await installer_.restore(context, held, expected, nullptr, kAnySource));
-  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for the restore's commit
+  GODWIT_CO_CHECK(
+      co_await core_.catalog.find_latest(context, key));  // waits for the restore's commit
   co_return Result<void>();
 }
 
@@ -485,8 +489,8 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
   if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(key));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(context, key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
   if (entry.stored.is_hole()) co_return fail(missing_body(key));
   if (is_versioned && !entry.stored.is_removed()) {
     GODWIT_CO_CHECK(co_await reconcile(context, held));  // restores the object instead
@@ -498,7 +502,7 @@ Task<void> Reconciler::accept_removal(const Context& context, const std::string&
                    core_.options.name + " was emptied or rolled back, and is being refilled");
   }
   GODWIT_CO_CHECK(co_await importer_.import_removal(held));
-  GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));  // fsyncs the catalog
+  GODWIT_CO_CHECK(co_await core_.catalog.read_key(context, key));  // fsyncs the catalog
   co_return Result<void>();
 }
 
@@ -508,10 +512,10 @@ Task<void> Reconciler::repair_object(const Context& context, const std::string& 
   if (offer.stored.is_hole()) co_return fail(missing_body(key));
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for queued commits
-  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(context, key));  // waits for queued commits
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
-  GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  GODWIT_CO_TRY(const auto version, co_await match(context, key, object ? &*object : nullptr));
   // Another program may have deleted or replaced the object since it was found damaged.
   if (!object || (record.expected && !version)) {
     GODWIT_CO_CHECK(co_await reconcile(context, held));
@@ -560,7 +564,7 @@ asio::awaitable<void> Reconciler::run_recheck(std::string key) {
 /// If another program deleted a version before any peer copied it, records a delete for the peers.
 Task<void> Reconciler::remove_if_unreplicated(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
-  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(context, key));
   if (!record.stored.is_removed() || !record.expected) co_return Result<void>();
   GODWIT_CO_TRY(const auto peer_records, co_await fetcher_.peer_records(context, key));
   for (const catalog::Record& peer_record : peer_records) {

@@ -42,7 +42,7 @@ class Reconciler {
   /// Checks the store's response `object` (null: no object) against the catalog and any pending
   /// write. On a match, returns the object's version, or an empty Version if there is no object.
   /// Returns nullopt on a mismatch.
-  [[nodiscard]] Task<std::optional<Version>> match(const std::string& key,
+  [[nodiscard]] Task<std::optional<Version>> match(const Context& context, const std::string& key,
                                                    const ObjectInfo* object);
   /// Like `match`, with the key's `state`, which the caller has read after the store's response.
   [[nodiscard]] std::optional<Version> match(const std::string& key, const ObjectInfo* object,
@@ -81,7 +81,7 @@ class Reconciler {
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
-  [[nodiscard]] Task<KeyRecord> key_record(const std::string& key) const;
+  [[nodiscard]] Task<KeyRecord> key_record(const Context& context, const std::string& key) const;
   [[nodiscard]] Task<ExternalChange> undo_late_write(const Context& context, const Held& held,
                                                      const KeyRecord& record,
                                                      const ObjectInfo* object);

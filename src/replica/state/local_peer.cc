@@ -2,11 +2,12 @@
 
 namespace godwit::replica {
 
-Task<catalog::Record> LocalPeer::record_of(const std::string& key, Pending pending) const {
+Task<catalog::Record> LocalPeer::record_of(const Context& context, const std::string& key,
+                                           Pending pending) const {
   // Read the version vector before the key's row. A concurrent delete may then be missed, but an
   // existing version is never reported as deleted.
   const catalog::VersionVector clock = catalog_->self().clock;
-  GODWIT_CO_TRY(catalog::KeyState state, co_await catalog_->find(key));
+  GODWIT_CO_TRY(catalog::KeyState state, co_await catalog_->find(context, key));
   state.record.context = seen(state.record, clock);
   if (state.pending && pending == Pending::included) co_return join(state.record, state.change);
   co_return std::move(state.record);

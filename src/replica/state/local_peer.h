@@ -19,8 +19,9 @@ class LocalPeer : public Peer {
     return catalog_->find_latest(context, key);
   }
   /// Returns the committed row of `key` and its pending write, without waiting for queued commits.
-  [[nodiscard]] Task<catalog::KeyState> committed_state(const std::string& key) const {
-    return catalog_->find(key);
+  [[nodiscard]] Task<catalog::KeyState> committed_state(const Context& context,
+                                                        const std::string& key) const {
+    return catalog_->find(context, key);
   }
   /// Waits for the catalog's next commit, for at most `max_wait`. Errors: those of `context`.
   [[nodiscard]] Task<void> wait_for_commit(const Context& context, Duration max_wait) {
@@ -28,7 +29,8 @@ class LocalPeer : public Peer {
   }
   /// Returns the versions of `key`, with a causal context that covers all writes that the replica
   /// has seen.
-  [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
+  [[nodiscard]] Task<catalog::Record> record_of(const Context& context, const std::string& key,
+                                                Pending pending) const;
   /// Returns the end of the change feed after all queued commits.
   [[nodiscard]] Task<catalog::FeedPosition> feed_end(const Context& context);
   /// Checks that the catalog can commit durably.
@@ -49,20 +51,24 @@ class LocalPeer : public Peer {
   // Reads of many rows, documented in Catalog.
 
   [[nodiscard]] Task<void> drain(const Context& context) { return catalog_->drain(context); }
-  [[nodiscard]] auto rows(const std::string& prefix, const std::string& after) const {
-    return catalog_->rows(prefix, after);
+  [[nodiscard]] auto rows(const Context& context, const std::string& prefix,
+                          const std::string& after) const {
+    return catalog_->rows(context, prefix, after);
   }
-  [[nodiscard]] auto walk(const std::string& prefix,
+  [[nodiscard]] auto walk(const Context& context, const std::string& prefix,
                           const catalog::Catalog::EntryVisitor& visit) const {
-    return catalog_->walk(prefix, prefix, visit);
+    return catalog_->walk(context, prefix, prefix, visit);
   }
   [[nodiscard]] auto usage(const Context& context, const std::string& prefix) const {
     return catalog_->usage(context, prefix);
   }
-  [[nodiscard]] auto held_deletes(const std::string& after, std::size_t limit) const {
-    return catalog_->held_deletes(after, limit);
+  [[nodiscard]] auto held_deletes(const Context& context, const std::string& after,
+                                  std::size_t limit) const {
+    return catalog_->held_deletes(context, after, limit);
   }
-  [[nodiscard]] auto holes(const std::string& after) const { return catalog_->holes(after); }
+  [[nodiscard]] auto holes(const Context& context, const std::string& after) const {
+    return catalog_->holes(context, after);
+  }
   [[nodiscard]] auto generation(std::string_view folder) const {
     return catalog_->generation(folder);
   }
@@ -71,8 +77,12 @@ class LocalPeer : public Peer {
   // The buckets' versioning, documented in PolicyCache.
 
   [[nodiscard]] bool may_have_policies() const { return !policies_.is_empty(); }
-  [[nodiscard]] auto policy_of(const std::string& key) { return policies_.find(key); }
-  [[nodiscard]] auto is_versioned(const std::string& key) { return policies_.is_versioned(key); }
+  [[nodiscard]] auto policy_of(const Context& context, const std::string& key) {
+    return policies_.find(context, key);
+  }
+  [[nodiscard]] auto is_versioned(const Context& context, const std::string& key) {
+    return policies_.is_versioned(context, key);
+  }
 
   [[nodiscard]] const std::string& name() const override { return name_; }
   [[nodiscard]] const std::string& region() const override { return region_; }
@@ -80,10 +90,10 @@ class LocalPeer : public Peer {
   [[nodiscard]] const std::string& last_error() const override { return no_error_; }
   [[nodiscard]] asio::awaitable<void> changed() override { return catalog_->changed(); }
   void wake() override { catalog_->wake(); }
-  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& /*context*/,
+  [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
                                                   catalog::FeedPosition after,
                                                   std::size_t limit) override {
-    return catalog_->read_feed(after, limit);
+    return catalog_->read_feed(context, after, limit);
   }
   [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
                                                      catalog::FeedPosition after) override {

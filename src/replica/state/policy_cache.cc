@@ -7,7 +7,7 @@
 
 namespace godwit::replica {
 
-Task<void> PolicyCache::refresh() {
+Task<void> PolicyCache::refresh(const Context& context) {
   const std::uint64_t generation = catalog_.generation(kPolicyFolder);
   if (generation_ == generation) co_return Result<void>();
   std::map<std::string, VersioningPolicy> policies;
@@ -19,17 +19,18 @@ Task<void> PolicyCache::refresh() {
     return kv::WalkStep();
   };
   const std::string folder = fmt::format("{}{}/", catalog::kSystemKeys, kPolicyFolder);
-  GODWIT_CO_CHECK(co_await catalog_.walk(folder, folder, visit));
+  GODWIT_CO_CHECK(co_await catalog_.walk(context, folder, folder, visit));
   if (generation_ > generation) co_return Result<void>();  // a later call has finished first
   generation_ = generation;
   policies_ = std::move(policies);
   co_return Result<void>();
 }
 
-Task<std::optional<VersioningPolicy>> PolicyCache::find(const std::string& key) {
+Task<std::optional<VersioningPolicy>> PolicyCache::find(const Context& context,
+                                                        const std::string& key) {
   std::optional<VersioningPolicy> policy;
   if (is_empty()) co_return policy;
-  GODWIT_CO_CHECK(co_await refresh());
+  GODWIT_CO_CHECK(co_await refresh(context));
   for (const std::string& name : policy_keys_of(key)) {
     const auto found = policies_.find(name);
     if (found == policies_.end()) continue;
@@ -42,13 +43,13 @@ Task<std::optional<VersioningPolicy>> PolicyCache::find(const std::string& key) 
   co_return policy;
 }
 
-Task<bool> PolicyCache::is_versioned(const std::string& key) {
-  GODWIT_CO_TRY(const std::optional<VersioningPolicy> policy, co_await find(key));
+Task<bool> PolicyCache::is_versioned(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const std::optional<VersioningPolicy> policy, co_await find(context, key));
   co_return policy.value_or(VersioningPolicy()).state != Versioning::off;
 }
 
-Task<bool> PolicyCache::has_versioned_below(const std::string& prefix) {
-  GODWIT_CO_TRY(const bool is_inside, co_await is_versioned(prefix + "*"));
+Task<bool> PolicyCache::has_versioned_below(const Context& context, const std::string& prefix) {
+  GODWIT_CO_TRY(const bool is_inside, co_await is_versioned(context, prefix + "*"));
   if (is_inside || prefix.contains('/')) co_return is_inside;
   // The buckets whose names start with `prefix`.
   const std::string first = policy_key(prefix + "/");

@@ -16,18 +16,19 @@ class PolicyCache {
   explicit PolicyCache(const catalog::Catalog& catalog) : catalog_(catalog) {}
 
   /// Reads the policies, unless they are unchanged.
-  [[nodiscard]] Task<void> refresh();
+  [[nodiscard]] Task<void> refresh(const Context& context);
   /// Returns true if the catalog certainly has no policy. Performs no I/O.
   [[nodiscard]] bool is_empty() const {
     return policies_.empty() && generation_ == catalog_.generation(kPolicyFolder);
   }
   /// Returns the policy for `key`, or nullopt if no bucket with `key` has ever had versioning.
-  [[nodiscard]] Task<std::optional<VersioningPolicy>> find(const std::string& key);
+  [[nodiscard]] Task<std::optional<VersioningPolicy>> find(const Context& context,
+                                                           const std::string& key);
   /// Returns true if versioning is enabled or suspended for `key`.
-  [[nodiscard]] Task<bool> is_versioned(const std::string& key);
+  [[nodiscard]] Task<bool> is_versioned(const Context& context, const std::string& key);
 
   /// Returns true if `is_versioned` holds for some key that starts with `prefix`.
-  [[nodiscard]] Task<bool> has_versioned_below(const std::string& prefix);
+  [[nodiscard]] Task<bool> has_versioned_below(const Context& context, const std::string& prefix);
 
  private:
   const catalog::Catalog& catalog_;

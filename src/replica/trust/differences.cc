@@ -26,7 +26,7 @@ Task<void> Differences::fill(const Context& context) {
     std::ranges::move(page, std::back_inserter(listed_));
   }
   while (rows_.empty() && !has_all_rows_) {
-    GODWIT_CO_TRY(auto rows, co_await catalog_.rows(options_.prefix, last_row_key_));
+    GODWIT_CO_TRY(auto rows, co_await catalog_.rows(context, options_.prefix, last_row_key_));
     has_all_rows_ = rows.empty();
     if (!rows.empty()) last_row_key_ = rows.back().key;
     std::erase_if(rows, is_excluded);

@@ -43,7 +43,8 @@ class Surveyor {
   Task<void> examine(const Context& context, const Mismatch& mismatch) {
     // Read the catalog before the store, so that a concurrent write never looks like a rollback.
     const catalog::VersionVector clock = core_.catalog.self().clock;
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(mismatch.key));
+    GODWIT_CO_TRY(const catalog::KeyState state,
+                  co_await core_.catalog.find(context, mismatch.key));
     if (state.pending || state.stored.is_hole()) co_return Result<void>();
     const KeyRecord record{.expected = core_.winner(state.record.versions),
                            .stored = state.stored,

@@ -23,7 +23,8 @@ Task<void> HoleFiller::fill_all(const Context& context, Due due) {
 Task<void> HoleFiller::walk(const Context& context, Due due) {
   constexpr std::size_t kMaxFills = 16;
   for (std::string after;;) {
-    GODWIT_CO_TRY(const std::vector<catalog::HoleRow> rows, co_await core_.catalog.holes(after));
+    GODWIT_CO_TRY(const std::vector<catalog::HoleRow> rows,
+                  co_await core_.catalog.holes(context, after));
     if (rows.empty()) co_return Result<void>();
     const auto visit_one = [&](std::size_t i) { return visit(context, rows[i], due); };
     GODWIT_CO_CHECK(co_await for_each_index(core_.world, rows.size(), kMaxFills, visit_one));
@@ -72,7 +73,7 @@ Task<void> HoleFiller::attempt(const Context& context, const Held& held) {
   const transfer::Precondition replaced = unchanged(hole.leftover);
   const auto stored = co_await installer_.reinstall(context, held, replaced, kHoleSource);
   if (stored) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await intents_.give_up(held));
+  GODWIT_CO_CHECK(co_await intents_.give_up(context, held));
   co_return std::unexpected(stored.error());
 }
 

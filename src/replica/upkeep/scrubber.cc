@@ -100,7 +100,7 @@ Task<void> Scrubber::step(const Context& context) {
 Task<void> Scrubber::continue_pass(const Context& context) {
   const MonoTime end = core_.world.mono_now() + kScrubStepTime;
   const std::string all_keys;
-  GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(all_keys, cursor_));
+  GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(context, all_keys, cursor_));
   for (const catalog::CatalogRow& row : rows) {
     if (kind_of(row.key).is_scrubbed && !row.entry.record.versions.empty()) {
       GODWIT_CO_TRY(const Integrity integrity, co_await read_own(context, row.key, Pace::limited));
@@ -148,7 +148,7 @@ Task<Integrity> Scrubber::check(const Context& context, const std::string& key) 
 }
 
 Task<Integrity> Scrubber::read_own(const Context& context, const std::string& key, Pace pace) {
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   const catalog::FeedEntry entry{key, state.record, state.position, state.stored};
   co_return co_await read(context, self_, entry, pace);
 }
@@ -192,7 +192,7 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
 }
 
 Task<void> Scrubber::repair(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const catalog::KeyState own, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState own, co_await core_.catalog.find(context, key));
   const auto version = core_.winner(own.record.versions);
   Peer* source = kind_of(key).has_value_in_catalog ? &self_ : nullptr;
   const std::vector<Peer*> peers = core_.peers;

@@ -27,13 +27,14 @@ bool was_never_acknowledged(const ReplicaCore& core, const catalog::Version& los
 
 /// Returns true if `before` has a record of a lock or of an imported label, and both versions are
 /// other programs' objects. An object with the same time is the same version, imported again.
-Task<bool> replaces_locked_null(ReplicaCore& core, const std::string& key,
+Task<bool> replaces_locked_null(const Context& context, ReplicaCore& core, const std::string& key,
                                 const catalog::Version& before, const catalog::Version& after) {
   if (core.policies.is_empty() || before.time == after.time) co_return false;
   if (!before.label().empty() || !after.label().empty()) co_return false;
   for (const Attribute attribute : {Attribute::lock, Attribute::label}) {
     const std::string record_key = attribute_key(attribute, key, before.time);
-    GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(record_key));
+    GODWIT_CO_TRY(const catalog::Entry entry,
+                  co_await core.catalog.find_latest(context, record_key));
     if (!entry.record.versions.empty()) co_return true;
   }
   co_return false;
@@ -219,13 +220,13 @@ Task<Applied> Applier::apply_refused(const Context& context, const Held& held,
                                      const FeedEntry& offer, const Error& cause) {
   const std::string& key = held.key();
   Holes& holes = installer_.holes();
-  GODWIT_CO_TRY(const catalog::Entry old, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry old, co_await core_.catalog.find_latest(context, key));
   const Effect effect = effect_of(offer.record, old, core_.catalog.self().clock);
   const bool is_rewrite = effect.after && has_body(key, *effect.after) &&
                           holds_body(core_, key, old, body_id(key, *effect.after));
   // If only the copy of the peer's losing version was refused, the peer's own archive suffices.
   if (effect.before == effect.after || is_rewrite) {
-    GODWIT_CO_CHECK(co_await intents_.give_up(held));
+    GODWIT_CO_CHECK(co_await intents_.give_up(context, held));
     auto step = [&](CatalogTables& tables, RowBatch& changes) {
       return tables.take(changes, key, offer.record);
     };
@@ -273,16 +274,17 @@ Task<Applied> Applier::apply_latest(const Context& context, const Held& held, Pe
     auto latest = co_await std::move(reading);
     if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
     if (latest->record.versions == tried.record.versions) co_return applied;
-    GODWIT_CO_TRY(const bool must_wait, co_await is_leftover(peer, *latest));
+    GODWIT_CO_TRY(const bool must_wait, co_await is_leftover(context, peer, *latest));
     if (must_wait) co_return applied;
     GODWIT_CO_CHECK(co_await fetch_history(context, peer, *latest));
     successor = *std::move(latest);
   }
 }
 
-Task<bool> Applier::is_leftover(const Peer& peer, const FeedEntry& offer) const {
+Task<bool> Applier::is_leftover(const Context& context, const Peer& peer,
+                                const FeedEntry& offer) const {
   if (!is_from_former_primary(core_.roles, peer, offer)) co_return false;
-  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(offer.key));
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, offer.key));
   co_return !seen(own.record, core_.catalog.self().clock).covers(offer.own->id);
 }
 
@@ -290,14 +292,14 @@ Task<bool> Applier::is_leftover(const Peer& peer, const FeedEntry& offer) const 
 /// usually accepted or rolled back the write already.
 Task<void> Applier::check_admitted(const Context& context, const Peer& peer,
                                    const FeedEntry& offer) {
-  GODWIT_CO_TRY(bool must_wait, co_await is_leftover(peer, offer));
+  GODWIT_CO_TRY(bool must_wait, co_await is_leftover(context, peer, offer));
   const auto primary = std::ranges::find(core_.peers, core_.roles.primary, &Peer::name);
   if (must_wait && primary != core_.peers.end()) {
     Peer& source = **primary;
     GODWIT_CO_TRY(const FeedEntry verdict, co_await source.read_key(context, offer.key));
     if (verdict.record.context.covers(offer.own->id))
       GODWIT_CO_CHECK(co_await apply(context, source, verdict));
-    GODWIT_CO_TRY(must_wait, co_await is_leftover(peer, offer));
+    GODWIT_CO_TRY(must_wait, co_await is_leftover(context, peer, offer));
   }
   if (!must_wait) co_return Result<void>();
   co_return fail(
@@ -313,9 +315,9 @@ Task<void> Applier::fetch_history(const Context& context, Peer& peer, const Feed
   if (!kind_of(offer.key).is_user_data) co_return Result<void>();
   const bool has_label = labelled(offer.record) != nullptr;
   if (!has_label && core_.policies.is_empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(offer.key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(context, offer.key));
   if (!has_label && !is_versioned) co_return Result<void>();
-  GODWIT_CO_TRY(catalog::Entry own, co_await core_.catalog.find_latest(offer.key));
+  GODWIT_CO_TRY(catalog::Entry own, co_await core_.catalog.find_latest(context, offer.key));
   own.record.context.join(core_.catalog.self().clock);
   if (!is_news(offer.record, own.record)) co_return Result<void>();
   GODWIT_CO_TRY(const std::vector<FeedEntry> rows,
@@ -338,7 +340,7 @@ Task<std::vector<FeedEntry>> Applier::missing_history(const Context& context, Pe
   while (true) {
     for (FeedEntry& row : page->offers) {
       const catalog::VersionVector clock = core_.catalog.self().clock;
-      GODWIT_CO_TRY(catalog::KeyState own, co_await core_.catalog.find(row.key));
+      GODWIT_CO_TRY(catalog::KeyState own, co_await core_.catalog.find(context, row.key));
       own.record.context.join(clock);
       // A delete matters even without an object here, because a third store may offer the object.
       const bool is_new_delete = row.record.versions.empty() && own.position == 0;
@@ -463,8 +465,8 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
 Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
                                    const FeedEntry& offer) {
   if (!effect.before || !effect.after || effect.stored.is_hole()) co_return false;
-  GODWIT_CO_TRY(const bool is_locked,
-                co_await replaces_locked_null(core_, offer.key, *effect.before, *effect.after));
+  GODWIT_CO_TRY(const bool is_locked, co_await replaces_locked_null(context, core_, offer.key,
+                                                                    *effect.before, *effect.after));
   if (is_locked) co_return false;  // the lock would not apply to the adopted version
   // The object's metadata would keep the wrong label.
   if (effect.before->label() != effect.after->label()) co_return false;
@@ -542,7 +544,7 @@ Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer
   const std::string list_key = std::string(kPartKeys) + name->second;
   if (skips_uploads()) {
     const std::string id = upload_id_in(list_key);
-    GODWIT_CO_TRY(const bool has_part, co_await fetcher_.assembler().has_any_part(id));
+    GODWIT_CO_TRY(const bool has_part, co_await fetcher_.assembler().has_any_part(context, id));
     if (!has_part && !kept_bodies().has_below(std::string(kPartKeys) + id + '.'))
       co_return no_such_object();
   }
@@ -561,12 +563,12 @@ Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer
 }
 
 Task<void> Applier::fetch_if_absent(const Context& context, Peer& peer, std::string key) {
-  GODWIT_CO_TRY(bool is_present, co_await fetcher_.assembler().has_object(key));
+  GODWIT_CO_TRY(bool is_present, co_await fetcher_.assembler().has_object(context, key));
   if (is_present) co_return Result<void>();
   GODWIT_CO_TRY(const FeedEntry offer, co_await peer.read_key(context, key));
   if (offer.record.versions.empty()) co_return no_such_object();
   GODWIT_CO_CHECK(co_await apply(context, peer, offer));
-  GODWIT_CO_TRY(is_present, co_await fetcher_.assembler().has_object(key));
+  GODWIT_CO_TRY(is_present, co_await fetcher_.assembler().has_object(context, key));
   if (!is_present) co_return no_such_object();
   co_return Result<void>();
 }
@@ -576,7 +578,7 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
                                   Peer& peer, const FeedEntry& offer) {
   GODWIT_ASSERT(held.key() == offer.key);
   const catalog::Version& version = *effect.before;
-  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(offer.key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(context, offer.key));
   const bool has_successor_label = effect.after && !effect.after->label().empty();
   // Between two objects without labels, the write may predate the bucket's versioning.
   bool is_plain =
@@ -586,7 +588,7 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   if (!is_versioned && is_null(effect.before) && is_null(effect.after)) is_plain = true;
   if (is_plain && is_versioned && effect.after) {
     GODWIT_CO_TRY(const bool is_locked,
-                  co_await replaces_locked_null(core_, offer.key, version, *effect.after));
+                  co_await replaces_locked_null(context, core_, offer.key, version, *effect.after));
     is_plain = !is_locked;
   }
   if (is_plain) {
@@ -596,7 +598,8 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
     co_return co_await retain_replaced(context, held, effect, peer, offer);
   }
   const std::string copy_key = version_key(offer.key, version_id(version));
-  GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
+  GODWIT_CO_TRY(const catalog::Entry own_copy,
+                co_await core_.catalog.find_latest(context, copy_key));
   // A tombstone from the version's own epoch is the step of an operation that never changed the
   // key.
   const bool is_stray = effect.own && effect.hides_before && own_copy.own &&
@@ -645,7 +648,8 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
     const bool is_from_writer = !effect.after || effect.after->dot.replica == peer.self().id;
     if (is_from_writer) replaced = core_.clock.tick(core_.world.wall_now());
   } else {
-    GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
+    GODWIT_CO_TRY(const catalog::Entry own_copy,
+                  co_await core_.catalog.find_latest(context, copy_key));
     // A copy that has a row but no version has been purged, and must not return.
     if (own_copy.position != 0) co_return Result<void>();
     GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
@@ -671,8 +675,9 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   co_return is_impossible ? Result<void>() : kept;
 }
 
-Task<Holding> Applier::holding_of(const Push& push) {
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(push.entry.key));
+Task<Holding> Applier::holding_of(const Context& context, const Push& push) {
+  GODWIT_CO_TRY(const catalog::Entry entry,
+                co_await core_.catalog.find_latest(context, push.entry.key));
   const auto current = core_.winner(entry.record.versions);
   const bool is_recorded = seen(entry.record, core_.catalog.self().clock).covers(push.write);
   const auto hidden = std::ranges::find(entry.record.hidden, push.write, &catalog::Version::dot);

@@ -46,7 +46,8 @@ class Applier {
   /// Returns true if `offer` is a write of a former primary that this replica has not seen. Only
   /// the primary decides about such a write (primary/commit/rollback.h), and applies it as
   /// KeyHistory::judged.
-  [[nodiscard]] Task<bool> is_leftover(const Peer& peer, const catalog::FeedEntry& offer) const;
+  [[nodiscard]] Task<bool> is_leftover(const Context& context, const Peer& peer,
+                                       const catalog::FeedEntry& offer) const;
 
   /// Returns true if this replica is the primary, and `offer` is a change of another epoch.
   [[nodiscard]] bool needs_verdict(const catalog::FeedEntry& offer) const {
@@ -71,7 +72,7 @@ class Applier {
   /// Returns what the replica durably holds of the write in `push`. Call this after `apply`.
   /// Errors: unavailable if the store lacks the object and has no hole for it, or a repair may have
   /// replaced the write.
-  [[nodiscard]] Task<Holding> holding_of(const Push& push);
+  [[nodiscard]] Task<Holding> holding_of(const Context& context, const Push& push);
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
   [[nodiscard]] KeptBodies& kept_bodies() { return fetcher_.kept_bodies(); }
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.

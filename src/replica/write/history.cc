@@ -39,13 +39,13 @@ catalog::SharedContent content_of_copy(const catalog::Version& version, Label la
   return std::make_shared<const catalog::Content>(std::move(content));
 }
 
-Task<void> add_imported_label(ReplicaCore& core, const std::string& key,
+Task<void> add_imported_label(const Context& context, ReplicaCore& core, const std::string& key,
                               catalog::Version& version) {
   if (!version.label().empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const bool is_versioned, co_await core.policies.is_versioned(key));
+  GODWIT_CO_TRY(const bool is_versioned, co_await core.policies.is_versioned(context, key));
   if (!is_versioned) co_return Result<void>();
   const std::string record_key = attribute_key(Attribute::label, key, version.time);
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(record_key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(context, record_key));
   const auto stored = core.winner(state.record.versions);
   if (!stored || !stored->content) co_return Result<void>();
   // A damaged record must not make the object unreadable.
@@ -59,7 +59,8 @@ Task<void> add_imported_label(ReplicaCore& core, const std::string& key,
 
 Task<void> History::keep_current(const Context& context, const Held& held, HybridTime time) {
   if (!core_.keeps_versions_of(held.key())) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  GODWIT_CO_TRY(const catalog::Entry entry,
+                co_await core_.catalog.find_latest(context, held.key()));
   const auto current = core_.winner(entry.record.versions);
   if (!current || entry.stored.gap != catalog::Gap::none) co_return Result<void>();
   const LocalWrite write{.time = time};
@@ -76,11 +77,11 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
                          const catalog::StoredObject& stored, LocalWrite write, Audience audience,
                          const ObjectInfo* known) {
   catalog::Version named = version;
-  GODWIT_CO_CHECK(co_await add_imported_label(core_, held.key(), named));
+  GODWIT_CO_CHECK(co_await add_imported_label(context, core_, held.key(), named));
   if (audience == Audience::tenants && write.epoch) {
     write.content = content_of_copy(named, Label::of(named));  // the primary settles the history
   } else if (audience == Audience::tenants) {
-    GODWIT_CO_TRY(write.content, co_await labelled_content(held.key(), named));
+    GODWIT_CO_TRY(write.content, co_await labelled_content(context, held.key(), named));
   } else if (version.content) {
     write.content =
         std::make_shared<const catalog::Content>(catalog::Content{.crc = version.content->crc});
@@ -142,7 +143,8 @@ Task<void> History::join(const Context& context, Peer& former, const catalog::Fe
 }
 
 /// Returns the content for the copy of `version` that tenants can see.
-Task<catalog::SharedContent> History::labelled_content(const std::string& key,
+Task<catalog::SharedContent> History::labelled_content(const Context& context,
+                                                       const std::string& key,
                                                        const catalog::Version& version) const {
   Label label = Label::of(version);
   if (version.label().empty()) {
@@ -153,7 +155,7 @@ Task<catalog::SharedContent> History::labelled_content(const std::string& key,
       return kv::WalkStep{.stops = older.is_null};
     };
     const std::string prefix = catalog::history_name(key, "");
-    GODWIT_CO_CHECK(co_await core_.catalog.walk_history(prefix, prefix, visit));
+    GODWIT_CO_CHECK(co_await core_.catalog.walk_history(context, prefix, prefix, visit));
   }
   co_return content_of_copy(version, std::move(label));
 }
@@ -162,12 +164,12 @@ Task<std::vector<ObjectVersion>> History::versions_of(const Context& context,
                                                       const std::string& key) {
   GODWIT_CO_CHECK(check_user_key(key));
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
-  GODWIT_CO_TRY(const catalog::Entry now, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry now, co_await core_.catalog.find_latest(context, key));
   std::vector<ObjectVersion> all;
   const std::string prefix = version_key(key, "");
   std::string after;
   while (true) {
-    GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(prefix, after));
+    GODWIT_CO_TRY(const auto rows, co_await core_.catalog.rows(context, prefix, after));
     if (rows.empty()) break;
     after = rows.back().key;
     for (const catalog::CatalogRow& row : rows) {
@@ -190,9 +192,10 @@ Task<std::vector<ObjectVersion>> History::versions_of(const Context& context,
   co_return all;
 }
 
-Task<std::optional<WallTime>> History::horizon(const std::string& key, bool is_prefix) {
-  auto asking =
-      is_prefix ? core_.policies.has_versioned_below(key) : core_.policies.is_versioned(key);
+Task<std::optional<WallTime>> History::horizon(const Context& context, const std::string& key,
+                                               bool is_prefix) {
+  auto asking = is_prefix ? core_.policies.has_versioned_below(context, key)
+                          : core_.policies.is_versioned(context, key);
   GODWIT_CO_TRY(const bool is_versioned, co_await std::move(asking));
   if (is_versioned) co_return WallTime();
   if (core_.options.keep_versions == Duration::zero()) co_return std::nullopt;
@@ -215,7 +218,7 @@ Task<void> History::expire_versions(const Context& context) {
 Task<PurgeReport> History::purge(const Context& context, const PurgeOptions& options) {
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
   const std::string prefix = std::string(kVersionKeys) + options.prefix;
-  GODWIT_CO_TRY(auto rows, co_await core_.catalog.rows(prefix, options.start_after));
+  GODWIT_CO_TRY(auto rows, co_await core_.catalog.rows(context, prefix, options.start_after));
   if (core_.is_target()) {
     co_return fail(Code::precondition_failed, "only the primary deletes older versions");
   }
@@ -253,7 +256,7 @@ Task<void> History::purge_row(const Context& context, const catalog::CatalogRow&
 Task<bool> History::remove_if_replaced_by(const Context& context, const std::string& key,
                                           WallTime time) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
-  GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry latest, co_await core_.catalog.find_latest(context, key));
   if (!was_replaced_by(latest, time)) co_return false;
   const LocalWrite removal;
   GODWIT_CO_CHECK(co_await intents_.remove(context, held, removal));

@@ -13,8 +13,8 @@ namespace godwit::replica {
 /// Gives `version`, the current version of `key`, the label from its record if an import has
 /// written one (Attribute::label). The version keeps its `version_id`.
 /// Errors: those of the catalog.
-[[nodiscard]] Task<void> add_imported_label(ReplicaCore& core, const std::string& key,
-                                            catalog::Version& version);
+[[nodiscard]] Task<void> add_imported_label(const Context& context, ReplicaCore& core,
+                                            const std::string& key, catalog::Version& version);
 
 /// Who can see an older version.
 enum class Audience : std::uint8_t {
@@ -56,7 +56,8 @@ class History {
                                                              const std::string& key);
   /// Returns the earliest time from which the replaced versions of `key` are still kept, or nullopt
   /// if none are kept. With `is_prefix`, returns the earliest such time of any key below `key`.
-  [[nodiscard]] Task<std::optional<WallTime>> horizon(const std::string& key, bool is_prefix);
+  [[nodiscard]] Task<std::optional<WallTime>> horizon(const Context& context,
+                                                      const std::string& key, bool is_prefix);
 
   /// Returns true if a version overwritten at the time `replaced` is older than `keep_versions`.
   [[nodiscard]] bool has_expired(HybridTime replaced) const {
@@ -72,7 +73,7 @@ class History {
 
  private:
   [[nodiscard]] Task<catalog::SharedContent> labelled_content(
-      const std::string& key, const catalog::Version& version) const;
+      const Context& context, const std::string& key, const catalog::Version& version) const;
   [[nodiscard]] Task<void> purge_row(const Context& context, const catalog::CatalogRow& row,
                                      const PurgeOptions& options, PurgeReport& report);
   [[nodiscard]] Task<bool> remove_if_replaced_by(const Context& context, const std::string& key,

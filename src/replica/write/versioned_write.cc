@@ -41,7 +41,7 @@ Task<void> VersionedWrite::load() {
       GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, name));
     }
   }
-  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(key_));
+  GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(context_, key_));
   policy_ = policy.value_or(VersioningPolicy());
   const bool sets_lock =
       request_.options.lock != ObjectLock() || std::holds_alternative<SetLock>(request_.operation);
@@ -83,7 +83,7 @@ Task<void> VersionedWrite::find_current() {
     const std::string record = attribute_key(Attribute::label, key_, current_->time);
     GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, record));
   }
-  co_return co_await add_imported_label(core_, key_, *current_);
+  co_return co_await add_imported_label(context_, core_, key_, *current_);
 }
 
 /// Finishes or undoes an interrupted operation, whose rows this write could make visible.
@@ -121,7 +121,7 @@ Task<std::optional<Label>> VersionedWrite::newest_older(Filter filter) const {
     return kv::WalkStep{.stops = found.has_value()};
   };
   const std::string prefix = catalog::history_name(key_, "");
-  GODWIT_CO_CHECK(co_await core_.catalog.walk_history(prefix, prefix, visit));
+  GODWIT_CO_CHECK(co_await core_.catalog.walk_history(context_, prefix, prefix, visit));
   co_return found;
 }
 
@@ -132,7 +132,7 @@ Task<std::optional<Label>> VersionedWrite::find_version(const std::string& id) c
   if (is_service_id(id)) co_return co_await newest_older(has_name);
   if (!is_version_id(id)) co_return std::nullopt;
   const std::string older = version_key(key_, id);
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(older));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context_, older));
   const catalog::Version* const version = labelled(state.record);
   if (version == nullptr) co_return std::nullopt;
   co_return Label::of(*version);
@@ -303,7 +303,7 @@ Task<void> VersionedWrite::undo(const Undo& request) {
     GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
     co_return Result<void>();
   }
-  GODWIT_CO_CHECK(co_await add_imported_label(core_, key_, *previous));
+  GODWIT_CO_CHECK(co_await add_imported_label(context_, core_, key_, *previous));
   LocalWrite write = step(previous->time);
   write.content = content_of_copy(*previous, Label::of(*previous));
   Fetcher::CopyRequest copy{key_, *previous, key_, {}};
@@ -475,7 +475,7 @@ Task<void> VersionedWrite::copy(const Held& from, const Held& to, std::string de
   GODWIT_CO_TRY(const auto entry, co_await core_.catalog.find_latest(context_, from.key()));
   auto version = core_.winner(entry.record.versions);
   if (!version) co_return core_.in_doubt_error(key_);
-  GODWIT_CO_CHECK(co_await add_imported_label(core_, from.key(), *version));
+  GODWIT_CO_CHECK(co_await add_imported_label(context_, core_, from.key(), *version));
   LocalWrite write = step(version->time);
   if (const catalog::Version* const original = labelled(entry.record)) {
     Label label = Label::of(*original);

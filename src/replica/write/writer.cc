@@ -45,12 +45,12 @@ HybridTime exact_time(WallTime time) {
 }
 
 /// Returns the CRC-32C of the object that `upload` forms, or nullopt if a part has no CRC.
-Task<std::optional<std::uint32_t>> crc_of_parts(const ReplicaCore& core,
+Task<std::optional<std::uint32_t>> crc_of_parts(const Context& context, const ReplicaCore& core,
                                                 const transfer::Uploaded& upload) {
   std::vector<PartCrc> parts;
   for (const transfer::UploadedPart& part : upload.parts) {
     const std::string key = part_key(upload.id, part);
-    GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(key));
+    GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(context, key));
     const auto version = core.winner(state.record.versions);
     if (!version || !version->content || !version->content->crc) co_return std::nullopt;
     parts.push_back({part.size, *version->content->crc});
@@ -65,7 +65,8 @@ std::optional<Bytes> size_of_body(const transfer::PrefetchedBody& body) {
 }
 
 /// Returns the content that is known before the object of the put `request` is written.
-Task<catalog::SharedContent> content_of(const ReplicaCore& core, const ClientWrite& request) {
+Task<catalog::SharedContent> content_of(const Context& context, const ReplicaCore& core,
+                                        const ClientWrite& request) {
   const transfer::PrefetchedBody& body = *request.body();
   catalog::Content content;
   if (kind_of(request.key).has_value_in_catalog)
@@ -79,7 +80,7 @@ Task<catalog::SharedContent> content_of(const ReplicaCore& core, const ClientWri
     content.crc = co_await crc_of(core.world, body.begun);
   } else if (request.upload() != nullptr) {
     content.etag = request.upload()->etag;  // the store may use other parts, or opaque ETags
-    GODWIT_CO_TRY(content.crc, co_await crc_of_parts(core, *request.upload()));
+    GODWIT_CO_TRY(content.crc, co_await crc_of_parts(context, core, *request.upload()));
   }
   co_return std::make_shared<const catalog::Content>(std::move(content));
 }
@@ -171,12 +172,12 @@ Task<void> restore_parts(const Context& context, KeyLocks& locks, Reconciler& re
 }
 
 /// Returns true if an earlier attempt to complete `upload` has created `object`.
-Task<bool> is_result_of(const ReplicaCore& core, ObjectInfo object,
+Task<bool> is_result_of(const Context& context, const ReplicaCore& core, ObjectInfo object,
                         const transfer::Uploaded& upload) {
   const auto list = object.metadata.user.find(kPartListMetadata);
   if (list == object.metadata.user.end() || upload_id_in(list->second) != upload.id)
     co_return false;
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(object.key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(context, object.key));
   if (const auto current = core.winner(entry.record.versions))
     set_public_attributes(object, *current);
   co_return object.etag == upload.etag;
@@ -234,7 +235,7 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   if (request.options.merge) {
     GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
   }
-  GODWIT_CO_TRY(write.content, co_await content_of(core_, request));
+  GODWIT_CO_TRY(write.content, co_await content_of(context, core_, request));
   write.time = core_.clock.tick(core_.world.wall_now());
   if (const auto imported = imported_stamp(request)) write.time = imported->version.time;
   if (request.options.time) {
@@ -319,7 +320,8 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   if (request.guard) GODWIT_CO_CHECK(request.guard(WriteStage::locked));
   if (upload != nullptr) {
     // Another completion may have responded already, and later writes must prevail over this one.
-    GODWIT_CO_TRY(const UploadRecord record, co_await fetcher_.assembler().find_upload(upload->id));
+    GODWIT_CO_TRY(const UploadRecord record,
+                  co_await fetcher_.assembler().find_upload(context, upload->id));
     if (!record.is_open()) co_return no_such_upload();
   }
   if (!expected && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
@@ -337,12 +339,13 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
   if (!object) {
     GODWIT_CO_TRY(object, co_await head_if_exists(context, core_.store, key));
   }
-  GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object ? &*object : nullptr));
+  GODWIT_CO_TRY(auto version,
+                co_await reconciler_.match(context, key, object ? &*object : nullptr));
   // A late write may have arrived since the key was reconciled.
   if (!version && core_.exposed.contains(key)) co_return core_.in_doubt_error(key);
   if (!object) version.reset();
   if (object && upload != nullptr) {
-    GODWIT_CO_TRY(const bool is_repeated, co_await is_result_of(core_, *object, *upload));
+    GODWIT_CO_TRY(const bool is_repeated, co_await is_result_of(context, core_, *object, *upload));
     if (is_repeated) co_return held;
   }
   const bool exists_as_expected = object.has_value() == expected->version.has_value();
@@ -356,7 +359,7 @@ Task<void> Writer::archive_current(const Context& context, const Held& held) {
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core_.store, key));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
   const auto current = core_.winner(entry.record.versions);
   if (!object || !current || entry.stored.is_hole()) co_return Result<void>();
   co_return co_await fetcher_.archive_object(context, *object, resolved_key(current->dot, key));
@@ -376,14 +379,14 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
   GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
   // Read via the catalog's write queue, to see the previous write's result. Save the version vector
   // now, so that the write does not replace versions that arrive later and were never merged.
-  auto step = [&](catalog::CatalogTables& tables,
-                  catalog::RowBatch& changes) -> Result<catalog::VersionVector> {
+  auto step = [key](catalog::CatalogTables& tables,
+                    catalog::RowBatch& changes) -> Result<catalog::VersionVector> {
     GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
     return seen(old.record, tables.self().clock);
   };
   GODWIT_CO_TRY(catalog::VersionVector covered,
-                co_await core_.catalog.write(step, kv::Durability::later));
-  GODWIT_CO_TRY(const catalog::KeyState row, co_await core_.catalog.find(key));
+                co_await core_.catalog.write(context, step, kv::Durability::later));
+  GODWIT_CO_TRY(const catalog::KeyState row, co_await core_.catalog.find(context, key));
   if (row.stored.is_hole()) co_return fail(missing_body(key));
   const GetOptions options;
   auto response = co_await core_.store.get(context, key, options);
@@ -394,10 +397,10 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
     co_return covered;
   }
   if (!response) co_return std::unexpected(response.error());
-  GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, &response->info));
+  GODWIT_CO_TRY(auto version, co_await reconciler_.match(context, key, &response->info));
   if (!version) co_return core_.in_doubt_error(key);
   // The result of a merge gets a new checksum, which would make damage permanent in every store.
-  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(key));
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   if (const auto base = core_.winner(state.record.versions); base && base->time == version->time) {
     verify_on_read(
         core_.world, *response,
@@ -414,7 +417,8 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
 /// Returns true if the key has a version at `time` or later.
 Task<bool> Writer::is_superseded(const Context& context, const Held& held, HybridTime time) {
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  GODWIT_CO_TRY(const catalog::Entry entry,
+                co_await core_.catalog.find_latest(context, held.key()));
   co_return std::ranges::any_of(entry.record.versions,
                                 [time](const auto& version) { return version.time >= time; });
 }
