@@ -46,6 +46,8 @@ void FailureDetector::tick(const Context& context, Member& store) {
   }
   check_downloads(context);
   const auto is_unconfirmed = [this](Kind kind) { return probes_[kind].silent_since.has_value(); };
+  // A remote catalog fails independently of the store, and reads need it too.
+  const bool uses_remote_catalog = is_used_ && store.replica->has_remote_catalog();
   if (is_used_) store.idle.record_use(last_tick_);
   const bool is_read_due =
       probes_[kRead].succeeded == 0 || is_unconfirmed(kRead) ||
@@ -66,9 +68,10 @@ void FailureDetector::tick(const Context& context, Member& store) {
     start(context, kWrite);
   }
   // The catalog may be on the store's disk, and a failover must know whether the catalog works.
-  const bool is_store_suspect =
-      are_writes_suspect || is_stalled || silence(kRead) >= config_.check_timeout;
-  if ((is_store_suspect && may_repeat(kCommit)) || is_unconfirmed(kCommit)) start(context, kCommit);
+  const bool is_watched =
+      needs_remote_catalog || is_stalled || silence(kRead) >= config_.check_timeout;
+  const bool is_commit_due = are_writes_suspect || (is_watched && may_repeat(kCommit));
+  if (is_commit_due || is_unconfirmed(kCommit)) start(context, kCommit);
   if (has_failed(kWrite)) store.health.record_write(std::unexpected(*error_of(kWrite)));
 }
 

@@ -68,7 +68,14 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
   }
   std::vector<CatalogExcerpt> excerpts;
   std::map<std::string, catalog::Record> newest;
+  const bool has_primary_records = std::ranges::any_of(members, [](const Member* member) {
+    return !member->replica->is_target() && knows_records(member);
+  });
   for (const Member* const member : members) {
+    // The primary's reads must not wait for the database of a target.
+    if (has_primary_records && member->replica->is_target() &&
+        member->replica->has_remote_catalog())
+      continue;
     GODWIT_CO_TRY(auto excerpt, co_await read_excerpt(context, *member->replica, prefix));
     // Another primary may roll such a write back, and the value that it has replaced is gone.
     const bool may_be_deposed =

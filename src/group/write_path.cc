@@ -212,6 +212,8 @@ Task<catalog::VersionVector> WritePath::versions_to_replace(const Context& conte
   std::vector<replica::Peer*> others;  // the replicas still to be queried
   const std::vector<Member*> members = replicas_.members();
   for (Member* const member : members) {
+    // A primary depends on a target's database no more than on a target at another node.
+    if (member->replica->is_target() && member->replica->has_remote_catalog()) continue;
     if (!member->replica->self().may_vote) others.push_back(member->replica.get());
     GODWIT_CO_TRY(const auto record,
                   co_await member->replica->record_of(context, key, replica::Pending::left_out));

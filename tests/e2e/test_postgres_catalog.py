@@ -1,5 +1,7 @@
 """Catalogs in PostgreSQL (docs/guides/postgres-catalog.md)."""
+import contextlib
 import json
+import os
 import shutil
 import signal
 
@@ -27,10 +29,10 @@ def url_of(*servers, database="postgres"):
     return f"postgres://postgres@{','.join(f'127.0.0.1:{each.port}' for each in servers)}/{database}"
 
 
-def configure(daemon, url, folder="", stores="ab"):
+def configure(daemon, url, folder="", stores="ab", group="", **options):
     """Configures the stores a and b. The catalogs of `stores` are at `url`, unless it is empty."""
     daemon.configure(stores={name: f"file://{daemon.home / folder / name}" for name in "ab"},
-                     group='mode = "semi_sync"\n')
+                     group='mode = "semi_sync"\n' + group, **options)
     text = daemon.config_path.read_text()
     for name in stores if url else "":
         text = text.replace(f"[stores.{name}]\n", f'[stores.{name}]\ncatalog = "{url}"\n')
@@ -175,8 +177,51 @@ def test_a_move_does_not_replace_another_catalog_of_the_store(daemon, server):
     assert "already has another catalog" in move(daemon, expect=4).stderr
 
 
-def test_status_promises_no_failover_without_the_database_of_the_primary(daemon, server):
-    configure(daemon, url_of(server), stores="a").start().put("key")
+def test_status_promises_no_failover_without_the_database_of_all_stores(daemon, server):
+    configure(daemon, url_of(server)).start().put("key")
     server.stop()
     with WriteLoad(daemon, threads=1, query="?timeout=1s"):
-        eventually(lambda: "cannot fail over" in unwrapped(daemon.cli("status", expect=1).stdout))
+        eventually(lambda: "a target needs it" in unwrapped(daemon.cli("status", expect=1).stdout))
+
+
+@contextlib.contextmanager
+def stopped(server):
+    server.stop()
+    yield
+    server.start()
+
+
+@contextlib.contextmanager
+def hung(server):
+    backends = server.sql("select pid from pg_stat_activity where pid <> pg_backend_pid()").split()
+    postmaster = server.sql("select pg_read_file('postmaster.pid')").split()[0]
+    with contextlib.ExitStack() as resume:
+        for pid in map(int, [postmaster, *backends]):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGSTOP)
+                resume.callback(os.kill, pid, signal.SIGCONT)
+        yield
+
+
+@pytest.mark.parametrize("fault", [stopped, hung])
+def test_a_single_daemon_fails_over_without_the_database_of_the_primary(daemon, server, fault):
+    configure(daemon, url_of(server), stores="a", failover=True,
+              group='on_insufficient_acks = "degrade"\n').start().wait_settled()
+    daemon.put("deleted")
+    daemon.put("key", b"old")
+    with fault(server):
+        daemon.request("PUT", f"{GROUP}/objects/key?timeout=1s", b"abandoned")
+        eventually(lambda: daemon.status()["primary"] == "b")
+        daemon.put("key", b"new")
+        for key in "deleted", "absent":
+            assert daemon.request("DELETE", f"{GROUP}/objects/{key}")[0] == 200
+        assert listed(daemon) == {"key"}
+    check_objects(daemon.wait_settled(), {"key": [b"new"]})
+    assert not (daemon.home / "a/deleted").exists()
+
+
+def test_reads_from_a_hung_database_time_out(daemon, server):
+    configure(daemon, url_of(server), group='call_timeout = "1s"\n').start().wait_settled()
+    with hung(server):
+        for path in "objects/uncached", "objects":
+            assert daemon.request("GET", f"{GROUP}/{path}")[0] in (503, 504)

@@ -206,9 +206,12 @@ bool has_failed_database(const GroupStatus& status, const GroupConfig& config) {
 
 std::optional<Remedy> remedy_for_database(const GroupStatus& status, const GroupConfig& config) {
   if (!has_failed_database(status, config)) return std::nullopt;
-  if (config.remote_stores().empty()) {
-    return Remedy{
-        {"make the catalog's database available; a single daemon cannot fail over without it"}};
+  const std::string& url = config.find_store(status.primary)->catalog;
+  const auto shares_database = [&](const auto& store) {
+    return store.name != status.primary && store.catalog == url;
+  };
+  if (config.remote_stores().empty() && std::ranges::any_of(config.stores, shares_database)) {
+    return Remedy{{"make the catalog's database available; a target needs it too"}};
   }
   return Remedy{{"make the catalog's database available, or run", command_for(config, "failover")}};
 }

@@ -56,8 +56,9 @@ Task<bool> InheritedVersions::is_contested(const Context& context, const Member&
   ReplicaSet& replicas = node_.group.replicas();
   for (const replica::Peer* const peer : unqueried) {
     if (peer == primary.replica.get()) continue;  // `primary` was replaced during the call
-    if (const auto member = replicas.find(peer->name())) {
-      // The catalog of a local store is readable even if the store is lost.
+    if (const auto member = replicas.find(peer->name());
+        member && !(*member)->replica->has_remote_catalog()) {
+      // A catalog in data_dir is readable even if its store is lost.
       GODWIT_CO_TRY(const catalog::Record theirs, co_await (*member)->replica->record_of(
                                                       context, key, replica::Pending::included));
       if (is_rival(theirs, state.record)) co_return true;

@@ -484,9 +484,13 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   report.sync = group::sync_progress_of(replicas_, to);
   const std::uint64_t uncopied =
       report.sync ? report.sync->total_objects - report.sync->objects : 0;
-  // A single daemon keeps all catalogs in one data_dir, so it gains nothing by not waiting.
-  const bool is_catalog_lost =
-      !replicas_.options().remote.empty() && detector_.is_catalog_suspect();
+  // A single daemon needs data_dir for the failover itself, so it waits for a catalog there.
+  bool is_catalog_lost = !replicas_.options().remote.empty() && detector_.is_catalog_suspect();
+  if (!is_catalog_lost && location.local != nullptr &&
+      location.local->replica->has_remote_catalog()) {
+    const Context brief = context.with_timeout(kAbandonTimeout);
+    is_catalog_lost = !co_await location.local->replica->probe_catalog(brief);
+  }
   const Member* const local = replicas_.find(to.name()).value_or(nullptr);
   OtherNode* const node = lease_.node_of(to.name()).remote;
   const std::uint64_t holes = node != nullptr ? node->replica().report().holes : to.self().holes;

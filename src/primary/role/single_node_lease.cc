@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <tuple>
 
 #include "group/ping.h"
@@ -41,11 +42,16 @@ class SingleNodeLease final : public PrimaryLease {
   bool may_read_primary() const override { return true; }
   std::optional<Error> coordinator_error() const override { return std::nullopt; }
 
-  std::optional<Result<void>> assess_primary() override { return node_.assess(primary()); }
+  std::optional<Result<void>> assess_primary() override {
+    if (const auto error = own_catalog_failure()) return Result<void>(std::unexpected(*error));
+    return node_.assess(primary());
+  }
   Health provisional_health() const override {
     return node_.detector.last_success() == MonoTime() ? Health::unknown : Health::healthy;
   }
-  bool is_primary_lost() const override { return node_.detector.is_lost(); }
+  bool is_primary_lost() const override {
+    return node_.detector.is_lost() || own_catalog_failure();
+  }
 
   Result<void> check_automatic_failover() const override { return {}; }
   asio::awaitable<StoreNames> unreachable_targets(const Context& context,
@@ -77,6 +83,18 @@ class SingleNodeLease final : public PrimaryLease {
 
  private:
   Member& primary() const { return **node_.group.replicas().find(node_.role.primary()); }
+
+  /// Returns the failure of the primary's catalog, if a failover would help. It would not if the
+  /// catalog shares `data_dir` with the group's state, or its database with a target's catalog.
+  std::optional<Error> own_catalog_failure() const {
+    const auto url_of = [](const Member* member) {
+      return member->replica->catalog().database_url();
+    };
+    const bool is_separate =
+        primary().replica->has_remote_catalog() &&
+        std::ranges::count(node_.group.replicas().members(), url_of(&primary()), url_of) == 1;
+    return is_separate ? node_.detector.catalog_failure() : std::nullopt;
+  }
 
   /// Ignores the result, because a failed ping triggers the store's health check.
   asio::awaitable<void> ping(Context context, Member& member) const {

@@ -72,6 +72,8 @@ class LocalPeer : public Peer {
   [[nodiscard]] auto generation(std::string_view folder) const {
     return catalog_->generation(folder);
   }
+  /// Returns true if the catalog is outside `data_dir`, and can therefore fail by itself.
+  [[nodiscard]] bool has_remote_catalog() const { return !catalog_->database_url().empty(); }
   [[nodiscard]] catalog::Catalog& catalog() { return *catalog_; }
 
   // The buckets' versioning, documented in PolicyCache.
