@@ -1,5 +1,6 @@
 """A store that is hung, slow, full or throttling stalls neither other stores nor other keys."""
 import concurrent.futures
+import functools
 import json
 import signal
 import threading
@@ -83,6 +84,20 @@ def test_a_write_that_keeps_a_version_times_out_at_a_hung_data_dir(daemon, disk)
 
     eventually(lambda: request(daemon, "PUT", "barrier?mode=sync", b"")[0] == 200)
     assert request(daemon, "GET", "key") == (200, b"x")
+
+
+def test_conditional_writes_and_completions_time_out_at_a_hung_data_dir(gateway, disk, monkeypatch):
+    monkeypatch.setattr(gateway.daemon, "start", functools.partial(gateway.daemon.start, env=disk.environment))
+    gateway.start(group='call_timeout = "2s"\n')
+    patiently = functools.partial(eventually, ignoring=[gateway.s3.exceptions.ClientError])
+    upload = patiently(lambda: gateway.create_upload("key"))
+    etag = patiently(lambda: gateway.upload_part(upload, 1, b"part"))
+    with disk.fault("hung", gateway.daemon.data_dir):
+        for _ in range(2):  # The second write finds the catalog stuck already.
+            status, _ = gateway.daemon.request("PUT", f"{GROUP}/objects/new", b"", {"If-None-Match": "*"})
+            assert status in (503, 504)
+        with pytest.raises(gateway.s3.exceptions.ClientError):
+            gateway.complete_upload(upload, {1: etag})
 
 
 def test_a_delete_that_timed_out_at_a_hung_data_dir_has_no_effect(daemon, disk):

@@ -89,10 +89,8 @@ def test_versions_are_deleted_after_another_program_has_filled_the_disk(gateway,
 @pytest.mark.parametrize("scheme", ["file", "rocksdb"])
 def test_a_running_daemon_deletes_after_another_program_has_filled_the_disk(gateway, disk, scheme):
     start(gateway, disk, "primary", scheme)
-    keys = [f"{number:0200}" for number in range(20)]
-    for key in keys:
-        gateway.put(key)
+    gateway.put("key")
     fill_disk(disk)
-    for key in reversed(keys):
+    for key in *(f"{number:0200}" for number in range(20)), "key":  # Absent keys free no space.
         delete(gateway, key)
     assert gateway.s3.list_objects_v2(Bucket="bucket")["KeyCount"] == 0

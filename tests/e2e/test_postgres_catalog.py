@@ -224,4 +224,5 @@ def test_reads_from_a_hung_database_time_out(daemon, server):
     configure(daemon, url_of(server), group='call_timeout = "1s"\n').start().wait_settled()
     with hung(server):
         for path in "objects/uncached", "objects":
-            assert daemon.request("GET", f"{GROUP}/{path}")[0] in (503, 504)
+            status, body = daemon.request("GET", f"{GROUP}/{path}")
+            assert status == 504 and b"the catalog's database" in body, body

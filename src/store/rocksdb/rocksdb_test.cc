@@ -12,6 +12,7 @@
 #include "support/sim/sim_engine.h"
 #include "support/sim/sim_world.h"
 #include "support/store_calls.h"
+#include "world/bulkhead.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 
@@ -398,6 +399,30 @@ TEST_F(Runs, faults_and_crashes_lose_no_acknowledged_write) {
     live();
     check();
     if (HasFailure()) FAIL() << "in run " << extent;
+  }
+}
+
+TEST_F(RocksdbStore, a_put_that_timed_out_neither_fails_its_batch_nor_undoes_a_later_delete) {
+  using namespace std::chrono_literals;
+  const auto race = [this](Bytes size) -> Task<void> {
+    const MonoTime begun = world_.mono_now();
+    Result<PutResult> patient;
+    TaskGroup others(world_.executor());
+    others.spawn(store_result(put_object(context_, *store_, "other", "1"), patient));
+    EXPECT_FALSE(
+        co_await put_object(context_.with_timeout(1s), *store_, "key", std::string(size, 'x')));
+    EXPECT_LE(world_.mono_now() - begun, 1s + 2 * Bulkhead::kGrace);
+    world_.disk().faults("/") = {};
+    const std::vector<std::string> keys = {"key"};
+    while (!co_await store_->remove(context_, keys)) GODWIT_CO_CHECK(co_await context_.sleep(1min));
+    co_await others.join();
+    EXPECT_TRUE(patient);
+    co_return co_await context_.sleep(1h);
+  };
+  for (const Bytes size : {Bytes{1}, 3 * kChunk}) {
+    world_.disk().faults("/") = {.longest_delay = 1h};
+    ASSERT_TRUE(run(race(size)));
+    EXPECT_FALSE(get("key"));
   }
 }
 
