@@ -40,6 +40,7 @@ WRITE_ROUTER, READS = "src/primary/routing/write_router.cc", "src/primary/routin
 MOVES, FENCE = "src/primary/failover/primary_mover.cc", "src/primary/role/write_fence.cc"
 FORWARDER, FACADE = "src/primary/routing/write_forwarder.cc", "src/primary/primary_replica.cc"
 GATE, INHERITED = "src/primary/commit/commit_gate.cc", "src/primary/commit/inherited_versions.cc"
+MEMBERS, WITNESS = "src/primary/role/members.cc", "src/coordination/witness.cc"
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -183,6 +184,16 @@ MUTANTS = [
     ("unknown_is_absent", CATCH_UP, "if (own.position != 0)", "if (BUG || own.position != 0)"),
     ("lost_node_called_exact", MOVES, "report.exact = false;",
      "report.exact = BUG;"),
+    ("lagging_target_stays_in_sync", MEMBERS, "if (lags(store) ||", "if ((!BUG && lags(store)) ||"),
+    ("upload_counts_as_lag", MEMBERS, "if (replicas_.options().mode != Mode::async || peer",
+     "if ((!BUG && replicas_.options().mode != Mode::async) || peer"),
+    ("candidate_unproven", MOVES, "if (written) co_return store;", "if (BUG || written) co_return store;"),
+    ("downloads_unprobed", "src/group/failure_detector.cc", "  check_downloads(context);", "if (!BUG) check_downloads(context);"),
+    ("needed_target_removed", FACADE, "if (!has_member(store) ||", "if (BUG || !has_member(store) ||"),
+    ("candidate_detached", FACADE, "|| role_.is_reconfiguring())", "|| (!BUG && role_.is_reconfiguring()))"),
+    ("lease_never_grows", LEASE, "return is_quiet() ? ttl_", "return BUG || is_quiet() ? ttl_"),
+    ("lease_never_shrinks", LEASE, "period_ == ttl_", "BUG || period_ == ttl_"),
+    ("lease_period_unrecorded", WITNESS, "record.period = ttl;", "if (!BUG) record.period = ttl;"),
     ("stops_without_handing_over", LEASE, "if (may_switch &&",
      "if (!BUG && may_switch &&"),
 
@@ -294,7 +305,7 @@ SWARM_MUTANTS = [
      "if (!BUG && (!is_same || !requests_.empty())) set("),
     ("located_bucket_served_at_home", "src/objects/buckets.cc", "if (!pointer_of(name).empty()) co_return",
      "if (!BUG && !pointer_of(name).empty()) co_return"),
-    ("spare_holds_read_lease", "src/primary/role/members.cc", "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
+    ("spare_holds_read_lease", MEMBERS, "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
     ("leased_read_is_uncommitted", "src/primary/routing/local_reads.cc", "if (state.position > committed)",
      "if (!BUG && state.position > committed)"),
 ]
@@ -335,6 +346,15 @@ DIRECTED_TESTS = {
     "writes_pass_the_gate": ("primary_test", "a_write_that_arrives_during_a_switchover_waits_for_the_new_primary"),
     "new_primary_replaces_too_little": ("primary_test", "overwriting_a_version_that_the_new_primary_lacks_is_no_conflict"),
     "unknown_is_absent": ("primary_test", "a_new_region_never_reports_an_uncopied_key_as_absent"),
+    "lagging_target_stays_in_sync": ("scripted_test", "a_site_that_has_missed_over_a_minute_of_writes_does_not_promote_itself"),
+    "upload_counts_as_lag": ("primary_test", "an_unacknowledged_upload_does_not_block_a_failover"),
+    "candidate_unproven": ("scripted_test", "both_sites_report_that_the_candidate_cannot_write"),
+    "downloads_unprobed": ("primary_test", "a_primary_that_fails_all_downloads_is_replaced"),
+    "needed_target_removed": ("primary_test", "a_target_is_removed_only_when_its_replacement_could_take_over"),
+    "candidate_detached": ("scripted_test", "is_not_dropped_while_it_is_being_promoted"),
+    "lease_never_grows": ("scripted_test", "delays_no_request_once_the_lost_target_is_behind"),
+    "lease_never_shrinks": ("scripted_test", "the_lease_is_short_again_when_the_heartbeats_resume"),
+    "lease_period_unrecorded": ("scripted_test", "a_successor_waits_for_the_long_lease"),
     "others_not_asked_at_start": ("fencing_test", "a_primary_that_was_replaced_while_it_was_down_does_not_serve"),
     "lost_forward_fails_early": ("fencing_test", "a_write_without_a_response_fails_only_after_its_deadline"),
     "lost_request_fails_early": ("fencing_test", "a_request_without_a_response_fails_only_after_its_permit_has_expired"),

@@ -166,6 +166,101 @@ TEST_P(WithWitness, a_site_that_is_alone_writes_to_the_witness_once_a_second) {
   restart("b");
 }
 
+TEST_P(WithWitness, the_other_site_takes_over_within_eight_seconds_of_a_total_loss) {
+  put("before");
+  set_reachable("a", false);
+  kill("a", Crash::power);
+  EXPECT_LE(time_to_write("b"), 8s);
+}
+
+TEST_P(WithWitness, both_sites_report_that_the_candidate_cannot_write) {
+  cluster_.set_stalled("b", true);
+  cluster_.set_away("a", true);
+  wait(10s);
+  for (const std::string site : {"a", "b"})
+    EXPECT_THAT(status_at(site).failover_hold.value_or(FailoverHold()).why,
+                HasSubstr("b cannot write"));
+  cluster_.set_stalled("b", false);
+  EXPECT_LE(time_to_write("b"), 8s);
+}
+
+class SlowWitness : public MembersTest {
+ protected:
+  void SetUp() override {
+    MembersTest::SetUp();
+    put("before");
+    wait(1s);
+    cluster_.options().coordinator_delay = 2s;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(
+    , SlowWitness,
+    Values(Variant{.stores = 2, .degrades = true, .coordination = Coordination::witness},
+           Variant{.mode = Mode::async, .stores = 2, .coordination = Coordination::witness}),
+    PrintToStringParamName());
+
+TEST_P(SlowWitness, delays_no_request_once_the_lost_target_is_behind) {
+  kill("b", Crash::power);
+  wait(1s);
+  EXPECT_LE(time_to_write("a"), 19s);
+  EXPECT_TRUE(until([this] { return standing("b") == Standing::behind; }, 20s));
+  for (int round = 0; round < 30; ++round) {
+    const MonoTime begun = world_.mono_now();
+    put(std::to_string(round));
+    EXPECT_EQ(read(), std::to_string(round));
+    ASSERT_LT(world_.mono_now() - begun, 500ms);
+    wait(1s);
+  }
+}
+
+TEST_P(SlowWitness, still_lets_the_target_take_over) {
+  kill("a", Crash::power);
+  EXPECT_LE(time_to_write("b"), 30s);
+}
+
+TEST_P(SlowWitness, a_successor_waits_for_the_long_lease) {
+  cluster_.network().cut("b", true);
+  wait(8s);
+  ASSERT_EQ(cluster_.serving(), 1U);
+  node("a").reaches_etcd = false;
+  cluster_.options().coordinator_delay = {};
+  ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }));
+  EXPECT_FALSE(node("a").group->receive({}).is_serving);
+}
+
+TEST_P(SlowWitness, the_lease_is_short_again_when_the_heartbeats_resume) {
+  cluster_.network().cut("b", true);
+  wait(8s);
+  cluster_.network().cut("b", false);
+  wait(12s);
+  cluster_.options().coordinator_delay = {};
+  kill("a", Crash::power);
+  EXPECT_LE(time_to_write("b"), 8s);
+}
+
+class AsyncSites : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(
+    , AsyncSites,
+    Values(Variant{.mode = Mode::async, .stores = 2, .coordination = Coordination::witness}),
+    PrintToStringParamName());
+
+TEST_P(AsyncSites, a_site_that_has_missed_over_a_minute_of_writes_does_not_promote_itself) {
+  kill("b", Crash::power);
+  put("first");
+  wait(61s);
+  EXPECT_EQ(standing("b"), Standing::in_sync);
+  // The primary must not forget the lag.
+  kill("a", Crash::process);
+  restart("a");
+  put("second");
+  wait(2s);
+  kill("a", Crash::power);
+  restart("b");
+  EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
+  restart("a");
+  bring_back();
+}
+
 class WithoutCoordinator : public MembersTest {};
 INSTANTIATE_TEST_SUITE_P(, WithoutCoordinator,
                          Values(Variant{
@@ -292,6 +387,25 @@ INSTANTIATE_TEST_SUITE_P(
            Variant{
                .mode = Mode::async, .stores = 2, .has_node_per_store = false, .has_spare = true}),
     PrintToStringParamName());
+
+TEST_P(ReplacedTarget, is_not_dropped_while_it_is_being_promoted) {
+  cluster_.set_stalled("d", true);
+  ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), {"a", "d"})));
+  cluster_.set_stalled("b", true);  // holds the switchover in its probe
+  const MoveOptions options{.to = "b"};
+  Result<MoveReport> moved;
+  TaskGroup switchover(world_.executor());
+  switchover.spawn(store_result(node("a").group->move_primary(context_, options), moved));
+  wait(500ms);
+  cluster_.set_stalled("d", false);
+  EXPECT_TRUE(until([this] { return !node("a").group->has_member("b"); }, 4s));
+  wait(200ms);
+  cluster_.set_stalled("b", false);
+  run(switchover.join());
+  ASSERT_TRUE(moved) << moved.error().to_string();
+  put("at b");
+  EXPECT_TRUE(holds("b", "docs/k", "at b"));
+}
 
 TEST_P(ReplacedTarget, stays_until_its_replacement_is_complete) {
   const auto has_b = [this] { return node("a").stores().replicas().peer("b") != nullptr; };
