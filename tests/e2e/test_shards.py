@@ -38,11 +38,11 @@ def write_everywhere(s3, body, buckets=BUCKETS):
 
 # Four shards on one node.
 
-def configure(node, shards=4):
+def configure(node, shards=4, settings=""):
     return node.configure(
         stores={name: node.home / name for name in "ab"}, api=f'operate_token = "{TOKEN}"\n',
         node=f'cluster_secret = "{"5e" * 32}"\n',
-        group=f'{SEMI_SYNC}\nshards = {shards}\nkeep_versions = "1d"\n',
+        group=f'{SEMI_SYNC}\nshards = {shards}\nkeep_versions = "1d"\n{settings}',
         extra=f'[s3]\nlisten = "127.0.0.1:{node.s3_port}"\nnew_buckets_in = "g"\n'
               f'[s3.keys.{KEY}]\nsecret_key = "{SECRET}"\nall = ["*"]\n')
 
@@ -137,6 +137,22 @@ def test_commands_present_one_group(node):
         request = {"dry_run": False, "prefix": "bucket", "start_after": page["next"]}
         page = json.loads(node.request("POST", f"{GROUP}/undelete", request)[1])
     assert not page["next"] and {read(s3, bucket) for bucket in BUCKETS} == {b"1"}
+
+
+def test_all_shards_fail_back_unless_an_operator_keeps_the_primary(node):
+    def primaries():
+        return {shard["primary"] for shard in node.status()["shards"]}
+
+    assert node.stop() == 0
+    configure(node, settings='failback = "auto"\nfailover_cooldown = "1s"\n').start().wait_settled()
+    node.run("failover", "--yes")
+    eventually(lambda: primaries() == {"a"} and not node.status()["attention"])
+
+    node.run("failover", "--pause")
+    node.run("failover", "--yes")
+    assert node.status()["failback"]["wait_ms"] == 2000
+    assert "b stays the primary" in node.run("switchover", "b", "--yes")
+    assert "failback" not in node.status() and primaries() == {"b"}
 
 
 def test_another_number_of_shards_is_refused_and_changes_nothing(node):
