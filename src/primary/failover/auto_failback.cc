@@ -15,6 +15,11 @@ constexpr Duration kFailbackPatience = std::chrono::seconds(4);
 constexpr Duration kFailbackTimeout = 4 * kFailbackPatience;
 constexpr Duration kFailbackRetryInterval = std::chrono::minutes(1);
 
+std::uint64_t holes_at(const GroupStatus& stores, const std::string& store) {
+  const auto found = std::ranges::find(stores.targets, store, &TargetStatus::name);
+  return found == stores.targets.end() ? 0 : found->holes;
+}
+
 }  // namespace
 
 asio::awaitable<void> AutoFailback::run(Context context) {
@@ -68,6 +73,10 @@ std::optional<AutoFailback::Streak> AutoFailback::current_streak() const {
 Task<void> AutoFailback::attempt(const Context& context) {
   // A store that has failed before must not become a primary that nothing would replace.
   GODWIT_CO_CHECK(monitor_.check_daily_limit());
+  // The failback must not make more objects depend on a target.
+  const GroupStatus stores = node_.group.status();
+  if (holes_at(stores, home_) > stores.primary_holes)
+    co_return fail(Code::precondition_failed, home_ + " has refused objects; see `godwit review`");
   // An idle group rarely calls its witness, so test the coordinator before any write is delayed.
   const Context brief = context.with_timeout(kFailbackPatience);
   GODWIT_CO_CHECK(co_await node_.role.sync(brief));

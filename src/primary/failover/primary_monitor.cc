@@ -20,7 +20,8 @@ constexpr Duration kTargetGracePeriod = std::chrono::seconds(5);
 constexpr Duration kOverloadMemory = std::chrono::seconds(3);
 
 /// Describes a role change for operators, including the writes that may be lost.
-std::string describe_move(const MoveReport& move, const GroupState& state, Mode mode) {
+std::string describe_move(const MoveReport& move, const GroupState& state,
+                          const group::Group& group) {
   constexpr std::size_t kMaxNamedKeys = 20;
   const std::size_t count = move.at_risk.size();
   if (move.sync) {
@@ -32,7 +33,8 @@ std::string describe_move(const MoveReport& move, const GroupState& state, Mode 
   if (count == 0 && move.exact) return "from " + move.from;
   // An automatic failover has checked that it reaches enough targets.
   const bool has_commits = move.automatic ? !state.is_forced : !state.may_lack_commits;
-  if (count == 0 && mode != Mode::async && has_commits)
+  const Mode mode = group.options().mode;
+  if (count == 0 && mode != Mode::async && has_commits && group.status().primary_holes == 0)
     return fmt::format("from {}, with every acknowledged {} write", move.from, to_string(mode));
   if (count == 0) {
     return fmt::format(
@@ -102,8 +104,7 @@ void PrimaryMonitor::record_move(const MoveReport& move) {
     if (move.to == monitored_.primary || monitored_.failovers.last >= started_) ++failovers_;
     emit(EventType::failover_triggered, before.primary, "to " + monitored_.primary);
   }
-  emit(EventType::primary_moved, monitored_.primary,
-       describe_move(move, monitored_, node_.group.options().mode));
+  emit(EventType::primary_moved, monitored_.primary, describe_move(move, monitored_, node_.group));
 }
 
 void PrimaryMonitor::record_put(const Member& primary, const Result<Receipt>& result) {
@@ -164,8 +165,8 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   }
   if (status.last_move) {
     status.last_move->is_fenced = role_.state().member(status.last_move->from).is_former;
-    status.last_move->may_lack_commits =
-        node_.group.options().mode == Mode::async || role_.state().may_lack_commits;
+    status.last_move->may_lack_commits = node_.group.options().mode == Mode::async ||
+                                         role_.state().may_lack_commits || status.primary_holes > 0;
   }
   status.failover_is_paused = role_.state().failover_is_paused;
   if (const auto error = lease_.coordinator_error()) status.coordinator_error = error->to_string();

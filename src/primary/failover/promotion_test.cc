@@ -71,6 +71,24 @@ TEST_F(PromotionTest, an_operator_can_promote_a_target_that_cannot_write) {
   EXPECT_TRUE(run(group_->move_primary(limited, forced)));
 }
 
+TEST_F(PromotionTest, a_store_with_a_hole_gets_no_failback_and_is_not_called_complete) {
+  names_ = {"sgp1", "nyc3"};
+  mode_ = Mode::semi_sync;
+  on_insufficient_acks_ = OnInsufficientAcks::degrade;
+  options_.failover = {.cooldown = 1min, .failback = Failback::automatic};
+  open();
+  ASSERT_EQ(successor(), "nyc3");
+  EXPECT_FALSE(group_->status().last_move.value_or(LastMove()).may_lack_commits);
+  ASSERT_TRUE(put("bad", "1"));
+  outages_["sgp1"] = Outage::denies_bad;
+  wait(3min);
+  EXPECT_THAT(group_->status().failback.value_or(PendingFailback()).obstacle, HasSubstr("refused"));
+  outages_["nyc3"] = Outage::refuses;
+  wait(1min);
+  ASSERT_EQ(group_->primary(), "sgp1");
+  EXPECT_TRUE(group_->status().last_move.value_or(LastMove()).may_lack_commits);
+}
+
 TEST_F(PromotionTest, a_target_with_room_is_preferred) {
   open();
   outages_["nyc3"] = Outage::is_full;

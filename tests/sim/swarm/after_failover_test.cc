@@ -154,6 +154,7 @@ TEST_P(AutomaticFailback, a_pause_postpones_the_failback) {
 
 TEST_P(AutomaticFailback, an_operators_switchover_stays_even_after_a_restart) {
   switch_over("b");
+  settle();
   restart_all();
   EXPECT_FALSE(fails_back_within(2 * kCooldown));
   EXPECT_FALSE(status().failback);
