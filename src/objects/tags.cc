@@ -51,6 +51,7 @@ Task<bool> is_orphaned_tag_record(const Bucket& whole_group, const std::string& 
   // This node's catalog costs no store request, but can lag after a failover.
   const Result<group::ReadResult> read = co_await object.head(context);
   if (replica::is_not_found(read)) co_return true;
+  if (!read && read.error().reason() == Reason::hole) co_return false;
   if (!read) co_return std::unexpected(read.error());
   co_return !describes(version_of(*read).written);
 }

@@ -187,6 +187,8 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
   const Object current{object.bucket, object.key};
   Result<group::ReadResult> read = co_await current.head(context);
   if (is_wanted(read) && open) read = co_await open(current);
+  // The history may have the wanted version although the current version is a hole.
+  if (!read && read.error().reason() == Reason::hole) read = no_such_object();
   // A version with another customer key may have replaced the wanted version since the `head`.
   if (!read && read.error().code() == Code::invalid_argument && object.bucket.has_primary)
     read = no_such_object();

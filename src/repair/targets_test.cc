@@ -109,7 +109,7 @@ TEST_F(Targets, the_lag_of_a_backlog_is_the_same_after_a_restart) {
 TEST_F(Targets, a_lagging_target_serves_reads_again_after_catching_up) {
   open();
   ASSERT_TRUE(put("k", "1"));
-  outages_["nyc3"] = Outage::denies_bad;
+  outages_["nyc3"] = Outage::fails_bad;
   ASSERT_TRUE(put("bad", "1"));
   wait(6s);
   const ReadOptions there{.preference = ReadPreference::nearest, .region = "nyc3"};

@@ -194,6 +194,7 @@ def test_initial_sync_shows_its_progress(page, daemon):
     for key in "xyz":
         (daemon.home / "a" / key).write_bytes(BODY)
     block_key(daemon.home / "b", "z")
+    (daemon.home / "b/.godwit/holes").write_text("A hole would end the initial sync.")
     daemon.configure().start()
     page.visit()
     page.wait_text("Initial sync: 2 of 3 objects", "[data-store=b]")

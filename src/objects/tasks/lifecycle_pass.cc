@@ -103,6 +103,8 @@ Task<void> LifecyclePass::expire_page() {
 Task<void> LifecyclePass::try_expire(Candidate& candidate) {
   Result<void> expired = co_await expire(candidate);
   if (expired || window_.is_overload(expired.error())) co_return expired;
+  // `status` reports the holes, and any number of them must not end the pass.
+  if (expired.error().reason() == Reason::hole) co_return Result<void>();
   result_ = fail(std::move(expired).error().with_context(candidate.subject.key));
   co_return is_done_ || ++failures_ >= kMaxPassFailures ? result_ : Result<void>();
 }
