@@ -47,7 +47,8 @@ void FailureDetector::tick(const Context& context, Member& store) {
   check_downloads(context);
   const auto is_unconfirmed = [this](Kind kind) { return probes_[kind].silent_since.has_value(); };
   // A remote catalog fails independently of the store, and reads need it too.
-  const bool uses_remote_catalog = is_used_ && store.replica->has_remote_catalog();
+  const bool needs_remote_catalog =
+      store.replica->has_remote_catalog() && (is_used_ || !store.health.check());
   if (is_used_) store.idle.record_use(last_tick_);
   const bool is_read_due =
       probes_[kRead].succeeded == 0 || is_unconfirmed(kRead) ||

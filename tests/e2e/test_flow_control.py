@@ -87,15 +87,16 @@ def test_a_write_that_keeps_a_version_times_out_at_a_hung_data_dir(daemon, disk)
 
 
 def test_conditional_writes_and_completions_time_out_at_a_hung_data_dir(gateway, disk, monkeypatch):
-    monkeypatch.setattr(gateway.daemon, "start", functools.partial(gateway.daemon.start, env=disk.environment))
+    start = functools.partial(gateway.daemon.start, env=disk.environment)
+    monkeypatch.setattr(gateway.daemon, "start", start)
     gateway.start(group='call_timeout = "2s"\n')
     patiently = functools.partial(eventually, ignoring=[gateway.s3.exceptions.ClientError])
     upload = patiently(lambda: gateway.create_upload("key"))
     etag = patiently(lambda: gateway.upload_part(upload, 1, b"part"))
     with disk.fault("hung", gateway.daemon.data_dir):
         for _ in range(2):  # The second write finds the catalog stuck already.
-            status, _ = gateway.daemon.request("PUT", f"{GROUP}/objects/new", b"", {"If-None-Match": "*"})
-            assert status in (503, 504)
+            path = f"{GROUP}/objects/new?timeout=1s"
+            assert gateway.daemon.request("PUT", path, b"", {"If-None-Match": "*"})[0] in (503, 504)
         with pytest.raises(gateway.s3.exceptions.ClientError):
             gateway.complete_upload(upload, {1: etag})
 

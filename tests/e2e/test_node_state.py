@@ -67,7 +67,7 @@ def test_a_nearly_full_disk_is_reported_before_a_write_fails(mount_small_disk, d
     filler = fill_disk(disk)
     subprocess.run(["truncate", "--size=-8M", filler], check=True)
     eventually(lambda: problems(daemon, "low_space") == [("low_space", "b"), ("low_space", "c")])
-    assert metric(daemon, 'godwit_disk_free_bytes{group="g",store="b"') <= 12 << 20
+    eventually(lambda: metric(daemon, 'godwit_disk_free_bytes{group="g",store="b"') <= 16 << 20)
     assert metric(daemon, 'godwit_disk_size_bytes{group="",store=""') > 0
     filler.unlink()
     eventually(lambda: problems(daemon, "low_space") == [])

@@ -221,8 +221,8 @@ def test_a_single_daemon_fails_over_without_the_database_of_the_primary(daemon, 
 
 
 def test_reads_from_a_hung_database_time_out(daemon, server):
-    configure(daemon, url_of(server), group='call_timeout = "1s"\n').start().wait_settled()
+    configure(daemon, url_of(server)).start().wait_settled()
     with hung(server):
         for path in "objects/uncached", "objects":
-            status, body = daemon.request("GET", f"{GROUP}/{path}")
+            status, body = daemon.request("GET", f"{GROUP}/{path}?timeout=1s")
             assert status == 504 and b"the catalog's database" in body, body
