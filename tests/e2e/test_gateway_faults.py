@@ -35,9 +35,10 @@ def is_under_k(request):
 
 
 def test_a_store_error_is_not_mistaken_for_a_missing_object(gateway, primary):
+    gateway.daemon.cli("targets", "pause", "dir")  # The target would serve the read.
     gateway.put("k/1")
     primary.rules.append(lambda request: is_under_k(request) and refuse(400, "Odd"))
-    with raises_s3_error(400, "InvalidRequest", "Odd"):
+    with raises_s3_error(503, "ServiceUnavailable"):
         gateway.get("k/1")
     assert gateway.s3.list_objects_v2(Bucket="bucket", Prefix="k/")["KeyCount"] == 1
 

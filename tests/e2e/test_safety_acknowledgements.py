@@ -43,4 +43,5 @@ def test_a_key_that_the_targets_reject_is_neither_acknowledged_nor_at_risk(regio
     key = "x" * 300  # Too long for a file name.
     status, body = regions.request("sgp1", "PUT", f"/objects/{key}", b"precious")
     assert status != 200 and b"exceeds 255 bytes" in body, body
-    assert regions.request("sgp1", "GET", f"/objects/{key}")[0] == 404
+    status, read = regions.request("sgp1", "GET", f"/objects/{key}")
+    assert status == 404, read

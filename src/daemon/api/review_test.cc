@@ -63,7 +63,7 @@ TEST_F(ReviewTest, a_dead_letter_says_why_and_is_delivered_by_a_retry) {
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "ours").status, 200U);
   const Json item = review_items(1).at(0);
   EXPECT_EQ(item["id"], "dead_letter/b/k");
-  EXPECT_NE(item["reason"], "");
+  EXPECT_TRUE(item["reason"].get<std::string>().starts_with("hole: ")) << item;
   EXPECT_EQ(attention().at(0)["kind"], "dead_letters");
   EXPECT_TRUE(has_metric("godwit_dead_letters{group=\"g\",target=\"b\",region=\"b\"} 1"));
   EXPECT_NE(resolve(item, "retry"), 204U) << "the obstacle still exists";

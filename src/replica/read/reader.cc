@@ -119,24 +119,32 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
   co_return core_.in_doubt_error(key);
 }
 
-/// Reads `key` from another store if the primary's `error` is a refusal of this one object.
-/// Otherwise, or if no other store has the object, returns `error`.
+/// Reads `key` from another store if `error` is a refusal of this one object. Otherwise, or if no
+/// other store has the object, fails.
 Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::string& key,
                                         const GetOptions* options, Error error) {
-  if (!core_.roles.has_primary || core_.is_target() || !is_refusal(error) || !trust_.is_known())
+  if (!core_.roles.has_primary || !is_refusal(error) || !trust_.is_known())
     co_return fail(std::move(error));
   GODWIT_CO_CHECK(co_await settle_catalog(context));
   GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
   const bool is_valid = options == nullptr || resolve_range(*options, state.stored.size);
-  if (!is_valid || state.pending || state.record.versions.size() != 1 || state.stored.is_removed())
+  if (!is_valid || state.record.versions.size() != 1 || state.stored.is_removed())
     co_return fail(std::move(error));
   // A primary that fails all reads must be noticed, and replaced.
   const GetOptions whole;
   if (!co_await core_.store.get(context, kMarkerKey, whole)) co_return fail(std::move(error));
-  Result<ReadResult> refused = fail(std::move(error));
-  core_.report("read an object", refused);
-  Result<ReadResult> got = co_await read_hole(context, core_, fetcher_, key, state, options);
-  co_return got ? std::move(got) : std::move(refused);
+  core_.report("read an object", Result<void>(std::unexpected(error)));
+  if (!state.pending) {
+    Result<ReadResult> got = co_await read_hole(context, core_, fetcher_, key, state, options);
+    if (got) co_return got;
+  }
+  // The code of the refusal could blame the client's request.
+  if (error.code() == Code::permission_denied) co_return fail(std::move(error));
+  co_return fail(Error(Code::unavailable, error.message())
+                     .caused_by(error)
+                     .with(Reason::hole)
+                     .at(error.where())
+                     .with_hint(error.hint()));
 }
 
 /// Returns the row of `key` if the key is a hole, and otherwise nullopt.
