@@ -36,7 +36,8 @@ void HealthTracker::record(const Result<void>& result) {
 
 bool HealthTracker::is_broken() const {
   const auto is_fault = [](const Result<void>& result) {
-    return !result && result.error().code() != Code::throttled;
+    return !result && result.error().code() != Code::throttled &&
+           result.error().code() != Code::no_space;
   };
   return is_fault(last_write_) || (health_ == Health::unhealthy && is_fault(requests_));
 }

@@ -21,7 +21,7 @@ class HealthTracker {
   /// Records whether pending writes make progress. The store is unhealthy while they do not.
   void record_progress(const Result<void>& result) { progress_ = result; }
   [[nodiscard]] bool fails_writes() const { return !last_write_; }
-  /// Returns true if the store is unhealthy for another reason than throttling.
+  /// Returns true if the store is unhealthy, and not merely throttled or full.
   [[nodiscard]] bool is_broken() const;
   [[nodiscard]] Health health() const {
     return fails_writes() || !progress_ ? Health::unhealthy : health_;

@@ -36,7 +36,11 @@ asio::awaitable<void> verify_and_probe(const Context& context, Member& member, D
   CancelSource verified;
   TaskGroup probes(context.world().executor());
   probes.spawn(probe_until_healthy(context, member, timeout, verified.token()));
-  const Result<void> result = co_await member.replica->trust().verify(context);
+  Result<void> result = co_await member.replica->trust().verify(context);
+  // A complete target without room for its next marker still holds its writes, and can take over.
+  const bool is_complete_target = member.replica->is_target() && member.replica->has_synced() &&
+                                  member.replica->trust().incomplete().empty();
+  if (!result && result.error().code() == Code::no_space && is_complete_target) result = {};
   member.health.record(result);
   verified.cancel();
   if (probes.running() > 0) co_await probes.join();

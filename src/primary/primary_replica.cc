@@ -393,7 +393,11 @@ Task<void> PrimaryReplica::remove_target(const Context& context, const std::stri
   }
   if (removed) removed = co_await detach_target(target);
   if (!removed) {
-    if (was_desired && group_->replicas().find(target)) members_.set_desired(target, true);
+    if (was_desired && group_->replicas().find(target)) {
+      members_.set_desired(target, true);
+      group_->replicas().failures().report({"cancel the removal", target},
+                                           co_await members_.advance(context));
+    }
     co_return removed;
   }
   // A lost store leaves the in-sync set first, and then the members. `run` repeats a step that

@@ -84,3 +84,11 @@ def test_a_full_target_replaces_a_lost_primary(daemon):
         assert "a failover to b could lose 1 write" in daemon.cli("status", expect=1).stdout
         a.rules.append(lambda _request: refuse(500, "InternalError"))
         eventually(lambda: daemon.status()["primary"] == "b")
+
+
+@pytest.mark.quick
+def test_a_primary_that_fails_every_get_is_replaced(daemon):
+    with with_buckets(daemon) as (a, _):
+        a.rules.append(lambda request: request.method == "GET" and refuse(500, "InternalError"))
+        eventually(lambda: daemon.request("GET", f"{GROUP}/objects/k")[0] == 200)
+        assert daemon.status()["primary"] == "b"

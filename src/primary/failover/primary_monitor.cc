@@ -148,7 +148,7 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
     status.primary_error = speed.error().message();
   }
   // Silence makes a store lost without the series of errors that `health_` waits for.
-  if (is_local && is_lost_) status.primary_health = Health::unhealthy;
+  if (is_local && is_lost_ && lease_.is_primary_lost()) status.primary_health = Health::unhealthy;
   status.refusal = refusal_;
   const Duration blocked_for = node_.world.mono_now() - blocked_since_;
   if (!refusal_ && blockage_ && (blockage_->store.empty() || blocked_for >= kTargetGracePeriod)) {
@@ -183,13 +183,14 @@ void PrimaryMonitor::check_primary(const Context& context) {
   check_coordinator();
   check_blockage(local);
   // A full store passes the detector's probes. It is replaced once its health checks fail too.
-  const bool rejects_writes = local != nullptr && refusal_ && local->health.is_broken();
+  const bool rejects_writes =
+      local != nullptr && refusal_ && local->health.health() == Health::unhealthy;
   const bool is_lost = lease_.is_primary_lost() || rejects_writes;
   const Result<void> speed = local == nullptr || is_lost ? Result<void>() : check_speed();
   node_.group.replicas().failures().record({"keep up with the clients", ""}, speed);
   if (std::exchange(is_lost_, is_lost) == is_lost) return;
   emit(is_lost ? EventType::primary_unhealthy : EventType::primary_healthy, role_.primary(),
-       is_lost ? health_.last_error() : "");
+       is_lost ? (rejects_writes ? local->health : health_).last_error() : "");
 }
 
 /// Records why no write can commit although the primary's store may work.
@@ -209,9 +210,9 @@ Result<void> PrimaryMonitor::check_speed() const {
     return fail(Code::throttled, "the primary is overloaded, so some writes are refused");
   }
   const group::HealthTracker& store = node_.group.replicas().home().health;
-  if (node_.detector.throttles_reads() ||
-      (store.health() == Health::unhealthy && !store.is_broken())) {
-    return fail(Code::throttled, "the primary is throttled, so some requests are refused");
+  if (store.health() == Health::unhealthy && !store.is_broken()) return store.check();
+  if (node_.detector.throttles_reads()) {
+    return fail(Code::throttled, "the primary is throttled, so some reads are refused");
   }
   if (node_.detector.is_slow()) return fail(Code::timed_out, "the primary responds slowly");
   constexpr Duration kMaxWait = std::chrono::seconds(4);

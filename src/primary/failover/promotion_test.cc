@@ -104,7 +104,20 @@ TEST_F(PromotionTest, a_full_target_replaces_a_lost_primary_but_not_a_full_one) 
   wait(1min);
   EXPECT_EQ(group_->primary(), "sgp1");
   EXPECT_EQ(successor(), "nyc3") << hold();
+  EXPECT_FALSE(put("more", "1"));
+  wait(1min);
+  EXPECT_EQ(group_->status().primary_health, Health::degraded) << "the node stays ready";
   EXPECT_EQ(get("k"), "1");
+  EXPECT_TRUE(remove("k"));
+}
+
+TEST_F(PromotionTest, a_target_with_room_replaces_a_primary_that_cannot_write_its_marker) {
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  outages_["sgp1"] = Outage::is_full;
+  ASSERT_FALSE(put("more", "1"));
+  wait(10s);
+  EXPECT_EQ(group_->primary(), "nyc3");
 }
 
 TEST_F(PromotionTest, a_primary_that_fails_all_downloads_is_replaced) {
