@@ -48,7 +48,8 @@ class HolesTest : public PrimaryReplicaTest {
                                .topology = Topology::primary_replica,
                                .primary = primary_at_start(),
                                .mode = mode_,
-                               .on_insufficient_acks = on_insufficient_acks_};
+                               .on_insufficient_acks = on_insufficient_acks_,
+                               .scrub_interval = scrub_interval_};
     auto opened = run(Group::open(context_, engine_, options, std::move(all))).value();
     group_ =
         run(PrimaryReplica::open(context_, *coordinator_, options_, std::move(opened))).value();
@@ -75,6 +76,7 @@ class HolesTest : public PrimaryReplicaTest {
   }
   bool has_record() { return held("nyc3", replica::hole_record_key("quirk")) != "-"; }
 
+  std::optional<Duration> scrub_interval_;
   std::map<std::string, Denial> denials_;
   Denial& denial_ = denials_["nyc3"];
 };
@@ -220,6 +222,15 @@ TEST_F(HolesTest, an_object_that_the_primary_refuses_to_give_is_read_from_a_targ
   wait(1s);
   denials_["sgp1"] = {.part = "quirk", .operations = kEveryRequest};
   EXPECT_EQ(get("quirk"), "1");
+}
+
+TEST_F(HolesTest, an_object_that_always_gives_http_500_does_not_stop_the_scrub) {
+  scrub_interval_ = 1min;
+  start();
+  ASSERT_TRUE(put("quirk", "1"));
+  denial_ = {"quirk", {Operation::get}, http_500()};
+  wait(2min);
+  EXPECT_EQ(group_->status().scrubs.size(), 2);
 }
 
 TEST_F(HolesTest, a_switchover_works_and_the_only_copy_then_stays) {

@@ -128,8 +128,8 @@ Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::strin
   GODWIT_CO_CHECK(co_await settle_catalog(context));
   GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
   const bool is_valid = options == nullptr || resolve_range(*options, state.stored.size);
-  if (!is_valid || state.record.versions.size() != 1 || state.stored.is_removed())
-    co_return fail(std::move(error));
+  const bool exists = state.record.versions.size() == 1 && !state.stored.is_removed();
+  if (!is_valid || (!exists && !state.pending)) co_return fail(std::move(error));
   // A primary that fails all reads must be noticed, and replaced.
   const GetOptions whole;
   if (!co_await core_.store.get(context, kMarkerKey, whole)) co_return fail(std::move(error));

@@ -6,6 +6,7 @@
 
 #include "base/described.h"
 #include "replica/copy/integrity.h"
+#include "replica/format/marker.h"
 #include "store/etag.h"
 
 namespace godwit {
@@ -183,6 +184,12 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
   }
   GODWIT_CO_CHECK(context.check());
   const Error& error = delivered.error();
+  if (error.reason() == Reason::server_error) {
+    // One object that the service keeps failing must not stop the pass.
+    GODWIT_CO_CHECK(co_await store.get(context, kMarkerKey, whole));
+    core_.report("read an object", delivered);
+    co_return Integrity::unread;
+  }
   if (error.retry() == Retry::later) co_return std::unexpected(error);
   if (error.code() == Code::corrupted) co_return Integrity::damaged;
   if (affects_only_one_key(error.code())) co_return Integrity::unread;
