@@ -39,11 +39,12 @@ constexpr std::size_t kMaxInterimLineSize = 2 * kKiB;
 constexpr int kPreludeBytesPerIdleTimeout = 6;
 
 /// Appends `text` with control characters replaced by spaces, to prevent header injection.
+/// Keeps tabs, which a field value may contain.
 void append_clean(std::string& to, std::string_view text) {
   const std::size_t at = to.size();
   // An unconditional store lets the compiler vectorise the loop.
   for (char& c : std::span(to.append(text)).subspan(at))
-    c = static_cast<unsigned char>(c) < 0x20 || c == 0x7f ? ' ' : c;
+    c = (static_cast<unsigned char>(c) < 0x20 && c != '\t') || c == 0x7f ? ' ' : c;
 }
 
 }  // namespace
