@@ -8,6 +8,7 @@
 #include "store/etag.h"
 #include "transfer/bodies.h"
 #include "transfer/modified.h"
+#include "transfer/part_layout.h"
 #include "transfer/parts_copy.h"
 
 namespace godwit::transfer {
@@ -200,6 +201,14 @@ struct Copier::Impl {
     return entry.size > options.multipart_threshold;
   }
 
+  /// Returns true if the target has refused a copy in parts, and may accept a single request. MinIO
+  /// refuses parts for a key that ends in '/', and Garage refuses an empty part.
+  template <class T>
+  [[nodiscard]] bool needs_single_put(const Result<T>& in_parts, const ListEntry& entry) const {
+    return !in_parts && is_refusal(in_parts.error()) &&
+           entry.size <= stores.target.capabilities().max_put_size;
+  }
+
   StorePair stores;
   const TransferOptions& options;
   CopyResources resources;
@@ -235,6 +244,10 @@ Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
     const PartsCopyParams params{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
                                  replaced};
     Result<Bytes> moved = co_await copy_in_parts(context, params, entry.key, target_key);
+    if (impl_->needs_single_put(moved, entry)) {
+      GODWIT_CO_TRY(const Copied whole, co_await impl_->stream(context, entry, target_key, guard));
+      co_return whole.source.size;
+    }
     if (moved || moved.error().code() != Code::precondition_failed) co_return moved;
     // A source that has been replaced once may be replaced during every copy in ranges.
     GODWIT_CO_TRY(const ObjectInfo copied,
@@ -266,13 +279,14 @@ Task<Copied> Copier::copy_in_service(const Context& context, const ListEntry& en
     GODWIT_CO_TRY(info, co_await source.head(context, entry.key));
   }
   if (fits && !fits(info)) co_return fail(unexpected_version(source, entry.key));
-  if (!impl_->wants_parts(entry)) {
-    GODWIT_CO_TRY(copied.etag, co_await impl_->in_service(context, entry, target_key, &info));
-    co_return copied;
+  if (impl_->wants_parts(entry)) {
+    const Precondition unconditional;
+    const PartsCopyParams params = impl_->parts_params(unconditional, info.etag);
+    const Result<Bytes> moved = co_await copy_in_parts(context, params, entry.key, target_key);
+    if (moved) co_return copied;
+    if (!impl_->needs_single_put(moved, entry)) co_return std::unexpected(moved.error());
   }
-  const Precondition unconditional;
-  const PartsCopyParams params = impl_->parts_params(unconditional, info.etag);
-  GODWIT_CO_CHECK(co_await copy_in_parts(context, params, entry.key, target_key));
+  GODWIT_CO_TRY(copied.etag, co_await impl_->in_service(context, entry, target_key, &info));
   co_return copied;
 }
 
@@ -285,7 +299,10 @@ Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
   auto parts = impl_->uses_single_get
                    ? impl_->parts_from_stream(context, entry.key, target_key, guard)
                    : impl_->parts_from_ranges(context, entry.key, target_key, guard);
-  GODWIT_CO_TRY(ObjectInfo info, co_await std::move(parts));
+  Result<ObjectInfo> in_parts = co_await std::move(parts);
+  if (impl_->needs_single_put(in_parts, entry))
+    co_return co_await impl_->stream(context, entry, target_key, guard);
+  GODWIT_CO_TRY(ObjectInfo info, std::move(in_parts));
   auto stored = co_await impl_->stores.target.head(context, target_key);
   if (!stored) co_return fail(std::move(stored).error().with(Outcome::applied));
   co_return Copied{.source = std::move(info), .etag = std::move(stored->etag)};

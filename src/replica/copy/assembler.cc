@@ -199,8 +199,11 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   if (has_draft) stored = co_await publish(context, upload, options);
   if (!has_draft || is_not_found(stored)) {  // `godwit prune uploads` may have aborted the draft
     auto created = co_await create_draft(context, held, key, options);
-    if (!created) co_return fail(std::move(created).error().with(Outcome::not_applied));
-    stored = co_await publish(context, upload, options);
+    if (created) {
+      stored = co_await publish(context, upload, options);
+    } else {
+      stored = fail(std::move(created).error().with(Outcome::not_applied));
+    }
   }
   // The deletion of the parts cleans up after a success.
   drafts_.erase(upload.id);
