@@ -247,6 +247,21 @@ TEST_F(HolesTest, a_switchover_works_and_the_only_copy_then_stays) {
   EXPECT_EQ(get("quirk"), "new");
 }
 
+TEST_F(HolesTest, an_overwritten_hole_does_not_destroy_a_version_that_its_store_cannot_read) {
+  start();
+  ASSERT_TRUE(put(replica::policy_key("b/"),
+                  replica::VersioningPolicy{.state = replica::Versioning::enabled}.to_text()));
+  denial_.part = "quirk";
+  ASSERT_TRUE(put("b/quirk", "only copy"));
+  ASSERT_TRUE(move({.kind = MoveKind::switchover, .to = "nyc3"}));
+  denials_["sgp1"] = {.part = "quirk", .operations = {Operation::get, Operation::copy}};
+  denial_ = {};
+  ASSERT_TRUE(put("b/quirk", "new"));
+  wait(30s);
+  EXPECT_EQ(status("sgp1").lag, Duration());
+  EXPECT_EQ(held("b/quirk"), "only copy|new|-");
+}
+
 TEST_F(HolesTest, a_direct_write_to_the_primary_closes_its_hole) {
   ASSERT_TRUE(refuse_overwrite());
   ASSERT_TRUE(move({.kind = MoveKind::switchover, .to = "nyc3"}));

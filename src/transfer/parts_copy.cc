@@ -147,7 +147,9 @@ class PartsCopy {
   /// Sends a GET to the source. An "invalid range" error means that the source object has shrunk.
   Task<GetResult> get(const GetOptions& options) {
     auto got = co_await params_.stores.source.get(context_, source_.key, options);
-    const bool is_shorter = !got && got.error().code() == Code::invalid_argument;
+    if (got || got.error().code() != Code::invalid_argument) co_return got;
+    const std::string& name = got.error().service_code();
+    const bool is_shorter = name.empty() || name == "InvalidRange";
     if (is_shorter) co_return replaced();
     co_return got;
   }

@@ -39,29 +39,32 @@ bool holds_body(const ReplicaCore& core, const std::string& key, const catalog::
   return version && entry.stored.gap == catalog::Gap::none && body_id(key, *version) == body;
 }
 
-Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer* self,
-                          const std::string& key, const catalog::Version& version) {
-  const std::string body = body_id(key, version);
+BodyFinder::BodyFinder(const ReplicaCore& core, Peer* self, const std::string& key,
+                       const catalog::Version& version)
+    : core_(core), self_(self), body_(body_id(key, version)), replicas_(core.peers) {
   // The current object comes first, because a version moves from there into the history.
-  std::vector<std::string> rows{std::string(catalog::client_key_of(key))};
-  if (kind_of(rows.front()).is_user_data) rows.push_back(version_key(rows.front(), body));
-  std::vector<Peer*> replicas = core.peers;
-  if (self != nullptr) replicas.insert(replicas.begin(), self);
-  for (Peer* const replica : replicas) {
-    if (!replica->last_error().empty()) continue;
-    const Context bounded = context.with_timeout(core.options.probe_timeout);
-    for (const std::string& row : rows) {
-      Result<FoundBody> found = co_await body_in_row(bounded, core, *replica, row, body);
+  rows_.emplace_back(catalog::client_key_of(key));
+  if (kind_of(rows_.front()).is_user_data) rows_.push_back(version_key(rows_.front(), body_));
+  if (self != nullptr) replicas_.insert(replicas_.begin(), self);
+}
+
+Task<FoundBody> BodyFinder::next(const Context& context) {
+  while (searched_ < replicas_.size()) {
+    Peer& replica = *replicas_[searched_++];
+    if (!replica.last_error().empty()) continue;
+    const Context bounded = context.with_timeout(core_.options.probe_timeout);
+    for (const std::string& row : rows_) {
+      Result<FoundBody> found = co_await body_in_row(bounded, core_, replica, row, body_);
       if (found) co_return found;
       if (is_not_found(found) || is_refusal(found.error())) continue;
       // The caller could otherwise record a hole, and then replace the only copy.
-      if (replica == self) co_return found;
-      core.report("look for the data of a hole", found);
+      if (&replica == self_) co_return found;
+      core_.report("look for the data of a hole", found);
       break;
     }
   }
   GODWIT_CO_CHECK(context.check());
-  co_return fail(missing_body(key));
+  co_return fail(missing_body(rows_.front()));
 }
 
 Error missing_body(const std::string& key) {

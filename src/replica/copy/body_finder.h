@@ -19,15 +19,29 @@ struct FoundBody {
 [[nodiscard]] bool holds_body(const ReplicaCore& core, const std::string& key,
                               const catalog::Entry& entry, const std::string& body);
 
-/// Searches the store of `self`, unless that is null, and then all other stores, for the data of
-/// `version`, a version of `key`. The data may be a current object, an older version or a stash,
-/// under any write ID. Errors: unavailable with Reason::hole if no reachable store has the data;
-/// those of `self`. Cost: up to two catalog reads per store, and a HEAD. Thread safety: engine
-/// executor only.
-[[nodiscard]] Task<FoundBody> find_body(const Context& context, const ReplicaCore& core, Peer* self,
-                                        const std::string& key, const catalog::Version& version);
+/// Searches the stores for the data of a version, which may be a current object, an older version
+/// or a stash, under any write ID. Thread safety: engine executor only.
+class BodyFinder {
+ public:
+  /// Starts with `self`, unless that is null. `core` must outlive this object.
+  BodyFinder(const ReplicaCore& core, Peer* self, const std::string& key,
+             const catalog::Version& version);
 
-/// Returns the error for `key` while no reachable store can supply its data.
+  /// Returns the data in the next store that has it. Errors: `missing_body` after the last
+  /// reachable store; those of `self`. Cost: up to two catalog reads per store, and a HEAD.
+  [[nodiscard]] Task<FoundBody> next(const Context& context);
+
+ private:
+  const ReplicaCore& core_;
+  const Peer* self_;
+  std::string body_;
+  std::vector<std::string> rows_;  ///< the keys that can have the data
+  std::vector<Peer*> replicas_;
+  std::size_t searched_ = 0;
+};
+
+/// Returns unavailable with Reason::hole, the error for `key` while no reachable store can supply
+/// its data.
 [[nodiscard]] Error missing_body(const std::string& key);
 
 }  // namespace godwit::replica

@@ -297,14 +297,23 @@ Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
   co_return fail(std::move(last).at(location_of(core_.store, "copy", request.key)));
 }
 
-/// Copies a version from wherever `find_body` finds its data. Errors: never not_found.
+/// Copies a version from wherever BodyFinder finds its data. Errors: never not_found.
 Task<catalog::StoredObject> Fetcher::copy_located(const Context& context,
                                                   const CopyRequest& request) {
-  GODWIT_CO_TRY(const FoundBody found, co_await locate(context, request.key, request.version));
-  const Source source{found.replica, row_of(found.object), found.part_sizes};
-  auto copied = co_await copy(context, source, request);
-  if (!is_not_found(copied)) co_return copied;
-  co_return fail(Error(Code::unavailable, copied.error().message()).with(copied.error().outcome()));
+  BodyFinder finder = search(request.key, request.version);
+  while (true) {
+    GODWIT_CO_TRY(const FoundBody found, co_await finder.next(context));
+    const Source source{found.replica, row_of(found.object), found.part_sizes};
+    auto copied = co_await copy(context, source, request);
+    if (copied) co_return copied;
+    Error error = Error(copied.error()).at(location_of(core_.store, "copy", request.key));
+    if (error.code() == Code::not_found)
+      co_return fail(Error(Code::unavailable, error.message()).with(error.outcome()));
+    const bool may_be_source = !core_.is_own(error) ||
+                               (found.replica == &self_ && error.outcome() == Outcome::not_applied);
+    if (!is_refusal(error) || !may_be_source) co_return fail(std::move(error));
+    core_.report("copy the data of a hole", copied);
+  }
 }
 
 /// Builds the version from the local parts that `source.assembly` lists.

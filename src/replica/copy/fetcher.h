@@ -79,10 +79,9 @@ class Fetcher {
   /// store errors.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context,
                                                   const CopyRequest& request, const Source& first);
-  /// Calls `find_body` for this replica.
-  [[nodiscard]] Task<FoundBody> locate(const Context& context, const std::string& key,
-                                       const catalog::Version& version) const {
-    return find_body(context, core_, &self_, key, version);
+  /// Starts a search for the data of `version` in all stores, beginning with this replica's.
+  [[nodiscard]] BodyFinder search(const std::string& key, const catalog::Version& version) const {
+    return {core_, &self_, key, version};
   }
   /// Returns the peer's state of `key`, and sets `opened` to a GET of the current version if both
   /// agree. A GET that is sent later misses a key that is rewritten within each round trip.
@@ -153,7 +152,7 @@ class Fetcher {
 
 /// The source for `Fetcher::fetch` if no replica is preferred.
 inline const Fetcher::Source kAnySource{};
-/// The source for `Fetcher::fetch` if the version is a hole, so that `find_body` must look for it.
+/// The source for `Fetcher::fetch` if the version is a hole, so that BodyFinder must look for it.
 inline const Fetcher::Source kHoleSource{.row = {.etag = catalog::kHoleEtag}};
 
 /// Returns the precondition that the object still has `etag`, or is still absent if `etag` is

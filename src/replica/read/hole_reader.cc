@@ -13,20 +13,22 @@ Task<ReadResult> read_hole(const Context& context, const ReplicaCore& core, cons
   if (!version) co_return no_such_object();
   GetResult object{.body = std::make_unique<MemoryBody>(std::string())};
   if (has_body(key, *version)) {
-    auto finding = state.stored.is_hole() ? fetcher.locate(context, key, *version)
-                                          : find_body(context, core, nullptr, key, *version);
-    GODWIT_CO_TRY(const FoundBody found, co_await std::move(finding));
-    object.info = found.object;
-    if (options != nullptr) {
+    BodyFinder finder = state.stored.is_hole() ? fetcher.search(key, *version)
+                                               : BodyFinder(core, nullptr, key, *version);
+    while (true) {
+      GODWIT_CO_TRY(const FoundBody found, co_await finder.next(context));
+      object.info = found.object;
+      if (options == nullptr) break;
       GODWIT_CO_CHECK(resolve_range(*options, found.object.size));
       Store& store = found.replica->store();
       Result<GetResult> got = co_await store.get(context, found.object.key, *options);
       core.report("read a hole from another store", got);
-      if (!got || got->info.etag != found.object.etag) co_return fail(missing_body(key));
+      if (!got || got->info.etag != found.object.etag) continue;
       object.body = std::move(got->body);
       const Owner owner = core.options.owner_of(key);
       if (selects_all(*options, object.info))
         verify_on_read(core.world, object, recorded_checksum(store, owner, *version, object.info));
+      break;
     }
     core.world.mark("a hole is read from another store");
   }

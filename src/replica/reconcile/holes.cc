@@ -96,13 +96,13 @@ Task<void> Holes::write(const Context& context, const Held& held, const LocalWri
 }
 
 Task<void> Holes::copy(const Context& context, const Held& held, const LocalWrite& write,
-                       const IntentLog::Send& send, Bytes size) {
+                       const IntentLog::Send& send, Bytes size, Peer* source) {
   const auto attempt = [&] {
     return intents_.execute(context, held, write, send, IntentLog::Resend::if_in_doubt);
   };
   auto copied = co_await attempt();
   if (!copied && write.may_leave_hole)
-    copied = co_await insist(context, held, std::move(copied), attempt);
+    copied = co_await insist(context, held, std::move(copied), attempt, source);
   if (copied) co_return Result<void>();
   if (!write.may_leave_hole || !calls_for_hole(copied)) co_return std::unexpected(copied.error());
 
@@ -114,7 +114,12 @@ Task<void> Holes::copy(const Context& context, const Held& held, const LocalWrit
         co_await intents_.execute(context, held, write, keep, IntentLog::Resend::never));
     co_return Result<void>();
   }
-  GODWIT_CO_CHECK(co_await stash(context, held));
+  if (const Result<void> stashed = co_await stash(context, held); !stashed) {
+    // The caller may replace the current object, so another store must have the data.
+    BodyFinder others(core_, nullptr, key, {});
+    if (!is_refusal(stashed.error())) co_return stashed;
+    if (!co_await others.next(context)) co_return stashed;
+  }
   co_return co_await this->write(context, held, write, size, copied.error().to_string());
 }
 

@@ -8,8 +8,9 @@
 
 namespace godwit::replica {
 
-/// Hole::leftover for the loser of a conflict. No object has this ETag, so a write of the key fails
-/// its precondition until Reconciler has archived the loser.
+/// Hole::leftover for an object that no other store keeps, such as the loser of a conflict. No
+/// object has this ETag, so a write of the key fails its precondition until Reconciler has archived
+/// the object.
 inline const std::string kUnarchivedLeftover = "unarchived";
 
 /// Returns true if `result` has failed for a reason that justifies a hole: Holes::insist has
@@ -63,8 +64,9 @@ class Holes {
                                  std::optional<std::string> leftover = {});
   /// Executes a local write that copies a version of `size` bytes with `send`. If that calls for a
   /// hole and `write.may_leave_hole`, keeps an object that has the data already, or leaves a hole.
+  /// `source` is as for `insist`.
   [[nodiscard]] Task<void> copy(const Context& context, const Held& held, const LocalWrite& write,
-                                const IntentLog::Send& send, Bytes size);
+                                const IntentLog::Send& send, Bytes size, Peer* source = nullptr);
   /// If the key names an older version that is still current here, copies the data to `stash_key`.
   /// Call this before such a key becomes a hole, because the current object is about to be
   /// replaced.

@@ -96,6 +96,21 @@ Task<void> check_decided(const Context& context, const ReplicaCore& core, const 
                      .with(Retry::never));
 }
 
+/// Returns true if the current object of `key` may be the only copy of `version`, because the
+/// version is a hole in the history both here and at `peer`, and has no stash.
+Task<bool> is_last_copy(const Context& context, const ReplicaCore& core, Peer& peer,
+                        const std::string& key, const catalog::Version& version) {
+  if (!kind_of(key).is_user_data) co_return false;
+  const std::string older = version_key(key, version_id(version));
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core.catalog.find_latest(context, older));
+  if (!own.stored.is_hole() || own.record.versions.empty()) co_return false;
+  const std::string name = stash_key(older);
+  GODWIT_CO_TRY(const auto stash, co_await head_if_exists(context, core.store, name));
+  if (stash) co_return false;
+  GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await peer.read_key(context, older));
+  co_return theirs.stored.is_hole();
+}
+
 template <class T>
 bool is_out_of_space(const Result<T>& result) {
   return !result && result.error().code() == Code::no_space;
@@ -212,11 +227,11 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
   const FeedEntry& refused = successor ? *successor : offer;
   const bool is_inherited_hole = is_authority && refused.stored.is_hole();
   if (applied.error().reason() == Reason::hole && !is_inherited_hole) co_return applied;
-  co_return co_await apply_refused(context, held, refused, applied.error());
+  co_return co_await apply_refused(context, held, peer, refused, applied.error());
 }
 
 /// Records `offer` without changing the key's object, because `cause` calls for a hole.
-Task<Applied> Applier::apply_refused(const Context& context, const Held& held,
+Task<Applied> Applier::apply_refused(const Context& context, const Held& held, Peer& peer,
                                      const FeedEntry& offer, const Error& cause) {
   const std::string& key = held.key();
   Holes& holes = installer_.holes();
@@ -236,15 +251,17 @@ Task<Applied> Applier::apply_refused(const Context& context, const Held& held,
   if (effect.after) {
     GODWIT_CO_CHECK(co_await check_decided(context, core_, key, *effect.after, cause));
     const Result<void> stashed = co_await holes.stash(context, held);
-    // If the peer lacks the data too, this store may have the only copy.
-    if (!stashed && (offer.stored.is_hole() || !is_refusal(stashed.error())))
-      co_return std::unexpected(stashed.error());
+    if (!stashed && !is_refusal(stashed.error())) co_return std::unexpected(stashed.error());
+    core_.report("stash an older version", stashed);
   }
   catalog::Hole hole{.cause = cause.to_string()};
-  const bool holds_loser =
-      effect.loser && effect.loser == effect.before && old.stored.gap == catalog::Gap::none;
-  if (holds_loser && kind_of(key).archives(/*is_deleted=*/!effect.after))
-    hole.leftover = kUnarchivedLeftover;
+  if (effect.before && old.stored.gap == catalog::Gap::none) {
+    const bool is_loser =
+        effect.loser == effect.before && kind_of(key).archives(/*is_deleted=*/!effect.after);
+    GODWIT_CO_TRY(const bool is_last,
+                  co_await is_last_copy(context, core_, peer, key, *effect.before));
+    if (is_loser || is_last) hole.leftover = kUnarchivedLeftover;
+  }
   const Bytes size = effect.after ? offer.stored.size : 0;
   GODWIT_CO_CHECK(co_await holes.take(context, held, offer.record, size, std::move(hole)));
   co_return Applied{.hole = cause};
@@ -600,6 +617,12 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   const std::string copy_key = version_key(offer.key, version_id(version));
   GODWIT_CO_TRY(const catalog::Entry own_copy,
                 co_await core_.catalog.find_latest(context, copy_key));
+  if (own_copy.stored.is_hole()) {
+    GODWIT_CO_TRY(const bool is_last,
+                  co_await is_last_copy(context, core_, peer, offer.key, version));
+    GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context, copy_key));
+    if (is_last) co_return co_await installer_.holes().stash(context, older);
+  }
   // A tombstone from the version's own epoch is the step of an operation that never changed the
   // key.
   const bool is_stray = effect.own && effect.hides_before && own_copy.own &&

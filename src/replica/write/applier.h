@@ -107,7 +107,7 @@ class Applier {
   [[nodiscard]] Task<Applied> apply_latest(const Context& context, const Held& held, Peer& peer,
                                            const catalog::FeedEntry& offer,
                                            std::optional<catalog::FeedEntry>& successor);
-  [[nodiscard]] Task<Applied> apply_refused(const Context& context, const Held& held,
+  [[nodiscard]] Task<Applied> apply_refused(const Context& context, const Held& held, Peer& peer,
                                             const catalog::FeedEntry& offer, const Error& cause);
   [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
                                          const catalog::FeedEntry& offer, GetResult& opened);

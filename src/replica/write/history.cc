@@ -136,7 +136,8 @@ Task<void> History::join(const Context& context, Peer& former, const catalog::Fe
     request.stamp = intents_.stamp(intent);
     return fetcher_.fetch(context, request, source);
   };
-  const Result<void> joined = co_await holes_.copy(context, copy, write, send, offer.stored.size);
+  const Result<void> joined =
+      co_await holes_.copy(context, copy, write, send, offer.stored.size, &former);
   // A former primary that has replaced the object has copied it to the history itself.
   if (!joined && !is_not_found(joined)) co_return std::unexpected(joined.error());
   co_return Result<void>();

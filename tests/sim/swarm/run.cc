@@ -91,7 +91,10 @@ std::string problem_in(const GroupStatus& status, const std::string& primary) {
           target.name, target.tasks, target.dead_letters, target.in_doubt, target.last_error);
     }
   }
-  if (status.in_doubt > 0) return "writes in doubt";
+  // A retry of a hole that gets HTTP 500 is in doubt.
+  std::uint64_t holes = status.primary_holes;
+  for (const TargetStatus& target : status.targets) holes += target.holes;
+  if (status.in_doubt > holes) return "writes in doubt";
   for (const ScrubStatus& scrub : status.scrubs) {
     // The simulated stores never damage an object.
     if (scrub.damaged + scrub.repaired > 0) return "damage that did not happen: " + scrub.store;
