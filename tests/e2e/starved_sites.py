@@ -10,8 +10,8 @@ import pathlib
 import pytest
 
 from support.daemon import CONNECTION_ERRORS
+from support.sites import MAIN, init, launch, place, start, wait_in_sync, witness_keys
 from support.wait import eventually
-from test_two_sites import MAIN, init, launch, sites, start, wait_in_sync, witness_keys, write  # noqa: F401
 
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 
@@ -32,7 +32,10 @@ def starved(site):
 
 
 @pytest.mark.skipif(not os.access(CGROUPS, os.W_OK), reason="needs the right to create cgroups")
-def test_a_starved_site_rejoins(sites, minio):  # noqa: F811
+def test_a_starved_site_rejoins(make_daemon, minio):
+    def write(site, key):
+        eventually(lambda: site.request("PUT", f"{MAIN}/objects/docs/{key}", b"x")[0] == 200)
+
     def fill(writer):
         with contextlib.closing(a.connect()) as connection:
             for number in range(100):
@@ -46,7 +49,7 @@ def test_a_starved_site_rejoins(sites, minio):  # noqa: F811
         [target] = a.status(MAIN)["targets"]
         return target["standing"] == "in_sync" and target["caught_up"]
 
-    a, b = sites
+    a, b = sites = place(make_daemon("a"), make_daemon("b"))
     init(sites, "--witness", minio.store_url, env=witness_keys(minio))
     start(a, b)
     write(a, "first")
