@@ -39,6 +39,7 @@ groups:
           action: >-
             `godwit failover --history --group {{ $labels.group }}` shows whether any write is missing.
             Find out why the old primary failed.
+            Unless the failback is automatic, finish with `godwit switchover --back --group {{ $labels.group }}`.
       - alert: GodwitLag
         expr: godwit_lag_seconds > 300
         for: 1m

@@ -102,7 +102,7 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: the primary was replaced"
-              action: "`godwit failover --history --group g` shows whether any write is missing. Find out why the old primary failed."
+              action: "`godwit failover --history --group g` shows whether any write is missing. Find out why the old primary failed. Unless the failback is automatic, finish with `godwit switchover --back --group g`."
       - {eval_time: 40m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 20m
         alertname: GodwitWritesInDoubt
