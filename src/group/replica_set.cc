@@ -289,15 +289,14 @@ asio::awaitable<void> renew_ids(const ReplicaSet& replicas, replica::Outdated ou
   }
 }
 
-void ReplicaSet::set_primary(const std::string& store, std::uint32_t epoch) {
-  GODWIT_ASSERT(epoch >= roles_.epoch);
-  GODWIT_ASSERT(epoch > roles_.epoch || store == roles_.primary || !roles_.is_known);
-  if (epoch != roles_.epoch) journal_.restart();
+void ReplicaSet::set_roles(const replica::Roles& roles) {
+  GODWIT_ASSERT(roles.is_known);
+  GODWIT_ASSERT(roles.epoch >= roles_.epoch);
+  GODWIT_ASSERT(roles.epoch > roles_.epoch || roles.primary == roles_.primary || !roles_.is_known);
+  if (roles.epoch != roles_.epoch) journal_.restart();
   const auto former = find(roles_.primary);
-  if (former && roles_.primary != store) (*former)->replica->record_demotion();
-  roles_.primary = store;
-  roles_.epoch = epoch;
-  if (std::exchange(roles_.is_known, true)) return;
+  if (former && roles_.primary != roles.primary) (*former)->replica->record_demotion();
+  if (std::exchange(roles_, roles).is_known) return;
   for (Follower* const follower : followers_) follower->wake();
 }
 

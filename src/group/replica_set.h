@@ -62,9 +62,8 @@ class ReplicaSet {
   /// all remote replicas have reported their IDs, so call this periodically.
   [[nodiscard]] Task<void> forget_former_peers();
   /// Sets the primary. Other programs' writes to the other stores are then not replicated.
-  void set_primary(const std::string& store, std::uint32_t epoch);
-  /// Passes GroupState::may_lack_commits on to the replicas.
-  void set_may_lack_commits(bool may_lack) { roles_.may_lack_commits = may_lack; }
+  /// REQUIRES: `roles.is_known`.
+  void set_roles(const replica::Roles& roles);
 
   void set_arbiter(Arbiter arbiter) { arbiter_ = std::move(arbiter); }
 

@@ -139,7 +139,7 @@ bool Membership::count_complete_stores() {
 /// Returns true if no acknowledged write depends on the leaving `store` any more.
 bool Membership::may_drop(const replica::Peer& store, Departure& departure) {
   if (group_.with_primary != nullptr)
-    return !group_.with_primary->has_member(store.name()) &&
+    return !group_.with_primary->role().state().has(store.name()) &&
            group_.with_primary->check_released(store.name());
   const group::Member& home = replicas().home();
   const Mode mode = replicas().options().mode;

@@ -260,7 +260,7 @@ Task<replica::Holding> PeerServer::apply_push(const Context& context, const std:
   if (served_.with_primary == nullptr) co_return holding;
   // Check for a failover only after applying. The write is then acknowledged only if this node had
   // it before learning of the failover, and the new primary fetches all such writes.
-  GODWIT_CO_CHECK(served_.with_primary->check_writer(push.epoch));
+  GODWIT_CO_CHECK(served_.with_primary->role().check_writer(push.epoch));
   co_return holding;
 }
 

@@ -151,7 +151,7 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
   }
   GODWIT_CO_TRY(Forwarded call, std::move(decoded));
   call.read.preference = ReadPreference::primary;
-  GODWIT_CO_CHECK(group.learn(call.state));
+  GODWIT_CO_CHECK(group.role().learn(call.state));
   const Context limited = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
   if (name == "get") {
     GODWIT_CO_TRY(group::ReadResult result, co_await group.get(limited, call.key, call.read));

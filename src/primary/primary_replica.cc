@@ -58,13 +58,40 @@ Result<void> check_targets_may_change(const PrimaryLease& lease, const PrimaryRo
               "a switchover, a failover or a change of targets is in progress");
 }
 
+PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const ReplicaSet& replicas,
+                                  std::function<void(const GroupState&)> on_change) {
+  const group::GroupOptions& group = replicas.options();
+  const bool commits_alone =
+      group.mode == Mode::async || group.on_insufficient_acks == OnInsufficientAcks::degrade;
+  PrimaryRole::Options role{.group = group.group,
+                            .initial_primary = options.first,
+                            .is_shared = options.has_shared_coordinator,
+                            .may_hide_changes = commits_alone && !options.nodes.empty() &&
+                                                !options.has_shared_coordinator,
+                            .on_change = std::move(on_change)};
+  for (const replica::Peer* const peer : replicas.peers()) role.stores.insert(peer->name());
+  return role;
+}
+
+asio::awaitable<void> switch_over_to_stop(const Context& context, PrimaryReplica& group) {
+  const MoveOptions options{.is_temporary = true};
+  const auto moved = co_await group.move_primary(context, options);
+  if (moved) co_return;
+  group.events().emit({.type = EventType::failover_failed,
+                       .target = group.primary(),
+                       .message = "the primary is stopping, and the switchover failed: " +
+                                  moved.error().message()});
+}
+
 }  // namespace
 
 PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
                                PrimaryReplicaOptions options, std::unique_ptr<group::Group> stores)
     : options_(std::move(options)),
       group_(std::move(stores)),
-      role_(world, coordinator, role_options()),
+      role_(world, coordinator,
+            role_options(options_, group_->replicas(),
+                         std::bind_front(&PrimaryReplica::apply_state, this))),
       saved_epoch_(world, role_, group_->options().group),
       detector_(world, options_.failover, role_.availability()),
       node_{world, *group_, role_, detector_, options_.failover, options_.offer_to_region},
@@ -84,25 +111,13 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
   group_->replicas().set_arbiter(std::bind_front(&Rollback::judge, &rollback_));
 }
 
-PrimaryRole::Options PrimaryReplica::role_options() {
-  const group::GroupOptions& group = group_->options();
-  const bool commits_alone =
-      group.mode == Mode::async || group.on_insufficient_acks == OnInsufficientAcks::degrade;
-  PrimaryRole::Options role{.group = group.group,
-                            .initial_primary = options_.first,
-                            .is_shared = options_.has_shared_coordinator,
-                            .may_hide_changes = commits_alone && !options_.nodes.empty() &&
-                                                !options_.has_shared_coordinator,
-                            .on_change = std::bind_front(&PrimaryReplica::apply_state, this)};
-  for (const replica::Peer* const peer : group_->replicas().peers())
-    role.stores.insert(peer->name());
-  return role;
-}
-
 void PrimaryReplica::apply_state(const GroupState& state) {
   ReplicaSet& replicas = group_->replicas();
-  replicas.set_primary(state.primary, state.epoch);
-  replicas.set_may_lack_commits(state.may_lack_commits);
+  replicas.set_roles({.has_primary = true,
+                      .primary = state.primary,
+                      .epoch = state.epoch,
+                      .is_known = true,
+                      .may_lack_commits = state.may_lack_commits});
   members_.publish();
   apply_pauses(state, replicas, options_.nodes);
   for (Member* const member : replicas.members()) {
@@ -156,13 +171,6 @@ Task<Receipt> PrimaryReplica::apply(const Context& context, const std::string& k
                                     replica::Operation operation, const WriteParams& options) {
   group::ClientWrite write{.key = key, .operation = std::move(operation), .options = options};
   co_return co_await writes_.write(context, write);
-}
-
-Result<void> PrimaryReplica::check_writer(std::uint32_t epoch) const {
-  if (epoch >= role_.epoch()) return {};
-  return fail(Code::unavailable,
-              fmt::format("the write is from epoch {}, but {} is the primary of epoch {}", epoch,
-                          role_.primary(), role_.epoch()));
 }
 
 Heartbeat PrimaryReplica::receive(const Heartbeat& heartbeat) {
@@ -240,17 +248,7 @@ asio::awaitable<std::vector<StoreProbe>> PrimaryReplica::probe(const Context& co
 // Administration.
 
 asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
-  return lease_->leave(context, [this, &context] { return switch_over_to_stop(context); });
-}
-
-asio::awaitable<void> PrimaryReplica::switch_over_to_stop(const Context& context) {
-  const MoveOptions options{.is_temporary = true};
-  const auto moved = co_await mover_.move(context, options);
-  if (moved) co_return;
-  events().emit({.type = EventType::failover_failed,
-                 .target = role_.primary(),
-                 .message = "the primary is stopping, and the switchover failed: " +
-                            moved.error().message()});
+  return lease_->leave(context, [this, &context] { return switch_over_to_stop(context, *this); });
 }
 
 Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused) {
@@ -357,7 +355,7 @@ Result<void> PrimaryReplica::check_released(const std::string& store) const {
     return fail(Code::precondition_failed, fmt::format("'{}' is or may become the primary", store));
   }
   const replica::Peer* const peer = group_->replicas().peer(store);
-  if (!has_member(store) || peer == nullptr || members_.is_lost(*peer)) return {};
+  if (!role_.state().has(store) || peer == nullptr || members_.is_lost(*peer)) return {};
   const Member* const primary = lease_->locate_primary().local;
   if (primary != nullptr && primary->replica->self().holes > 0) {
     return fail(

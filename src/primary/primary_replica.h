@@ -110,8 +110,6 @@ class PrimaryReplica final : public group::GroupInterface {
   void set_desired(const std::string& store, bool is_desired) {
     members_.set_desired(store, is_desired);
   }
-  /// Returns true if the group's state lists `store`.
-  [[nodiscard]] bool has_member(const std::string& store) const { return role_.state().has(store); }
   /// Starts exchanging heartbeats with a new node, which must outlive the group.
   /// REQUIRES: the group has several nodes, and `stores` has the node's replica.
   void add_node(OtherNode& node);
@@ -125,6 +123,8 @@ class PrimaryReplica final : public group::GroupInterface {
 
   /// Returns the underlying stores, for operations that do not depend on the primary.
   [[nodiscard]] group::Group& stores() { return *group_; }
+  /// Returns this node's view of the group's state.
+  [[nodiscard]] PrimaryRole& role() { return role_; }
   [[nodiscard]] const std::string& primary() const { return role_.primary(); }
 
   // Calls from other nodes (other_node.h).
@@ -136,8 +136,6 @@ class PrimaryReplica final : public group::GroupInterface {
   }
   /// Makes this node's epoch durable. Call before responding to a heartbeat. Errors: disk errors.
   [[nodiscard]] Task<void> save_epoch(const Context& context) { return saved_epoch_.save(context); }
-  /// Adopts the sending node's view of the primary and epoch, if newer, before a forwarded call.
-  [[nodiscard]] Result<void> learn(const GroupState& state) { return role_.learn(state); }
   /// Tries once to execute a write that another node has forwarded, and never forwards the write.
   /// Rejects the write as not applied unless this process is the primary of `epoch` and locks the
   /// key before `deadline`.
@@ -149,15 +147,10 @@ class PrimaryReplica final : public group::GroupInterface {
   }
   /// Returns the router, for the queries that only other nodes make.
   [[nodiscard]] ReadRouter& reads() { return reads_; }
-  /// Checks that a write that was pushed in `epoch` may be acknowledged.
-  /// Errors: unavailable if this node knows a later epoch, whichever store is its primary.
-  [[nodiscard]] Result<void> check_writer(std::uint32_t epoch) const;
 
  private:
   PrimaryReplica(World& world, Coordinator& coordinator, PrimaryReplicaOptions options,
                  std::unique_ptr<group::Group> stores);
-  [[nodiscard]] asio::awaitable<void> switch_over_to_stop(const Context& context);
-  [[nodiscard]] PrimaryRole::Options role_options();
   void apply_state(const GroupState& state);
 
   PrimaryReplicaOptions options_;

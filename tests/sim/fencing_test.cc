@@ -173,12 +173,12 @@ TEST_F(FencingTest, a_request_without_a_response_fails_only_after_its_permit_has
 TEST_F(FencingTest, a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation) {
   switch_over("c");
   switch_over("a");
-  EXPECT_FALSE(node("b").check_writer(1)) << "\"a\" is the primary of epochs 1 and 3";
+  EXPECT_FALSE(node("b").role().check_writer(1)) << "\"a\" is the primary of epochs 1 and 3";
   restart("b");
   cluster_.node_of("b").reaches_etcd = false;
   cluster_.network().cut("b", true);
-  EXPECT_FALSE(node("b").check_writer(2));
-  EXPECT_TRUE(node("b").check_writer(3));
+  EXPECT_FALSE(node("b").role().check_writer(2));
+  EXPECT_TRUE(node("b").role().check_writer(3));
 }
 
 TEST_F(FencingTest, a_primary_behind_a_rejecting_firewall_serves_no_stale_read) {
@@ -228,7 +228,7 @@ TEST_F(FencingTest, a_primary_that_can_commit_declines_a_successor) {
   GroupState offer = node("a").receive({}).state;
   offer.successor = "b";
   ++offer.changes;
-  ASSERT_TRUE(node("a").learn(offer));
+  ASSERT_TRUE(node("a").role().learn(offer));
   wait(5s);
   EXPECT_EQ(node("a").status().epoch, 1U);
   EXPECT_EQ(node("a").receive({}).state.successor, "");

@@ -85,6 +85,13 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
   for (const std::string& store : options_.stores) state_.edit(store).standing = Standing::in_sync;
 }
 
+Result<void> PrimaryRole::check_writer(std::uint32_t epoch) const {
+  if (epoch >= state_.epoch) return {};
+  return fail(Code::unavailable,
+              fmt::format("the write is from epoch {}, but {} is the primary of epoch {}", epoch,
+                          state_.primary, state_.epoch));
+}
+
 Result<void> PrimaryRole::learn(const GroupState& state) {
   if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
   if (state.epoch > kMaxEpoch || !has_ordered_members(state))

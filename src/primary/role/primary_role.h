@@ -46,6 +46,9 @@ class PrimaryRole {
   [[nodiscard]] bool is_verified() const {
     return !options_.is_shared || has_swapped_ || (first_epoch_ && state_.epoch > *first_epoch_);
   }
+  /// Checks that a write that was pushed in `epoch` may be acknowledged.
+  /// Errors: unavailable if this node knows a later epoch, whichever store is its primary.
+  [[nodiscard]] Result<void> check_writer(std::uint32_t epoch) const;
   /// Adds a store that may become the primary.
   void add_store(const std::string& store) { options_.stores.insert(store); }
   void remove_store(const std::string& store) { options_.stores.erase(store); }

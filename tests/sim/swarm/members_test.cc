@@ -398,7 +398,7 @@ TEST_P(ReplacedTarget, is_not_dropped_while_it_is_being_promoted) {
   switchover.spawn(store_result(node("a").group->move_primary(context_, options), moved));
   wait(500ms);
   cluster_.set_stalled("d", false);
-  EXPECT_TRUE(until([this] { return !node("a").group->has_member("b"); }, 4s));
+  EXPECT_TRUE(until([this] { return !node("a").group->role().state().has("b"); }, 4s));
   wait(200ms);
   cluster_.set_stalled("b", false);
   run(switchover.join());
