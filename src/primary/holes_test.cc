@@ -292,6 +292,23 @@ TEST_F(HolesTest, without_degrade_a_refused_write_is_undone) {
   EXPECT_EQ(get("quirk"), "old");
 }
 
+TEST_F(HolesTest, a_refused_write_does_not_delete_a_key_that_the_new_primary_has_yet_to_copy) {
+  names_ = kStores;
+  mode_ = Mode::semi_sync;
+  start();
+  denial_ = {.part = "quirk", .error = Error(Code::unavailable, "later")};
+  ASSERT_TRUE(put("quirk", "old"));
+  only_fails("sgp1");
+  ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  wait(5s);
+  ASSERT_EQ(held("quirk"), "old|-|old");
+  denial_ = {};
+  denials_["fra1"].part = "quirk";
+  EXPECT_EQ(put("quirk", "new").error().outcome(), Outcome::unknown);
+  wait(10s);
+  EXPECT_EQ(get("quirk"), "new");
+}
+
 TEST_F(HolesTest, without_degrade_a_hole_acknowledges_no_part) {
   mode_ = Mode::sync;
   start();

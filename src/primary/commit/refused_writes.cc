@@ -20,6 +20,13 @@ bool is_refused(const Result<T>& result) {
   return !result && result.error().reason() == Reason::key_rejected;
 }
 
+/// Returns false if `write` may replace a version that only other stores hold. An undo would then
+/// restore an outdated row, and thereby destroy that version.
+bool knows_previous(const Member& primary, const group::ClientWrite& write) {
+  return !primary.lacks_keys && !write.may_miss_versions &&
+         primary.replica->self().clock.covers(write.replaced);
+}
+
 }  // namespace
 
 Task<Receipt> RefusedWrites::write(const Context& context, Member& primary,
@@ -41,7 +48,7 @@ Task<Receipt> RefusedWrites::put(const Context& context, Member& primary,
   ++state.users;
   primary.replica->undecided().insert(key);
   std::optional<replica::Overwrite> overwrite;
-  write.overwrite = &overwrite;
+  if (knows_previous(primary, write)) write.overwrite = &overwrite;
   Result<Receipt> written = co_await committer_.write(context, primary, write);
   write.overwrite = nullptr;
 
