@@ -262,6 +262,27 @@ TEST_F(HolesTest, an_overwritten_hole_does_not_destroy_a_version_that_its_store_
   EXPECT_EQ(held("b/quirk"), "only copy|new|-");
 }
 
+TEST_F(HolesTest, a_delete_marker_does_not_destroy_the_only_copy_in_a_full_store) {
+  start();
+  ASSERT_TRUE(put(replica::policy_key("b/"),
+                  replica::VersioningPolicy{.state = replica::Versioning::enabled}.to_text()));
+  denial_.part = "quirk";
+  ASSERT_TRUE(put("b/quirk", "only copy"));
+  wait(3s);
+  lose_primary();
+  denial_ = {};
+  ASSERT_TRUE(remove("b/quirk"));
+  denial_.part = "quirk";
+  denials_["sgp1"] = {.part = "quirk", .error = Error(Code::no_space, "full")};
+  only_fails("");
+  wait(1min);
+  EXPECT_EQ(held("b/quirk"), "only copy|-|-");
+  denial_ = denials_["sgp1"] = {};
+  wait(5min);
+  EXPECT_EQ(group_->status().primary_holes, 0U);
+  EXPECT_EQ(held("b/quirk"), "-|-|-");
+}
+
 TEST_F(HolesTest, a_direct_write_to_the_primary_closes_its_hole) {
   ASSERT_TRUE(refuse_overwrite());
   ASSERT_TRUE(move({.kind = MoveKind::switchover, .to = "nyc3"}));

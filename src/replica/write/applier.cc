@@ -344,7 +344,8 @@ Task<void> Applier::fetch_history(const Context& context, Peer& peer, const Feed
   const bool frees_space = offer.record.versions.empty() && core_.options.mode == Mode::async;
   for (const FeedEntry& row : rows) {
     const Result<Applied> applied = co_await apply(context, peer, row);
-    if (!frees_space || !is_out_of_space(applied)) GODWIT_CO_CHECK(applied);
+    // If the peer has a hole, this store's object may be the only copy.
+    if (!frees_space || !is_out_of_space(applied) || row.stored.is_hole()) GODWIT_CO_CHECK(applied);
   }
   co_return Result<void>();
 }
@@ -681,7 +682,7 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
       if (fetched) co_return Result<void>();
       // A delete must reach a full store. Unless the store can link its own object, the feed
       // delivers the peer's copy when the store has room.
-      may_copy_later = !effect.after && is_out_of_space(fetched);
+      may_copy_later = !effect.after && is_out_of_space(fetched) && !peer_copy.stored.is_hole();
       if (!may_copy_later) co_return std::unexpected(fetched.error());
     } else if (peer_copy.position != 0) {
       co_return Result<void>();
