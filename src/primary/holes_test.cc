@@ -260,6 +260,10 @@ TEST_F(HolesTest, an_overwritten_hole_does_not_destroy_a_version_that_its_store_
   wait(30s);
   EXPECT_EQ(status("sgp1").lag, Duration());
   EXPECT_EQ(held("b/quirk"), "only copy|new|-");
+  denials_["sgp1"] = {};
+  wait(5min);
+  EXPECT_EQ(held("b/quirk"), "new|new|-");
+  EXPECT_EQ(group_->status().primary_holes, 0U);
 }
 
 TEST_F(HolesTest, a_delete_marker_does_not_destroy_the_only_copy_in_a_full_store) {

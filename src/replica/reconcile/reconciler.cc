@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "replica/format/version_key.h"
 #include "replica/state/archive.h"
 #include "store/etag.h"
 
@@ -61,6 +62,23 @@ Task<bool> is_lockable(const Context& context, PolicyCache& policies, std::strin
   if (auto name = parse_version_key(key)) key = std::move(name->key);
   GODWIT_CO_TRY(const auto policy, co_await policies.find(context, key));
   co_return policy.value_or(VersioningPolicy()).has_lock;
+}
+
+/// Stashes `object`, the leftover of the hole `key`, if it has the data of a hole in the history.
+/// The conflict archive would not do, because it expires and fills no holes.
+Task<void> stash_leftover(const Context& context, ReplicaCore& core, Fetcher& fetcher,
+                          const std::string& key, const ObjectInfo& object, const Stamp& stamp) {
+  const catalog::Version version{
+      .dot = stamp.dot,
+      .time = stamp.version.time,
+      .content = std::make_shared<const catalog::Content>(catalog::Content{.label = stamp.label})};
+  const std::string older = version_key(key, version_id(version));
+  GODWIT_CO_TRY(const Held held, co_await core.locks.acquire(context, older));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(context, older));
+  if (!entry.stored.is_hole() || entry.record.versions.empty()) co_return Result<void>();
+  const Fetcher::CopyRequest request{key, version, stash_key(older), {}, stamp};
+  GODWIT_CO_CHECK(co_await fetcher.copy_own(context, request, object.etag));
+  co_return Result<void>();
 }
 
 }  // namespace
@@ -224,6 +242,8 @@ Task<ExternalChange> Reconciler::reconcile_hole(const Context& context, const He
     GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
     co_return ExternalChange::none;
   }
+  if (stamp && hole.leftover == kUnarchivedLeftover)
+    GODWIT_CO_CHECK(co_await stash_leftover(context, core_, fetcher_, key, *object, *stamp));
   if (is_new && (!stamp || hole.leftover == kUnarchivedLeftover)) {
     const Dot dot = stamp ? stamp->dot : dot_of_external(core_.catalog, *object);
     GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *object, archive_key(dot, key)));
