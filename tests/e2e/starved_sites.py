@@ -39,7 +39,8 @@ def test_a_starved_site_rejoins(make_daemon, minio):
     def fill(writer):
         with contextlib.closing(a.connect()) as connection:
             for number in range(100):
-                body = bytes(300_000 if number % 4 == 0 else 100)
+                # Small objects open the window of copies, and each large one needs a connection.
+                body = bytes(100 if number < 60 else 300_000)
                 connection.request("PUT", f"{MAIN}/objects/docs/{writer}-{number}", body, a.authorization())
                 response = connection.getresponse()
                 text = response.read()
@@ -47,6 +48,7 @@ def test_a_starved_site_rejoins(make_daemon, minio):
 
     def has_rejoined():
         [target] = a.status(MAIN)["targets"]
+        errors.add(target.get("last_error"))
         return target["standing"] == "in_sync" and target["caught_up"]
 
     a, b = sites = place(make_daemon("a"), make_daemon("b"))
@@ -59,8 +61,9 @@ def test_a_starved_site_rejoins(make_daemon, minio):
     with concurrent.futures.ThreadPoolExecutor(12) as writers:
         list(writers.map(fill, range(12)))
 
+    errors = set()
     launch(b)
     with starved(a), starved(b):
         eventually(has_rejoined, timeout=600, interval=3, ignoring=CONNECTION_ERRORS)
         write(b, "after")
-    assert "no connection within" not in b.log(), "TLS handshakes have timed out"
+    assert "no connection within" not in f"{errors} {b.log()}", "TLS handshakes have timed out"
