@@ -119,7 +119,7 @@ asio::awaitable<void> Maintenance::fill_holes(Member& member, std::size_t& reach
   const auto due =
       std::exchange(reachable, now) < now ? replica::Due::all : replica::Due::by_schedule;
   failures_.record({"retry the holes", member.name()},
-                   co_await member.replica->fill_holes(context_, due));
+                   co_await member.replica->filler().fill_all(context_, due));
 }
 
 /// Compares the store's listing with the catalog.

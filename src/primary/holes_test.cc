@@ -11,6 +11,7 @@ struct Denial {
   std::string part = {};  ///< of the key; empty: none
   std::vector<Operation> operations = {Operation::put, Operation::copy};
   Error error = Error(Code::permission_denied, "not this one");
+  bool includes_stashes = false;  ///< whose names do not contain the key
 };
 
 class DenyingStore final : public Around {
@@ -20,7 +21,8 @@ class DenyingStore final : public Around {
 
  private:
   Task<Context> before(const Context& context, StoreCall call) override {
-    if (denial_.part.empty() || !call.key.contains(denial_.part) ||
+    const bool is_stash = denial_.includes_stashes && call.key.ends_with(".data");
+    if (denial_.part.empty() || !(is_stash || call.key.contains(denial_.part)) ||
         std::ranges::count(denial_.operations, call.operation) == 0)
       co_return context;
     const std::string operation(to_string(call.operation));
@@ -254,7 +256,8 @@ TEST_F(HolesTest, an_overwritten_hole_does_not_destroy_a_version_that_its_store_
   denial_.part = "quirk";
   ASSERT_TRUE(put("b/quirk", "only copy"));
   ASSERT_TRUE(move({.kind = MoveKind::switchover, .to = "nyc3"}));
-  denials_["sgp1"] = {.part = "quirk", .operations = {Operation::get, Operation::copy}};
+  denials_["sgp1"] = {
+      .part = "quirk", .operations = {Operation::get, Operation::copy}, .includes_stashes = true};
   denial_ = {};
   ASSERT_TRUE(put("b/quirk", "new"));
   wait(30s);

@@ -120,7 +120,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Delivery& delivery, std::ui
     co_return fail(Error(Code::unavailable, "the target has a hole")
                        .with(Reason::hole)
                        .with_hint("`godwit review` shows the cause"));
-  GODWIT_CO_CHECK(co_await (*member)->replica->fill_hole(context, key));
+  GODWIT_CO_CHECK(co_await (*member)->replica->filler().fill(context, key));
   co_return true;
 }
 

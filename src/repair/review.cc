@@ -176,7 +176,7 @@ Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas,
     GODWIT_CO_CHECK(co_await follower->retry(context, key));
   }
   GODWIT_CO_TRY(const catalog::Entry entry, co_await member.replica->entry_of(context, key));
-  if (entry.stored.is_hole()) co_return co_await member.replica->fill_hole(context, key);
+  if (entry.stored.is_hole()) co_return co_await member.replica->filler().fill(context, key);
   if (has_failed) co_return Result<void>();
   co_return not_listed(id_of(ReviewKind::dead_letter, member.name() + "/" + key));
 }

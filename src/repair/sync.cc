@@ -115,7 +115,7 @@ class Sync {
       const auto waited = co_await follower.progressed().wait_until(until_report, has_tried_all);
       if (!waited) GODWIT_CO_CHECK(context_.check());
     }
-    GODWIT_CO_CHECK(co_await target.replica->fill_holes(context_, replica::Due::all));
+    GODWIT_CO_CHECK(co_await target.replica->filler().fill_all(context_, replica::Due::all));
     GODWIT_CO_TRY(const ScanReport scanned,
                   co_await target.replica->scan(context_, ComparedBy::sync, &watch));
     if (scanned.failed == 0) co_return Result<void>();

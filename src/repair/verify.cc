@@ -299,7 +299,7 @@ Task<void> VerifyRun::repair_key(const Difference& diff) {
     if (!source) source_.recheck(diff.key);
   }
   GODWIT_CO_CHECK(co_await follower_.replicate_key(context_, diff.key));
-  GODWIT_CO_CHECK(co_await target_.replica->fill_hole(context_, diff.key));
+  GODWIT_CO_CHECK(co_await target_.replica->filler().fill(context_, diff.key));
   if (diff.is_silent) co_return co_await replace_damaged(diff);
   GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, diff.key));
   GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, diff.key));  // waits for the commit

@@ -41,6 +41,13 @@ Task<void> distrust_if_replaced(const ReplicaCore& core, LastMarkers& markers) {
   co_return co_await core.catalog.write(step, kv::Durability::later);
 }
 
+/// Adds to an outdated catalog what the objects under their own keys do not show.
+Task<void> recover_catalog(const Context& context, Importer& importer, SafetyCopies& copies,
+                           Holes& holes) {
+  GODWIT_CO_CHECK(co_await importer.import_safety_copies(context, copies));
+  co_return co_await holes.import_records(context);
+}
+
 }  // namespace
 
 Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
@@ -53,7 +60,9 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
           [this](const Context& context, Remedy remedy) {
             return scanner_.compare(context, remedy);
           },
-          [this](const Context& context) { return recover(context); }),
+          [this](const Context& context) {
+            return recover_catalog(context, importer_, safety_copies_, holes_);
+          }),
       intents_(core_, safety_copies_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
@@ -87,12 +96,6 @@ Task<void> Replica::close() {
   auto closed = co_await core_.catalog.close();
   auto store_closed = co_await core_.store.close();
   co_return closed ? store_closed : closed;
-}
-
-/// Adds to an outdated catalog what the objects under their own keys do not show.
-Task<void> Replica::recover(const Context& context) {
-  GODWIT_CO_CHECK(co_await importer_.import_safety_copies(context, safety_copies_));
-  co_return co_await holes_.import_records(context);
 }
 
 Task<catalog::FeedEntry> Replica::read_key(const Context& context, const std::string& key) {

@@ -96,7 +96,7 @@ class Replica final : public LocalPeer {
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
 
-  // Making store and catalog agree, documented in StoreTrust, Scanner, Reconciler and HoleFiller.
+  // Making store and catalog agree, documented in StoreTrust, Scanner and Reconciler.
 
   [[nodiscard]] Task<bool> is_outdated(const Context& context) {
     return trust_.is_outdated(context);
@@ -129,19 +129,13 @@ class Replica final : public LocalPeer {
   /// Reads the object `key`, repairs it if it is damaged (Scrubber), and returns what was read.
   [[nodiscard]] Task<Integrity> scrub(const Context& context, const std::string& key);
 
-  [[nodiscard]] Task<void> fill_holes(const Context& context, Due due) {
-    return filler_.fill_all(context, due);
-  }
-  [[nodiscard]] Task<void> fill_hole(const Context& context, const std::string& key) {
-    return filler_.fill(context, key);
-  }
-
   // The components that a task of the group drives. They live as long as this replica.
 
   [[nodiscard]] StoreTrust& trust() { return trust_; }
   [[nodiscard]] Applier& applier() { return applier_; }
   [[nodiscard]] History& history() { return history_; }
   [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
+  [[nodiscard]] HoleFiller& filler() { return filler_; }
 
   // State and settings.
 
@@ -176,7 +170,6 @@ class Replica final : public LocalPeer {
  private:
   Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
           ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog);
-  [[nodiscard]] Task<void> recover(const Context& context);
 
   ReplicaCore core_;
   // Each component depends only on earlier members, apart from the constructor's callbacks.

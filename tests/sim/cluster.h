@@ -146,12 +146,8 @@ class Cluster {
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
   /// Makes the writes of `store` hang, while its reads work.
   void set_stalled(const std::string& store, bool is_stalled) { stalled_[store] = is_stalled; }
-  /// Makes `store` fail the writes below `prefix` with `code`, until `accept_all`.
-  void reject(const std::string& store, const std::string& prefix,
-              Code code = Code::invalid_argument) {
-    rejected_keys_[store][prefix] = code;
-  }
-  void accept_all(const std::string& store) { rejected_keys_[store].clear(); }
+  /// Returns the prefixes below which `store` fails all writes, each with its error.
+  std::map<std::string, Code>& rejected(const std::string& store) { return rejected_keys_[store]; }
   /// Sets the fraction of lost requests and responses, between nodes and to etcd.
   void lose(double share);
   /// Sets a hook that runs whenever a node has changed an object in `store`.

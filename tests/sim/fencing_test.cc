@@ -377,7 +377,8 @@ class RejectedKeyTest : public FencingTest {
 };
 
 TEST_F(RejectedKeyTest, a_key_that_the_other_nodes_have_rejected_does_not_prevent_a_failover) {
-  for (const char* const store : {"b", "c"}) cluster_.reject(store, key_);
+  for (const char* const store : {"b", "c"})
+    cluster_.rejected(store)[key_] = Code::invalid_argument;
   ASSERT_TRUE(result_of(put("a", "1")));
   wait(70s);
   ASSERT_TRUE(result_of(put_other()));

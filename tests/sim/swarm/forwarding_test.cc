@@ -170,10 +170,10 @@ TEST_P(FarFailover, a_completion_continues_through_a_switchover) {
 
 TEST_P(FarFailover, an_upload_stays_open_until_its_object_is_committed) {
   const S3Request complete = prepare_upload("parts");
-  for (const char* const target : {"b", "c"}) cluster_.reject(target, "docs/k", Code::internal);
+  for (const char* const target : {"b", "c"}) cluster_.rejected(target)["docs/k"] = Code::internal;
   EXPECT_THAT(at_far(complete).body, testing::HasSubstr("<Error>"));
   fail_over();
-  for (const char* const target : {"b", "c"}) cluster_.accept_all(target);
+  for (const char* const target : {"b", "c"}) cluster_.rejected(target).clear();
   EXPECT_EQ(send_unjudged(complete).element("ETag"), test::multipart_etag({"parts"}));
   EXPECT_EQ(content(), "parts");
 }

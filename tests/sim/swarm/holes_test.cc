@@ -12,8 +12,8 @@ class RefusedKey : public ScriptedTest {
     ScriptedTest::SetUp();
     first_ = put("first");
     settle();
-    cluster_.reject("b", "docs/k", Code::permission_denied);
-    cluster_.reject("b", ".godwit/versions/docs/k", Code::permission_denied);
+    cluster_.rejected("b")["docs/k"] = Code::permission_denied;
+    cluster_.rejected("b")[".godwit/versions/docs/k"] = Code::permission_denied;
   }
   [[nodiscard]] static bool is_versioned() { return GetParam().versioning == "Enabled"; }
   /// Returns true if a version can be read. The judge checks its content.
@@ -28,7 +28,7 @@ class RefusedKey : public ScriptedTest {
   }
   /// Ends the refusals, and waits until all holes are filled.
   void heal() {
-    cluster_.accept_all("b");
+    cluster_.rejected("b").clear();
     bring_back();
     EXPECT_TRUE(until([this] { return primary_node().replicas().status().primary_holes == 0; }));
     if (is_versioned()) must({Verb::list_versions, "docs", "k"});
@@ -63,7 +63,7 @@ TEST_P(HoleAtTarget, is_overwritten_without_the_loss_of_a_version) {
   const std::string second = put("second");
   wait(3s);
   fail_over();
-  cluster_.accept_all("b");
+  cluster_.rejected("b").clear();
   put("third");
   heal();
   EXPECT_EQ(read(), "third");
@@ -102,7 +102,7 @@ TEST_P(VersionedHoles, leave_local_reads_working) {
 }
 
 TEST_P(VersionedHoles, let_an_upload_with_refused_parts_succeed) {
-  cluster_.reject("b", ".godwit/parts/");
+  cluster_.rejected("b")[".godwit/parts/"] = Code::invalid_argument;
   const std::string content = std::string("parts") + kInParts;
   must({Verb::put, "docs", "other", "", content});
   fail_over();

@@ -78,7 +78,7 @@ TEST_P(TwoFormerPrimaries, the_return_of_the_first_does_not_defeat_a_put_of_the_
   isolate_only_a();
   force_failover("b");
   // "c" learns that the null version was deleted, but never gets the row of the key itself.
-  cluster_.reject("c", "docs/k", Code::internal);
+  cluster_.rejected("c")["docs/k"] = Code::internal;
   cluster_.network().block("c", "b", true);
   cluster_.network().block("b", "c", true);
   must({Verb::remove, "docs", "k"});
@@ -88,7 +88,7 @@ TEST_P(TwoFormerPrimaries, the_return_of_the_first_does_not_defeat_a_put_of_the_
   wait(40s);
   set_reachable("b", false);
   force_failover("c");
-  cluster_.accept_all("c");
+  cluster_.rejected("c").clear();
   set_reachable("a", true);
   wait(40s);
   bring_back();
