@@ -7,7 +7,7 @@ import shutil
 import botocore.exceptions
 import pytest
 
-from support.commands import assert_error, read_tree, run_tool, summary, write_file
+from support.commands import assert_error, read_tree, run_tool, summary, write_file, write_key_file
 from support.gateway import MIB, client_of, raises_s3_error
 from support.recovery import fill, running_recovered, versions_in
 from support.serving import client_for, listen_options, serving, wait_until_well
@@ -57,6 +57,7 @@ def add_hard_cases(s3):
     upload_in_parts(s3, "large", 6 * MIB, 5 * MIB, 1, ChecksumAlgorithm="SHA256")
     upload_in_parts(s3, "one-part", 1)
     s3.put_object(Bucket="site", Key="one-put", Body=b"p" * (9 * MIB), ChecksumAlgorithm="SHA1")
+    s3.put_object(Bucket="site", Key="overflow", Body=b"x", Metadata={"note": "n" * 2000})
     s3.create_bucket(Bucket="deleted")
     for key in ("folder/", "gone/", "gone.txt"):
         s3.put_object(Bucket="site", Key=key)
@@ -150,3 +151,16 @@ def test_the_vault_alone_restores_the_service_after_an_attack(godwit, minio, vau
     access = summary(godwit, *recover, new, "second")
     with running_recovered(godwit, access, keys) as s3:
         assert state_of(s3) == before
+
+
+def test_an_encrypted_vault_restores_large_metadata(godwit, minio, vault):
+    key_file = write_key_file(godwit, "k1")
+    url = f"s3://{VAULT}?endpoint={minio.url}&encryption_key_file={godwit.home / key_file}"
+    with serving(godwit, "--data-dir", "state", "disk", url, *listen_options()) as access:
+        s3 = client_for(access)
+        s3.create_bucket(Bucket="site")
+        s3.put_object(Bucket="site", Key="k", Body=b"x", Metadata={"note": "n" * 2000})
+        wait_until_well(godwit, access)
+    time = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    godwit("recover", "--secret-file", "state/cluster_secret", f"{url}&as_of={time}", "new")
+    assert (godwit.home / "new/site/k").read_bytes() == b"x"

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "store/escaping/escaped_name.h"
+#include "store/escaping/overflow.h"
 #include "store/objects.h"
 
 namespace godwit::escaping {
@@ -65,6 +66,8 @@ class OrdinaryEntries {
     for (; !names_.empty(); names_.pop_front()) {
       ListEntry& entry = names_.front();
       if (is_escaped_name(entry.key) || is_hidden(entry.key, options_)) continue;
+      // A side object is a part of its object, and the layers above could not decrypt it.
+      if (entry.key.starts_with(kSideObjects)) continue;
       if (entry.key <= options_.start_after || !entry.key.starts_with(options_.prefix)) continue;
       bool fits = entry.is_prefix || mapper_.fit(entry.key) == KeyFit::always;
       if (!fits) {

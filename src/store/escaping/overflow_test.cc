@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "store/escaping/escaping_store.h"
 #include "store/memory/memory_store.h"
 #include "store/objects.h"
 #include "support/run_task.h"
@@ -104,6 +105,13 @@ TEST_F(Overflow, overwrites_deletes_and_interrupted_writes_leave_no_side_objects
   ASSERT_TRUE(run(collect_after(kSideObjectGrace)));
   EXPECT_EQ(sides().size(), 1);
   EXPECT_EQ(read("k"), large('b'));
+}
+
+TEST_F(Overflow, a_listing_of_the_internal_keys_omits_side_objects) {
+  store_ = with_escaping(std::move(store_), [](std::string_view) { return KeyFit::always; });
+  ASSERT_TRUE(put("k", large('a')));
+  ASSERT_EQ(sides().size(), 1);
+  EXPECT_TRUE(run(store_->list({.prefix = std::string(kOwnKeys)})->next(context_)).value().empty());
 }
 
 TEST_F(Overflow, a_copy_outlives_its_source) {
