@@ -23,6 +23,7 @@
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   c              the result of the store's last comparison: LastComparison
 ///   m              the numbers of the last marker, if several nodes share the catalog
+///   n              the highest renounced put of each writer: replica/write/withdrawals.h
 ///   o              present while the catalog may lack commits that `data_dir` has seen
 ///   p              the progress and the result of the scrub: replica/upkeep/scrubber.h
 ///   e KEY          abandoned writes that can still change the key: replica/state/exposed_keys.h
@@ -203,6 +204,7 @@ inline const std::string kComparisonKey = "c";
 inline const std::string kReplacedKey = "o";
 inline const std::string kMarkerNumbersKey = "m";
 inline const std::string kScrubKey = "p";
+inline const std::string kRenouncedKey = "n";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string exposure_key(std::string_view key);
 /// Returns a name that sorts by `key`, and then from the newest version to the oldest: the key, a

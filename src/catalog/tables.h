@@ -20,6 +20,8 @@ struct FeedEntry {
   std::optional<OwnWrite> own = {};
   /// Set only by Peer::read_key: the sender does not promise that it will not undo the write.
   bool is_undecided = false;
+  /// Set only by Peer::read_key: the sender may be undoing the write now.
+  bool is_withdrawn = false;
 };
 
 /// A page of a change feed, with the replica's version vector (`clock`) at the time of the read.

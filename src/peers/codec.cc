@@ -36,7 +36,8 @@ GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
 GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
 GODWIT_MAP(catalog::OwnWrite, OwnWrite, (id, base));
-GODWIT_MAP(catalog::FeedEntry, FeedEntry, (key, record, position, stored, own, is_undecided));
+GODWIT_MAP(catalog::FeedEntry, FeedEntry,
+           (key, record, position, stored, own, is_undecided, is_withdrawn));
 GODWIT_MAP(HistoryRequest, HistoryRequest, (key, after));
 GODWIT_MAP(FeedRequest, FeedRequest, (after, max_rows));
 GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock));

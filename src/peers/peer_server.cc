@@ -215,6 +215,10 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     GODWIT_CO_TRY(const auto request, decode<HistoryRequest>(arguments));
     co_return encoded(co_await replica.read_history(context, request.key, request.after));
   }
+  if (call == "renounce") {
+    GODWIT_CO_TRY(const auto put, decode<catalog::FeedEntry>(arguments));
+    co_return encoded(co_await replica.renounce(context, put));
+  }
   if (call == "read") {
     GODWIT_CO_TRY(const auto ack, decode<FeedAck>(arguments));
     co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));

@@ -163,6 +163,12 @@ Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std:
   co_return entry;
 }
 
+Task<catalog::FeedEntry> RemotePeer::renounce(const Context& context,
+                                              const catalog::FeedEntry& put) {
+  if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
+  co_return co_await call<catalog::FeedEntry>(context, "renounce", encode(put));
+}
+
 Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {
   return call<replica::Vote>(context, "state", encode(KeyRequest{key}));
 }

@@ -61,6 +61,8 @@ class RemotePeer final : public replica::RemoteReplica {
                                                      catalog::FeedPosition after) override;
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
                                                   const std::string& key) override;
+  [[nodiscard]] Task<catalog::FeedEntry> renounce(const Context& context,
+                                                  const catalog::FeedEntry& put) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
                                              const std::string& key) override;
   [[nodiscard]] Task<replica::Holding> take(const Context& context,

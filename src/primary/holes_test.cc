@@ -45,13 +45,14 @@ class HolesTest : public PrimaryReplicaTest {
       auto store = std::make_unique<FailingStore>(bare(name), outages_[name], requests_[name]);
       all.push_back({name, name, std::make_unique<DenyingStore>(std::move(store), denials_[name])});
     }
-    const GroupOptions options{.group = "g",
-                               .data_dir = data_dir,
-                               .topology = Topology::primary_replica,
-                               .primary = primary_at_start(),
-                               .mode = mode_,
-                               .on_insufficient_acks = on_insufficient_acks_,
-                               .scrub_interval = scrub_interval_};
+    GroupOptions options{.group = "g",
+                         .data_dir = data_dir,
+                         .topology = Topology::primary_replica,
+                         .primary = primary_at_start(),
+                         .mode = mode_,
+                         .on_insufficient_acks = on_insufficient_acks_,
+                         .scrub_interval = scrub_interval_};
+    options.detection = detection_;
     auto opened = run(Group::open(context_, engine_, options, std::move(all))).value();
     group_ =
         run(PrimaryReplica::open(context_, *coordinator_, options_, std::move(opened))).value();
@@ -166,6 +167,15 @@ TEST_F(HolesTest, a_hole_survives_a_restart_and_the_loss_of_data_dir) {
   only_fails("");
   wait(30s);
   EXPECT_EQ(get("quirk"), "new");
+}
+
+TEST_F(HolesTest, the_record_of_another_groups_hole_is_ignored) {
+  const replica::HoleRecord record{
+      .group = "other", .key = "k", .state = {.versions = {{.dot = {7, 1}}}}};
+  scribble("sgp1", replica::hole_record_key("k"), record.encode());
+  start();
+  start("/empty");
+  EXPECT_EQ(get("k"), "not_found");
 }
 
 TEST_F(HolesTest, a_hole_is_filled_without_an_operator) {
@@ -318,6 +328,74 @@ TEST_F(HolesTest, without_degrade_a_refused_write_is_undone) {
   EXPECT_TRUE(status("nyc3").caught_up);
   lose_primary();
   EXPECT_EQ(get("quirk"), "old");
+}
+
+TEST_F(HolesTest, a_refused_write_stands_if_any_target_has_accepted_it) {
+  names_ = kStores;
+  mode_ = Mode::sync;
+  EXPECT_EQ(refuse_overwrite().error().outcome(), Outcome::unknown);
+  EXPECT_EQ(get("quirk"), "new");
+  EXPECT_EQ(held("quirk"), "new|old|new");
+}
+
+TEST_F(HolesTest, a_target_never_holds_a_write_that_is_undone_whenever_its_refusal_ends) {
+  mode_ = Mode::sync;
+  start();
+  outages_["sgp1"] = outages_["nyc3"] = Outage::is_slow;
+  std::set<std::string> results;
+  for (int end = 0; end < 80; end += 2) {
+    const std::string key = "quirk" + std::to_string(end);
+    ASSERT_TRUE(put(key, "old"));
+    denial_.part = key;
+    Result<Receipt> written;
+    TaskGroup client(world_.executor());
+    client.spawn(store_result(write(key, "new", {}), written));
+    bool was_held = false;
+    for (int tick = 0; tick < 120; ++tick, wait(50ms)) {
+      if (tick == end) denial_ = {};
+      was_held = was_held || held("nyc3", key) == "new";
+    }
+    ASSERT_TRUE(world_.run(client.join()));
+    EXPECT_EQ(get(key), was_held ? "new" : "old") << key;
+    results.insert(get(key));
+  }
+  EXPECT_THAT(results, ElementsAre("new", "old"));
+}
+
+TEST_F(HolesTest, a_target_keeps_its_promise_across_a_restart_until_the_write_stands) {
+  const auto replica_of = [this](const std::string& name) -> replica::Replica& {
+    return *stores().replicas().find(name).value()->replica;
+  };
+  denial_.error = Error(Code::unavailable, "later");
+  ASSERT_TRUE(refuse_overwrite());
+  const catalog::FeedEntry row = run(replica_of("sgp1").read_key(context_, "quirk")).value();
+  ASSERT_TRUE(run(replica_of("nyc3").renounce(context_, row)));
+  start();
+  const auto deliver = [&] {
+    return run(replica_of("nyc3").applier().apply(context_, replica_of("sgp1"), row));
+  };
+  replica_of("sgp1").applier().withdrawals().withdrawn().insert("quirk");
+  denial_ = {};
+  EXPECT_FALSE(deliver());
+  EXPECT_EQ(held("nyc3", "quirk"), "old");
+  replica_of("sgp1").applier().withdrawals().withdrawn().clear();
+  EXPECT_TRUE(deliver());
+  EXPECT_EQ(held("nyc3", "quirk"), "new");
+}
+
+TEST_F(HolesTest, a_refused_write_does_not_bring_back_an_externally_deleted_object) {
+  mode_ = Mode::sync;
+  detection_ = {.others_write = true, .propagate_deletes = false};
+  start();
+  ASSERT_TRUE(put("quirk", "old"));
+  wait(5s);
+  erase("sgp1", "quirk");
+  replica::Replica& primary = *stores().replicas().find("sgp1").value()->replica;
+  ASSERT_TRUE(run(primary.reconcile(context_, "quirk")));
+  ASSERT_TRUE(run(primary.read_key(context_, "quirk"))->stored.is_removed());
+  denial_.part = "quirk";
+  EXPECT_EQ(put("quirk", "new").error().outcome(), Outcome::unknown);
+  EXPECT_EQ(get("quirk"), "new");
 }
 
 TEST_F(HolesTest, a_refused_write_does_not_delete_a_key_that_the_new_primary_has_yet_to_copy) {

@@ -9,7 +9,8 @@ godwit_add_library(replica
           copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
           reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc
-          write/applier.cc write/history.cc write/versioned_write.cc write/writer.cc
+          write/applier.cc write/history.cc write/versioned_write.cc write/withdrawals.cc
+          write/writer.cc
           read/catalog_listing.cc read/checked_listing.cc read/history_listing.cc
           read/hole_reader.cc read/reader.cc
           upkeep/hole_filler.cc upkeep/scanner.cc upkeep/scrubber.cc upkeep/tombstone_collector.cc

@@ -80,6 +80,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
   if (loaded) loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
   if (loaded) loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
+  if (loaded) loaded = co_await replica->applier_.withdrawals().load();
   if (loaded) loaded = co_await replica->scrubber_.load();
   if (loaded) loaded = co_await replica->core_.policies.refresh(Context(world));
   if (!loaded) {
@@ -96,13 +97,6 @@ Task<void> Replica::close() {
   auto closed = co_await core_.catalog.close();
   auto store_closed = co_await core_.store.close();
   co_return closed ? store_closed : closed;
-}
-
-Task<catalog::FeedEntry> Replica::read_key(const Context& context, const std::string& key) {
-  const bool was_undecided = undecided_.contains(key);
-  GODWIT_CO_TRY(catalog::FeedEntry row, co_await core_.catalog.read_key(context, key));
-  row.is_undecided = was_undecided || undecided_.contains(key) || is_target();
-  co_return row;
 }
 
 Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,

@@ -146,8 +146,6 @@ class Replica final : public LocalPeer {
   void set_bandwidth(transfer::BandwidthTimetable limit) {
     fetcher_.bandwidth().set(std::move(limit));
   }
-  /// Returns the keys whose latest put this primary may still undo. See FeedEntry::is_undecided.
-  [[nodiscard]] std::set<std::string>& undecided() { return undecided_; }
   void record_demotion() { importer_.record_demotion(); }
   /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
   /// Call every few seconds.
@@ -160,7 +158,13 @@ class Replica final : public LocalPeer {
 
   [[nodiscard]] std::size_t uncommitted_writes() const override { return intents_.uncommitted(); }
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
-                                                  const std::string& key) override;
+                                                  const std::string& key) override {
+    return applier_.withdrawals().read_key(context, key);
+  }
+  [[nodiscard]] Task<catalog::FeedEntry> renounce(const Context& context,
+                                                  const catalog::FeedEntry& put) override {
+    return applier_.withdrawals().renounce(context, put);
+  }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return reader_.vote(context, key);
   }
@@ -190,7 +194,6 @@ class Replica final : public LocalPeer {
   Scrubber scrubber_{core_, *this, reconciler_};
   HoleFiller filler_{core_, intents_, installer_, reconciler_};
   TombstoneCollector tombstones_{core_};
-  std::set<std::string> undecided_;
 };
 
 }  // namespace godwit::replica

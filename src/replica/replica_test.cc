@@ -47,6 +47,10 @@ class SilentPeer final : public Peer {
                                                      catalog::FeedPosition after) override {
     return replica_.read_history(context, key, after);
   }
+  [[nodiscard]] Task<catalog::FeedEntry> renounce(const Context& context,
+                                                  const catalog::FeedEntry& put) override {
+    return replica_.renounce(context, put);
+  }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return replica_.state_of(context, key);
   }

@@ -12,8 +12,9 @@ constexpr Duration kDecisionInterval = std::chrono::seconds(2);
 /// Limits of the failed puts that are remembered. Further ones stand.
 constexpr std::size_t kMaxUndecidedKeys = 10'000;
 constexpr std::size_t kMaxFailedPutsPerKey = 100;
-/// How often to look for the previous data before the failed put stands.
-constexpr int kMaxSearches = 3;
+/// How often to ask for the targets' promises and the previous data before the failed put stands.
+constexpr int kMaxUndoAttempts = 3;
+constexpr Duration kRenounceTimeout = std::chrono::seconds(5);
 
 template <class T>
 bool is_refused(const Result<T>& result) {
@@ -25,6 +26,23 @@ bool is_refused(const Result<T>& result) {
 bool knows_previous(const Member& primary, const group::ClientWrite& write) {
   return !primary.lacks_keys && !write.may_miss_versions &&
          primary.replica->self().clock.covers(write.replaced);
+}
+
+/// Has every other store renounce `put`, and returns the writes of its key that any of them has.
+/// Stores that do not vote are included, because they pass their rows on.
+Task<catalog::VersionVector> renounce_everywhere(const Context& context, const ReplicaSet& replicas,
+                                                 const Member& primary,
+                                                 const catalog::FeedEntry& put) {
+  catalog::VersionVector seen;
+  const std::vector<replica::Peer*> peers = replicas.peers();
+  for (replica::Peer* const peer : peers) {
+    if (peer == primary.replica.get()) continue;
+    const Context limited = context.with_timeout(kRenounceTimeout);
+    GODWIT_CO_TRY(const catalog::FeedEntry row, co_await peer->renounce(limited, put));
+    seen.join(row.record.context);
+  }
+  if (replicas.peers() != peers) co_return fail(Code::unavailable, "the targets have changed");
+  co_return seen;
 }
 
 }  // namespace
@@ -42,11 +60,12 @@ Task<Receipt> RefusedWrites::put(const Context& context, Member& primary,
   const std::uint32_t epoch = node_.role.epoch();
   Undecided& state = keys_[key];
   if (state.epoch != epoch || state.primary != &primary) {
-    if (state.primary != nullptr) state.primary->replica->undecided().erase(key);
+    if (state.primary != nullptr)
+      state.primary->replica->applier().withdrawals().undecided().erase(key);
     state = {.primary = &primary, .epoch = epoch, .users = state.users};
   }
   ++state.users;
-  primary.replica->undecided().insert(key);
+  primary.replica->applier().withdrawals().undecided().insert(key);
   std::optional<replica::Overwrite> overwrite;
   if (knows_previous(primary, write)) write.overwrite = &overwrite;
   Result<Receipt> written = co_await committer_.write(context, primary, write);
@@ -54,6 +73,8 @@ Task<Receipt> RefusedWrites::put(const Context& context, Member& primary,
 
   const bool has_room =
       keys_.size() <= kMaxUndecidedKeys && state.failed.size() < kMaxFailedPutsPerKey;
+  // An undo would bring back an object that another program has deleted from this store.
+  if (overwrite && overwrite->previous.stored.is_removed()) overwrite.reset();
   if (!written && overwrite && has_room && state.epoch == epoch) {
     state.failed[overwrite->write] = std::move(overwrite->previous);
     state.is_refused = is_refused(written);
@@ -76,7 +97,7 @@ void RefusedWrites::release(const std::string& key) {
   Undecided& state = keys_.at(key);
   GODWIT_ASSERT(state.users > 0);
   if (--state.users > 0 || !state.failed.empty()) return;
-  state.primary->replica->undecided().erase(key);
+  state.primary->replica->applier().withdrawals().undecided().erase(key);
   committer_.undos().end(key);
   keys_.erase(key);
 }
@@ -112,20 +133,15 @@ Task<void> RefusedWrites::decide_later(const Context& context, const std::string
 /// the failed puts once they are undone, committed or replaced.
 Task<bool> RefusedWrites::decide(const Context& context, const std::string& key, Undecided& state) {
   Member& primary = *state.primary;
-  UndoLog& undos = committer_.undos();
   // Another put in flight would take the undo for its acknowledgement.
   if (state.users > 1) co_return false;
   if (state.epoch != node_.role.epoch()) state.failed.clear();
   if (state.failed.empty()) co_return false;
   GODWIT_CO_TRY(const auto row, co_await primary.replica->read_resolved_key(context, key));
   if (state.users > 1) co_return false;
-  undos.end(key);
-  // A read may have returned a failed put that was committed later.
-  const auto may_undo = [&](const auto& entry) {
-    return entry.own && state.failed.contains(entry.own->id) &&
-           !commits_.is_committed(primary, key, entry.position);
-  };
-  if (!may_undo(row) || state.searches == kMaxSearches) state.failed.clear();
+  committer_.undos().end(key);
+  if (!may_undo(key, state, row.own, row.position) || state.attempts == kMaxUndoAttempts)
+    state.failed.clear();
   if (state.failed.empty()) co_return false;
   if (!state.is_refused) {
     // The put has failed for an outage, so only a push can reveal a refusal.
@@ -134,12 +150,41 @@ Task<bool> RefusedWrites::decide(const Context& context, const std::string& key,
       state.is_refused = is_refused(co_await committer_.commit(context, primary, key));
     co_return false;
   }
+  std::set<std::string>& withdrawn = primary.replica->applier().withdrawals().withdrawn();
+  withdrawn.insert(key);
+  const Result<bool> is_undone = co_await withdraw(context, row, state);
+  withdrawn.erase(key);
+  co_return is_undone;
+}
+
+/// A read may have returned a failed put that was committed later.
+bool RefusedWrites::may_undo(const std::string& key, const Undecided& state,
+                             const std::optional<catalog::OwnWrite>& put,
+                             catalog::FeedPosition position) {
+  return put && state.failed.contains(put->id) &&
+         !commits_.is_committed(*state.primary, key, position);
+}
+
+/// Undoes the put in `row` and the failed puts before it, as far as no other store has them.
+/// Returns true if it has undone any. REQUIRES: the key is marked as withdrawn.
+Task<bool> RefusedWrites::withdraw(const Context& context, const catalog::FeedEntry& row,
+                                   Undecided& state) {
+  const std::string& key = row.key;
+  Member& primary = *state.primary;
+  const auto seen = co_await renounce_everywhere(context, node_.group.replicas(), primary, row);
+  if (!seen) ++state.attempts;
+  GODWIT_CO_CHECK(seen);
+  std::erase_if(state.failed, [&seen](const auto& put) { return seen->covers(put.first); });
+  if (state.users > 1 || state.epoch != node_.role.epoch()) co_return false;
+  if (!may_undo(key, state, row.own, row.position)) co_return false;
   catalog::Entry previous = state.failed.at(row.own->id);
-  while (may_undo(previous)) previous = state.failed.at(previous.own->id);
+  while (may_undo(key, state, previous.own, previous.position))
+    previous = state.failed.at(previous.own->id);
+  UndoLog& undos = committer_.undos();
   undos.begin(key);
   const Result<void> undone = co_await undo(context, primary, key, {row.own->id, &previous});
   if (undone || undone.error().outcome() == Outcome::not_applied) undos.end(key);
-  if (!undone && undone.error().reason() == Reason::hole) ++state.searches;
+  if (!undone && undone.error().reason() == Reason::hole) ++state.attempts;
   GODWIT_CO_CHECK(undone);
   node_.world.mark("a refused write is undone");
   std::erase_if(state.failed, [&row](const auto& put) { return put.first <= row.own->id; });

@@ -12,18 +12,19 @@ namespace godwit::replica {
 
 std::string HoleRecord::encode() const {
   const catalog::Entry entry{.record = state, .stored = catalog::hole_of(size)};
-  return pack(key, catalog::encode(entry), catalog::encode(hole));
+  return pack(group, key, catalog::encode(entry), catalog::encode(hole));
 }
 
 Result<HoleRecord> HoleRecord::decode(std::string_view text) {
+  std::string owner;
   std::string name;
   std::string entry_row;
   std::string hole_row;
-  if (!unpack(text, name, entry_row, hole_row))
+  if (!unpack(text, owner, name, entry_row, hole_row))
     return fail(Code::corrupted, "the record of a hole is malformed");
   GODWIT_TRY(catalog::Entry entry, catalog::decode_entry(entry_row));
   GODWIT_TRY(catalog::Hole details, catalog::decode_hole(hole_row));
-  return HoleRecord{std::move(name), std::move(entry.record), entry.stored.size,
+  return HoleRecord{std::move(owner), std::move(name), std::move(entry.record), entry.stored.size,
                     std::move(details)};
 }
 

@@ -14,6 +14,7 @@ inline constexpr Bytes kMaxHoleRecordSize = 4 * kMiB;
 
 /// Everything that a new catalog needs to know of a hole.
 struct HoleRecord {
+  std::string group;  ///< like a stamp, the record is valid only in the group that wrote it
   std::string key;
   catalog::Record state;  ///< its context covers all writes that the hole has replaced
   Bytes size = 0;

@@ -152,7 +152,8 @@ Task<StoredObject> Holes::open(const Context& context, const Held& held,
   hole.since = core_.world.wall_now();
   hole.next_try = next_try(hole.tries);
   old.record.context.join(core_.catalog.self().clock);
-  const HoleRecord record{key, join(old.record, change), size, std::move(hole)};
+  const HoleRecord record{core_.options.group, key, join(old.record, change), size,
+                          std::move(hole)};
   Result<void> saved = co_await save(context, record);
   ++opened_;
   if (!saved) co_return fail(std::move(saved).error().with(Outcome::not_applied));
@@ -184,7 +185,8 @@ Task<catalog::Hole> Holes::find(const Context& context, const std::string& key) 
 Task<void> Holes::update(const Context& context, const Held& held, catalog::Hole hole) {
   GODWIT_CO_TRY(catalog::FeedEntry row, co_await core_.catalog.read_key(context, held.key()));
   if (!row.stored.is_hole()) co_return Result<void>();
-  const HoleRecord record{held.key(), std::move(row.record), row.stored.size, std::move(hole)};
+  const HoleRecord record{core_.options.group, held.key(), std::move(row.record), row.stored.size,
+                          std::move(hole)};
   co_return co_await save(context, record);
 }
 
@@ -226,7 +228,7 @@ Task<void> Holes::import_record(const Context& context, const std::string& name)
     record = fail(Code::corrupted, "the record of a hole names the wrong key");
   // One damaged record must not keep the store closed.
   core_.report("read the record of a hole", record);
-  if (!record) co_return Result<void>();
+  if (!record || record->group != core_.options.group) co_return Result<void>();
   const std::string& key = record->key;
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<void> {

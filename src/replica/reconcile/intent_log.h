@@ -108,6 +108,7 @@ class IntentLog {
   /// Returns the keys whose pending write has an unknown outcome. After a crash, such a write may
   /// already have been acknowledged.
   [[nodiscard]] std::set<std::string> in_doubt_keys() const;
+  [[nodiscard]] bool is_in_doubt(const std::string& key) const { return in_doubt_.contains(key); }
   [[nodiscard]] std::size_t in_doubt_count() const { return in_doubt_.size(); }
   /// Returns the number of keys that have an in-doubt write or are exposed.
   [[nodiscard]] std::size_t unsettled_count() const;

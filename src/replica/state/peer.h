@@ -80,6 +80,11 @@ class Peer {
                                                           const std::string& key) = 0;
   /// Returns the peer's versions of `key` for a quorum read, after checking them against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
+  /// Makes the peer promise durably to apply `put`, and earlier puts of its writer, only if that
+  /// writer has not withdrawn them (write/withdrawals.h). Returns the peer's row as `read_key`
+  /// does, once no copy of the key is in flight or in doubt.
+  [[nodiscard]] virtual Task<catalog::FeedEntry> renounce(const Context& context,
+                                                          const catalog::FeedEntry& put) = 0;
   /// Reports that `reader` durably applied the changes up to `position`, so tombstones can expire.
   [[nodiscard]] virtual Task<void> acknowledge_feed(const Context& context,
                                                     catalog::ReplicaId reader,

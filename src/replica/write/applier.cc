@@ -273,10 +273,12 @@ Task<Applied> Applier::apply_refused(const Context& context, const Held& held, P
 Task<Applied> Applier::apply_latest(const Context& context, const Held& held, Peer& peer,
                                     const FeedEntry& offer, std::optional<FeedEntry>& successor) {
   const FeedEntry& first = successor ? *successor : offer;
+  GODWIT_CO_CHECK(co_await withdrawals_.check_offer(context, held, peer, first));
   GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, peer, first));
   GetResult opened;  // the object of `successor`, if it has a body
   for (int attempt = 1;; ++attempt) {
     const FeedEntry& tried = successor ? *successor : offer;
+    if (attempt > 1) GODWIT_CO_CHECK(co_await withdrawals_.check_offer(context, held, peer, tried));
     auto applied = co_await apply_once(context, held, peer, tried, opened);
     opened = {};
     if (applied || attempt == kMaxAttempts || !peer.last_error().empty()) co_return applied;

@@ -2,6 +2,7 @@
 
 #include "replica/reconcile/reconciler.h"
 #include "replica/write/history.h"
+#include "replica/write/withdrawals.h"
 
 namespace godwit::replica {
 
@@ -73,6 +74,7 @@ class Applier {
   /// Errors: unavailable if the store lacks the object and has no hole for it, or a repair may have
   /// replaced the write.
   [[nodiscard]] Task<Holding> holding_of(const Context& context, const Push& push);
+  [[nodiscard]] Withdrawals& withdrawals() { return withdrawals_; }
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
   [[nodiscard]] KeptBodies& kept_bodies() { return fetcher_.kept_bodies(); }
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
@@ -135,6 +137,7 @@ class Applier {
   Installer& installer_;
   Reconciler& reconciler_;
   History& history_;
+  Withdrawals withdrawals_{core_, intents_};
 };
 
 }  // namespace godwit::replica

@@ -18,10 +18,11 @@ from members.mutants import MUTANTS  # noqa: E402
 from members.read_lease import ReadLease  # noqa: E402
 from members.search import first_failure, first_violation  # noqa: E402
 from members.standings import SYNC, Standings  # noqa: E402
+from members.undo import Undo  # noqa: E402
 
 
 def main():
-    models = [Lease(stores) for stores in ("ab", "abc")] + [ReadLease(), Lag()]
+    models = [Lease(stores) for stores in ("ab", "abc")] + [ReadLease(), Lag(), Undo()]
     models += [Holes(degrades) for degrades in (False, True)]
     models += [Standings(stores, ks, degrades)
                for stores, ks in [("ab", (1, SYNC)), ("abc", (1, 2, SYNC)), ("abcd", (1, 2, SYNC))]

@@ -7,6 +7,7 @@ from .lease import PERIOD, Lease
 from .read_lease import PERIOD as READ_PERIOD
 from .read_lease import ReadLease
 from .standings import NONE, SYNC, Standings
+from .undo import Undo
 
 
 class Mutant(NamedTuple):
@@ -343,3 +344,27 @@ class UndoesCommittedPut(Holes):
 class ReadReturnsUndonePut(Holes):
     def repeats_read(self, state):
         return False
+
+
+@breaks("H6")
+class UndoesAfterOneRefusal(Undo):
+    def may_undo(self, state):
+        return bool(state.promises)
+
+
+@breaks("H6")
+class PromisesDuringCopy(Undo):
+    def may_promise(self, state, target):
+        return target in state.noted - state.holders
+
+
+@breaks("H6")
+class PromiseOnlyInMemory(Undo):
+    def noted_after_restart(self, state, target):
+        return state.noted - {target}
+
+
+@breaks("H6")
+class OffersPutWhileUndoIsInDoubt(Undo):
+    def is_withdrawn(self, state):
+        return state.is_marked

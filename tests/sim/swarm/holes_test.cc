@@ -29,6 +29,7 @@ class RefusedKey : public ScriptedTest {
   /// Ends the refusals, and waits until all holes are filled.
   void heal() {
     cluster_.rejected("b").clear();
+    if (GetParam().stores > 2) cluster_.rejected("c").clear();
     bring_back();
     EXPECT_TRUE(until([this] { return primary_node().replicas().status().primary_holes == 0; }));
     if (is_versioned()) must({Verb::list_versions, "docs", "k"});
@@ -117,6 +118,7 @@ INSTANTIATE_TEST_SUITE_P(, RefusedPut,
                          testing::PrintToStringParamName());
 
 TEST_P(RefusedPut, fails_and_leaves_its_key_usable) {
+  if (GetParam().stores > 2) cluster_.rejected("c") = cluster_.rejected("b");
   for (const char* const content : {"second", "third"}) {
     EXPECT_NE(send({Verb::put, "docs", "k", "", content}).status, Status::ok);
     EXPECT_EQ(read(), "first");
