@@ -7,6 +7,7 @@
 #include "objects/encryption.h"
 #include "objects/uploads.h"
 #include "objects/versions.h"
+#include "replica/state/replica_core.h"
 
 namespace godwit::objects {
 namespace {
@@ -17,8 +18,10 @@ constexpr Bytes kMaxOffset = Bytes{1} << 62;
 constexpr int kMaxOpenAttempts = 5;
 
 S3Result<Receipt> map_write_error(Result<Receipt> written, const WriteParams& options) {
+  // A store that refuses the object with HTTP 409 says nothing about the client's condition.
+  const bool is_refused = !written && replica::is_refusal(written.error());
   return map_error(std::move(written), Code::precondition_failed,
-                   options.expected ? kPreconditionFailed : kUnavailable);
+                   options.expected && !is_refused ? kPreconditionFailed : kUnavailable);
 }
 
 bool has_envelope(const Result<group::ReadResult>& read) {

@@ -204,7 +204,10 @@ Task<StoredObject> IntentLog::end(const Context& context, const Held& held,
     if (committed) co_return response;
     mark_in_doubt(held.key(), Duration::zero());  // the store has responded, so nothing is late
     // Hide not_found and precondition_failed, which mean that a late write replaced the object.
-    co_return fail(Error(Code::unavailable, committed.error().message())
+    // A target's refusal keeps its code, and so counts toward a hole.
+    const bool is_refused = core_.is_target() && is_refusal(committed.error());
+    const Code code = is_refused ? committed.error().code() : Code::unavailable;
+    co_return fail(Error(code, committed.error().message())
                        .caused_by(committed.error())
                        .with_context("safety copy")
                        .at(location_of(core_.store, "put", held.key()))

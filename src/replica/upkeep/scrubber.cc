@@ -184,8 +184,8 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
   }
   GODWIT_CO_CHECK(context.check());
   const Error& error = delivered.error();
-  if (error.reason() == Reason::server_error) {
-    // One object that the service keeps failing must not stop the pass.
+  if (is_refusal(error)) {
+    // One object that the service refuses is not damaged, and must not stop the pass.
     GODWIT_CO_CHECK(co_await store.get(context, kMarkerKey, whole));
     core_.report("read an object", delivered);
     co_return Integrity::unread;
