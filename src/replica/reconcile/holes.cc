@@ -118,7 +118,7 @@ Task<void> Holes::copy(const Context& context, const Held& held, const LocalWrit
     // The caller may replace the current object, so another store must have the data.
     BodyFinder others(core_, nullptr, key, {});
     if (!is_refusal(stashed.error())) co_return stashed;
-    if (!co_await others.next(context)) co_return stashed;
+    if (!co_await others.next(context)) co_return std::unexpected(copied.error());
   }
   co_return co_await this->write(context, held, write, size, copied.error().to_string());
 }

@@ -256,8 +256,9 @@ Task<Applied> Applier::apply_refused(const Context& context, const Held& held, P
   }
   catalog::Hole hole{.cause = cause.to_string()};
   if (effect.before && old.stored.gap == catalog::Gap::none) {
-    const bool is_loser =
-        effect.loser == effect.before && kind_of(key).archives(/*is_deleted=*/!effect.after);
+    const bool is_loser = effect.loser == effect.before &&
+                          kind_of(key).archives(/*is_deleted=*/!effect.after) &&
+                          !was_never_acknowledged(core_, *effect.before, old.own);
     GODWIT_CO_TRY(const bool is_last,
                   co_await is_last_copy(context, core_, peer, key, *effect.before));
     if (is_loser || is_last) hole.leftover = kUnarchivedLeftover;

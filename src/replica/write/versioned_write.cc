@@ -286,8 +286,15 @@ Task<void> VersionedWrite::rewrite(const std::string& id) {
   const std::string key = version_key(key_, id);
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
   if (entry.record.versions.empty()) {
-    if (current_ && version_id(*current_) == id) co_return co_await keep_current(current_->time);
-    co_return co_await remove(key);
+    if (!current_ || version_id(*current_) != id) co_return co_await remove(key);
+    const Result<void> kept = co_await keep_current(current_->time);
+    if (kept || kept.error().reason() != Reason::key_rejected) co_return kept;
+    // No store can give the data. The version stays current, so its copy may be a hole.
+    GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context_, key));
+    LocalWrite write = step(current_->time);
+    write.content = content_of_copy(*current_, Label::of(*current_));
+    co_return co_await replica_.holes.write(context_, copy, write, current_object_.size,
+                                            kept.error().to_string());
   }
   GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context_, key));
   co_return co_await copy(older, older);
