@@ -249,10 +249,12 @@ std::string write_head(const ServerResponse& response, ResponseLength size, Next
 
 void ResponsePrelude::start(const RequestHead& request) {
   // Some proxies take an interim response that they have not asked for as the final response.
-  const bool is_proxied = std::ranges::any_of(
-      std::array{"Via", "Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP"},
+  // The `fetch` of Node.js, which always sends Sec-Fetch-Mode, fails the request.
+  const bool rejects_interim = std::ranges::any_of(
+      std::array{"Via", "Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP",
+                 "Sec-Fetch-Mode"},
       [&request](const char* name) { return request.headers.find(name).has_value(); });
-  sender_.spawn(send(is_proxied ? kResponseStart.size() : kMaxInterimLineSize));
+  sender_.spawn(send(rejects_interim ? kResponseStart.size() : kMaxInterimLineSize));
 }
 
 asio::awaitable<void> ResponsePrelude::send(std::size_t max_bytes) {

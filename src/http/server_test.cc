@@ -580,6 +580,7 @@ TEST_F(SlowExchange, a_large_put_is_not_silent_and_can_still_fail) {
   EXPECT_EQ(put("", 51s), "HTTP/1.1 1|00 Continue\r\n\r\nHTTP/1.1 503");
   EXPECT_EQ(put("", 121s), "HTTP/1.1 100 Continue...|\r\n\r\nHTTP/1.1 503");
   EXPECT_EQ(put("Via: proxy\r\n", 121s), "HTTP/1.1 |503");
+  EXPECT_EQ(put("sec-fetch-mode: cors\r\n", 121s), "HTTP/1.1 |503");
 }
 
 TEST_F(ServerTest, reports_a_port_that_is_in_use) {
