@@ -337,12 +337,14 @@ Result<void> make_directory(rocksdb::Env& env, const std::string& path) {
 }
 
 /// Checks that opening would recover every intact log record. The check is read-only, because a
-/// real open discards the records that it skips.
+/// real open discards the records that it skips. Also frees the ballast for the open, which is safe
+/// only under the lock.
 /// Errors: corrupted; precondition_failed if another process has the database open.
-Result<void> check_logs(const rocksdb::Options& options, const std::string& directory) {
+Result<void> prepare_to_open(const rocksdb::Options& options, const std::string& directory) {
   const std::string doing = "open " + directory;
   rocksdb::FileLock* lock = nullptr;
   GODWIT_CHECK(check(options.env->LockFile(directory + "/LOCK", &lock), doing));
+  Ballast(directory).release();
   const Result<LogSurvey> survey = survey_logs(*options.env, directory);
   GODWIT_CHECK(check(options.env->UnlockFile(lock), doing));
   if (!survey) return fail(Error(survey.error()));
@@ -367,8 +369,7 @@ Result<std::unique_ptr<Database>> RocksEngine::open(const std::string& directory
   }
   rocksdb::Options options = rocks_options(wanted);
   options.env = &env_;
-  GODWIT_CHECK(check_logs(options, directory));
-  Ballast(directory).release();
+  GODWIT_CHECK(prepare_to_open(options, directory));
   GODWIT_TRY(std::unique_ptr<rocksdb::DB> db, open_db(options, directory, Access::write));
   return std::make_unique<RocksDatabase>(std::move(options), directory, std::move(db));
 }

@@ -242,7 +242,9 @@ TEST_F(RocksFiles, a_lock_held_by_another_process_is_precondition_failed) {
   }
   char sign = 0;
   ASSERT_EQ(::read(ready[0], &sign, 1), 1);
+  write_all_of(directory_ + "/BALLAST", "");
   const auto opened = open();
+  EXPECT_TRUE(fs::exists(directory_ + "/BALLAST")) << "the ballast belongs to the other process";
   ::kill(other, SIGKILL);
   ::waitpid(other, nullptr, 0);
   ASSERT_FALSE(opened);
