@@ -5,6 +5,18 @@
 #include <utility>
 
 namespace godwit::rocks {
+namespace {
+
+/// Waits for the abandoned job of `call`, but not for unrelated jobs such as a compaction. The
+/// bulkhead holds back a job with the same names for that long, and times it out now and then.
+asio::awaitable<void> await_abandoned(const TableAccess& access, BlockingCall call) {
+  const Context endless(access.world());
+  const auto nothing = [] { return Result<void>(); };
+  while (!co_await access.threads().run(endless, call, nothing)) {
+  }
+}
+
+}  // namespace
 
 struct Commits::Request {
   std::string name;
@@ -101,14 +113,14 @@ asio::awaitable<void> Commits::write(std::shared_ptr<Batch> batch) {
   impatient_ = CancelSource();
   const Context context = Context(access_.world()).with_cancel(impatient_.token());
   batch->advance(running);
-  Result<void> written = co_await access_.run(context, std::move(call), std::move(work));
+  Result<void> written = co_await access_.run(context, call, std::move(work));
   if (!written && written.error().code() == Code::cancelled) {
     if (written.error().outcome() == Outcome::not_applied) {
       queue_.insert(queue_.begin(), batch->requests.begin(), batch->requests.end());
       co_return batch->advance(queued);
     }
     batch->advance(abandoned);
-    co_await access_.threads().join();
+    co_await await_abandoned(access_, std::move(call));
     if (!batch->has_results) written = fail(Code::unavailable, "the database could not be opened");
   }
   if (!batch->has_results) {
