@@ -63,7 +63,8 @@ Result<void> create_secret(World& world, const std::string& directory, const std
   Disk& disk = world.disk();
   GODWIT_TRY(const auto existing, read_secret_if_there(disk, path, kKiB));
   if (existing) return {};
-  GODWIT_CHECK(make_private_directory(disk, directory, std::array{path}));
+  // An operator may have supplied the secret of `admin`.
+  GODWIT_CHECK(make_private_directory(disk, directory, std::array{path, directory + "/s3_secret"}));
   GODWIT_CHECK(replace_file(disk, path, as_bytes(new_secret(world) + "\n"), Access::owner_only));
   return {};
 }

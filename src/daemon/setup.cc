@@ -107,7 +107,8 @@ Result<void> save_cluster_secret(Disk& disk, const std::string& directory,
                                  const Recovery& recovery) {
   if (recovery.cluster_secret.empty()) return {};
   const std::string path = config::cluster_secret_path(directory);
-  GODWIT_CHECK(make_private_directory(disk, directory, std::array{path}));
+  // An operator may have supplied the secret of `admin`.
+  GODWIT_CHECK(make_private_directory(disk, directory, std::array{path, directory + "/s3_secret"}));
   GODWIT_CHECK(replace_file(disk, path, as_bytes(recovery.cluster_secret + "\n"),
                             godwit::Access::owner_only));
   return {};

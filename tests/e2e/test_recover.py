@@ -119,7 +119,11 @@ def test_two_sites_are_rebuilt_from_the_store_of_one_and_fail_over(godwit, make_
     assert_error(recover(new, minio.store_url, expect=4), "state of the old service")
     assert "secret matches" in recover(new, unused_witness, "--dry-run").stdout
     assert not list(home.iterdir())
+    (home / "secrets").mkdir()
+    (home / "secrets").chmod(0o755)
+    shutil.copy(godwit.home / "secrets/s3_secret", home / "secrets")
     recover(new, unused_witness)
+    assert (home / "secrets").stat().st_mode & 0o077 == 0
     sites.start(a)  # The empty site reaches the witness first.
     eventually(lambda: a.status(sites.MAIN)["epoch"] == 1)
     sites.start(b)
