@@ -32,6 +32,12 @@ std::string group_path(const std::string& group, const std::string& rest) {
 }
 
 Result<ServiceClient> ServiceClient::make(Session& session, const ServiceOptions& options) {
+  if (!session.chosen_node().empty() && session.config().file.empty() &&
+      !names_daemon(session, options)) {
+    return usage_error(
+        fmt::format("cannot find the node '{}' without a config file", session.chosen_node()),
+        "pass --config FILE, or --api URL");
+  }
   const std::vector<std::string>& served = session.config().served;
   if (served.size() > 1 && !names_daemon(session, options)) {
     return usage_error("this machine has several daemons",

@@ -180,3 +180,7 @@ def test_a_witness_must_not_overlap_a_store(godwit):
                      "--witness", "s3://at-a/w/", "s3://at-{node}")
     assert json.loads(printed.stdout)["coordinator"] == "witness"
     assert "overlap" in godwit("config", "check", expect=2).stderr
+
+
+def test_a_node_cannot_be_chosen_without_a_config(godwit):
+    assert "without a config file" in godwit("status", "--node", "a", expect=2).stderr
