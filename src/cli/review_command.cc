@@ -173,7 +173,7 @@ dead_letter  A store keeps rejecting a write. retry: try the write again now.
 removal      An external tool removed more than `max_deletes_per_hour` objects from one store. The
              other stores keep the object. restore: copy it back. drop: remove it from all stores.
 
-Each daemon lists only the stores that it serves.
+With a daemon per region, any node lists and resolves the items of all reachable nodes.
 
 Exit codes: 0 success or an empty list, 1 `list` found items, 3 a store was unreachable or some
 items failed, 4 the item does not exist or the request failed.

@@ -9,9 +9,13 @@
 #include "base/bytes.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/json_fields.h"
+#include "cli/output.h"
 
 namespace godwit::cli {
 namespace {
+
+constexpr const char* kDeadLetterRemedy =
+    "use retry for a dead letter; if no store has its data, write or delete the key";
 
 bool has_kind(const ServiceJson& item, ReviewKind kind) { return item["kind"] == to_string(kind); }
 
@@ -89,7 +93,7 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
     const std::string key = item.value("key", "");
     if (wanted.contains(id) && !supports(item, action)) {
       return usage_error(fmt::format("'{}' does not apply to {}", verb, id),
-                         action == ReviewAction::retry ? "use restore or drop" : "use retry");
+                         action == ReviewAction::retry ? "use restore or drop" : kDeadLetterRemedy);
     }
     const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
     if (!is_named || !supports(item, action)) continue;
@@ -98,9 +102,13 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
     chosen.push_back(item);
   }
   if (!unmatched.empty()) {
-    return fail(Error(Code::not_found,
-                      fmt::format("there is nothing to {} at '{}'", verb, *unmatched.begin()))
-                    .with_hint("godwit review lists the items"));
+    const bool is_dead_letter = std::ranges::any_of(items, [&](const ServiceJson& item) {
+      return has_kind(item, ReviewKind::dead_letter) && item["key"] == *unmatched.begin();
+    });
+    return fail(
+        Error(Code::not_found,
+              fmt::format("there is nothing to {} at '{}'", verb, *unmatched.begin()))
+            .with_hint(is_dead_letter ? kDeadLetterRemedy : "godwit review lists the items"));
   }
   GODWIT_CHECK(check_choice(chosen, action));
   return chosen;

@@ -52,6 +52,13 @@ TEST(ReviewView, ambiguous_selection_is_rejected) {
   EXPECT_EQ(chosen_ids(drop, {"dead_letter/b/k"}), "'drop' does not apply to dead_letter/b/k");
 }
 
+TEST(ReviewView, dropping_the_key_of_a_dead_letter_names_the_remedy) {
+  const ServiceJson items = ServiceJson::array({review_item("dead_letter", "b", "k")});
+  const auto chosen = choose_items(items, ReviewAction::drop, {"k"});
+  ASSERT_FALSE(chosen);
+  EXPECT_TRUE(chosen.error().hint().ends_with("write or delete the key"));
+}
+
 TEST(VersionsView, marks_the_current_version_or_says_that_there_is_none) {
   const ServiceJson current{{"id", "2"}, {"size", 6}, {"written", "later"}};
   const ServiceJson older{{"id", "1"}, {"size", 3}, {"written", "first"}, {"replaced", "later"}};

@@ -170,12 +170,29 @@ std::string notes_text(const ServiceJson& group) {
   return text.empty() ? "" : "\n" + text;
 }
 
+/// Counts the holes of the store that a switchover promotes. A failover reports holes as missing.
+std::uint64_t kept_holes(const ServiceJson& report, const ServiceJson& group) {
+  if (text_of(report, "kind") == "failover") return 0;
+  for (const ServiceJson& target : targets_of(group)) {
+    if (text_of(target, "name") == text_of(report, "to")) return count_of(target, "holes");
+  }
+  return 0;
+}
+
 /// Describes how many keys the new primary is missing, and how many of them other stores have.
-std::string missing_keys_text(const ServiceJson& report) {
+std::string missing_keys_text(const ServiceJson& report, const ServiceJson& group) {
   const bool dry = report.value("dry_run", true);
   const std::uint64_t lacking = count_of(report, "lacking");
   const std::string to = "  " + text_of(report, "to");
+  if (const std::uint64_t holes = kept_holes(report, group); holes > 0) {
+    return fmt::format("{} has {}, whose data is read from another store; see `godwit review`.\n",
+                       to, counted(holes, "hole"));
+  }
   if (lacking == 0) return to + " has every write made through godwit.\n";
+  if (dry && text_of(report, "kind") == "switchover") {
+    return fmt::format("{} has yet to copy {} from {}.\n", to, counted(lacking, "key"),
+                       text_of(report, "from"));
+  }
   return fmt::format("{} {} missing {}; {} of them {} copied from other stores.\n", to,
                      dry ? "is" : "was", counted(lacking, "key"), count_of(report, "backfilled"),
                      dry ? "can be" : "were");
@@ -326,8 +343,9 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
                "  Writes acknowledged as semi_sync or sync are also on a target{}.\n",
                from, group.value("may_degrade", false) ? ", unless it fell behind unnoticed" : "");
   }
-  text += missing_keys_text(report) + risk_of(report, group);
-  if (!report.value("exact", true)) {
+  text += missing_keys_text(report, group) + risk_of(report, group);
+  // The holes of another node's store are only counted, which also makes a report inexact.
+  if (!report.value("exact", true) && kept_holes(report, group) == 0) {
     text += failover
                 ? "  NOT EXACT: other targets may have some of these writes; there was no time "
                   "to check.\n"

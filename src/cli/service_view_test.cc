@@ -281,6 +281,17 @@ TEST(MoveView, suggests_switchover_if_the_primary_is_reachable) {
             "  At risk: nothing.\n");
 }
 
+TEST(MoveView, a_switchover_tells_holes_from_lag) {
+  ServiceJson group{{"targets", ServiceJson::array({target("b")})}};
+  ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "switchover"}, {"lacking", 2}};
+  EXPECT_TRUE(move_view(report, group).contains("b has yet to copy 2 keys from a."));
+  group["targets"][0]["holes"] = 2;
+  EXPECT_TRUE(move_view(report, group).contains("b has 2 holes, whose data is read from"));
+  report["dry_run"] = false;
+  report["lacking"] = 0;
+  EXPECT_TRUE(move_view(report, group).contains("b has 2 holes"));
+}
+
 TEST(MoveView, counts_known_differences_as_at_risk) {
   ServiceJson known = target("b");
   known["last_comparison"] = {{"differ", 202}};

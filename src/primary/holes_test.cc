@@ -186,6 +186,16 @@ TEST_F(HolesTest, a_hole_is_filled_without_an_operator) {
   EXPECT_TRUE(status("nyc3").caught_up);
 }
 
+TEST_F(HolesTest, a_hole_that_no_store_can_fill_names_the_remedy_and_keeps_its_cause) {
+  ASSERT_TRUE(refuse_overwrite());
+  lose_primary();
+  denial_ = {};
+  wait(30s);
+  EXPECT_FALSE(resolve("dead_letter/nyc3/quirk", ReviewAction::retry));
+  EXPECT_THAT(review().at(0).reason, HasSubstr("write or delete the key"));
+  EXPECT_THAT(review().at(0).reason, HasSubstr("not this one"));
+}
+
 TEST_F(HolesTest, conditions_see_a_hole_and_a_delete_closes_it) {
   const Receipt written = refuse_overwrite().value();
   lose_primary();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include <ranges>
@@ -32,6 +33,7 @@ struct Difference {
   bool is_in_flight = false;             ///< being written, or awaiting replication
   bool is_silent = false;                ///< silent corruption: both ETags match the catalogs
   bool is_unmanaged = false;             ///< an unmanaged object: the group has no such key
+  bool is_hole = false;                  ///< at either store
   bool is_repaired = false;
 };
 
@@ -68,6 +70,7 @@ class VerifyRun final : public transfer::Observer {
  private:
   [[nodiscard]] Task<void> compare_kind(const catalog::KeyKind& kind);
   [[nodiscard]] Task<transfer::VerifySummary> compare_stores(const catalog::KeyKind& kind);
+  [[nodiscard]] Task<void> examine_unlisted_holes(const catalog::KeyKind& kind);
   [[nodiscard]] asio::awaitable<void> report_progress(Context until);
   [[nodiscard]] WorkProgress progress() const;
   [[nodiscard]] asio::awaitable<void> examine(Difference& diff);
@@ -91,7 +94,8 @@ class VerifyRun final : public transfer::Observer {
   const RepairOptions* repair_;
   const FindingSink& sink_;
   RepairReport report_;
-  std::vector<Difference> suspects_;          ///< keys that may differ and are not examined yet
+  std::vector<Difference> suspects_;  ///< keys that may differ and are not examined yet
+  std::set<std::string> counted_holes_;
   transfer::KeySpool extras_;                 ///< extra objects to delete
   const transfer::Progress* live_ = nullptr;  ///< set while the stores are being listed
   LastComparison remaining_;                  ///< the differences that remain after this run
@@ -124,7 +128,8 @@ Task<RepairReport> VerifyRun::run() {
 /// Compares the keys of one kind, and adds the result to the report.
 Task<void> VerifyRun::compare_kind(const catalog::KeyKind& kind) {
   GODWIT_CO_TRY(const transfer::VerifySummary compared, co_await compare_stores(kind));
-  const Result<void> examined = co_await wait_for_capacity();
+  Result<void> examined = co_await wait_for_capacity();
+  if (examined && !compared.listing_error) examined = co_await examine_unlisted_holes(kind);
   VerifyReport& found = report_.found;
   if (kind.is_user_data) {
     remaining_.compared = compared.total;
@@ -137,6 +142,25 @@ Task<void> VerifyRun::compare_kind(const catalog::KeyKind& kind) {
   found.bytes_read += compared.bytes_read;
   found.error = compared.listing_error ? compared.listing_error : compared.interrupted;
   if (!found.error && !examined) found.error = examined.error();
+  co_return Result<void>();
+}
+
+/// Examines the target's holes that neither store lists, because the source has the same hole.
+Task<void> VerifyRun::examine_unlisted_holes(const catalog::KeyKind& kind) {
+  const std::string prefix = std::string(kind.prefix) + options_.prefix;
+  for (std::string after; target_.replica->self().holes > 0;) {
+    GODWIT_CO_TRY(const auto rows, co_await target_.replica->holes(context_, after));
+    if (rows.empty()) break;
+    for (const auto& [key, entry, hole] : rows) {
+      const bool is_selected = key.starts_with(prefix) && &catalog::kind_of(key) == &kind;
+      if (!is_selected || !entry.stored.is_hole() || hole.leftover || counted_holes_.contains(key))
+        continue;
+      suspects_.push_back({key});
+      ++report_.found.total;
+    }
+    GODWIT_CO_CHECK(co_await wait_for_capacity());
+    after = rows.back().key;
+  }
   co_return Result<void>();
 }
 
@@ -202,7 +226,11 @@ Task<void> VerifyRun::wait_for_capacity() {
 
 asio::awaitable<void> VerifyRun::examine(Difference& diff) {
   const Result<void> checked = co_await recheck_key(diff);
-  if (!checked) diff = {.key = diff.key, .kind = FindingKind::unreadable, .error = checked.error()};
+  if (!checked)
+    diff = {.key = diff.key,
+            .kind = FindingKind::unreadable,
+            .error = checked.error(),
+            .is_hole = diff.is_hole};
 
   if (repair_ == nullptr || !diff.kind || diff.is_unmanaged || will_be_removed(diff)) co_return;
   const Result<void> repaired = co_await repair_key(diff);
@@ -231,6 +259,7 @@ Task<void> VerifyRun::recheck_key(Difference& diff) {
                 co_await source_.read_key(context_, diff.key));
   GODWIT_CO_TRY(const catalog::FeedEntry target_entry,
                 co_await target.read_key(context_, diff.key));
+  diff.is_hole = source_entry.stored.is_hole() || target_entry.stored.is_hole();
   const auto& versions = source_entry.record.versions;
   diff.is_in_flight = is_written() || versions != target_entry.record.versions;
   if (diff.is_in_flight) co_return Result<void>();
@@ -335,6 +364,7 @@ Task<void> VerifyRun::replace_damaged(const Difference& diff) {
 
 Task<void> VerifyRun::count(Difference diff) {
   VerifyReport& found = report_.found;
+  if (diff.is_hole) counted_holes_.insert(diff.key);
   if (!diff.kind) {
     ++(diff.is_in_flight ? found.in_flight : found.same);
     co_return Result<void>();
@@ -353,9 +383,10 @@ Task<void> VerifyRun::count(Difference diff) {
   const bool is_intended = is_extra && !diff.is_unmanaged &&
                            catalog::kind_of(diff.key).is_user_data &&
                            stores_.options().detection.others_write;
-  if (!diff.is_repaired && !is_intended)
-    ++(diff.is_unmanaged ? remaining_.extra : remaining_.differ);
-  if (!diff.is_repaired && diff.is_silent) remaining_.level = options_.level;
+  // The status reports a hole by itself, and only until the hole is filled.
+  const bool remains = !diff.is_repaired && !diff.is_hole;
+  if (remains && !is_intended) ++(diff.is_unmanaged ? remaining_.extra : remaining_.differ);
+  if (remains && diff.is_silent) remaining_.level = options_.level;
   Finding finding{target_.name(), kind, std::move(diff.key), std::move(diff.error)};
   co_return co_await sink_(std::move(finding));
 }
@@ -386,7 +417,7 @@ Task<void> VerifyRun::remove_extra(const std::string& key) {
   if (now.kind != FindingKind::extra) co_return Result<void>();
   if (now.is_unmanaged) {
     GODWIT_CO_CHECK(co_await target_.replica->repair_object(context_, key, source_));
-    remaining_.extra -= std::min<std::uint64_t>(remaining_.extra, 1);
+    if (!now.is_hole) remaining_.extra -= std::min<std::uint64_t>(remaining_.extra, 1);
   } else {
     GODWIT_CO_TRY(Member* const primary, stores_.replicas().find(source_.name()));
     GODWIT_CO_CHECK(

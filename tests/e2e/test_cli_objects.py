@@ -81,6 +81,21 @@ def test_prune_removes_old_backups_from_the_targets_too(daemon, tmp_path):
     assert remaining == ["2", "3", "more/1"]
 
 
+def test_verify_reports_each_hole_once_and_leaves_no_alarm(daemon, tmp_path):
+    cli = daemon.configure().start().wait_settled().cli
+    for store in "bc":
+        block_key(tmp_path / store, "dead")
+        (tmp_path / store / "dead/in-the-way").unlink()
+        os.mkfifo(tmp_path / store / "dead/no-object")
+    daemon.put("dead", b"ours")
+    eventually(lambda: [target["holes"] for target in daemon.status()["targets"]] == [1, 1])
+    assert cli("jobs", "verify", "c", expect=1).stdout.count(" dead") == 1
+    differences = daemon.status()["targets"][-1]["last_comparison"]["differ"]
+    switched = cli("switchover", "b", "--yes").stdout
+    assert differences == 0 and switched.count("b has 1 hole") == 2
+    assert " dead" in cli("jobs", "verify", "c", expect=None).stdout  # Neither store lists the key.
+
+
 def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
     cli = daemon.configure(group='conflict_resolution = "manual"\n').start().wait_settled().cli
     (tmp_path / "b/both").write_text("theirs")

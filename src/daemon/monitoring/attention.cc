@@ -77,8 +77,8 @@ std::optional<Attention> delivery_problem(const ProblemSubject& at, const Target
   std::string message = "has " + count_of(target.dead_letters, "dead letter", "dead letters");
   if (target.holes > 0)
     message += fmt::format(
-        "; {} one copy less",
-        count_of(target.holes, "hole leaves its object with", "holes leave their objects with"));
+        ", of which {} one copy less",
+        count_of(target.holes, "is a hole: its object has", "are holes: their objects have"));
   return describe(Problem::dead_letters, at, std::move(message));
 }
 

@@ -50,6 +50,14 @@ TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
             "make the primary or etcd reachable again");
 }
 
+TEST(Attention, counts_holes_among_the_dead_letters) {
+  TargetStatus store = target("b");
+  store.dead_letters = 3;
+  store.holes = 2;
+  EXPECT_EQ(summary_of(store),
+            "has 3 dead letters, of which 2 are holes: their objects have one copy less");
+}
+
 TEST(Attention, names_a_failing_witness) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};

@@ -48,6 +48,8 @@ std::string client_message(S3Code code, const Error& error) {
   if (is_about_request) return redacted(error.message());
   const char* const effect =
       error.outcome() == Outcome::not_applied ? "had no effect" : "may have taken effect";
+  if (error.reason() == Reason::hole)
+    return fmt::format("no reachable store has the object's data, and the request {}", effect);
   return fmt::format("the request failed ({}) and {}: the server's log has the details",
                      to_string(error.code()), effect);
 }

@@ -71,7 +71,7 @@ Error missing_body(const std::string& key) {
   return Error(Code::unavailable,
                fmt::format("no reachable store can supply '{}'", catalog::client_key_of(key)))
       .with(Reason::hole)
-      .with_hint("see `godwit review`, or write the key again");
+      .with_hint("bring back a store that has the data, or else write or delete the key");
 }
 
 }  // namespace godwit::replica

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/copy/body_finder.h"
 #include "world/for_each.h"
 
 namespace godwit::replica {
@@ -59,6 +60,10 @@ Task<void> HoleFiller::fill(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(catalog::Hole hole, co_await holes_.find(context, key));
   // An outage of the source must not hide why the hole exists.
   if (is_refusal(filled.error())) hole.cause = filled.error().to_string();
+  if (filled.error().reason() == Reason::hole) {
+    const std::string lack = missing_body(key).to_string();
+    if (!hole.cause.contains(lack)) hole.cause = lack + "; earlier: " + hole.cause;
+  }
   hole.next_try = holes_.next_try(++hole.tries);
   GODWIT_CO_CHECK(co_await holes_.update(context, held, std::move(hole)));
   co_return filled;
