@@ -163,6 +163,7 @@ nlohmann::ordered_json recovery_json(const daemon::Recovery& recovery) {
           {"keys", inventory.keys},
           {"secret", secret},
           {"unusable", inventory.rejected},
+          {"holes", inventory.holes},
           {"data_dir", placement.data_dir}};
 }
 
@@ -185,6 +186,13 @@ std::string recovery_text(const daemon::Recovery& recovery) {
     text += "The cluster secret matches.\n";
   } else {
     text += "The store has no access key or policy against which to check the cluster secret.\n";
+  }
+  if (inventory.holes > 0) {
+    text += fmt::format(
+        "The store has {}, whose data is missing: reads fail until you add a store with that "
+        "data.\n"
+        "`godwit review` lists the keys once the daemon runs.\n",
+        counted(inventory.holes, "hole"));
   }
   for (const std::string& record : inventory.rejected) {
     text += fmt::format("Unusable with this secret: {}\n", escape_key(record));

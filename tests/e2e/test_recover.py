@@ -169,3 +169,11 @@ def test_recover_keeps_the_names_and_reuses_no_state(godwit):
     assert first["data_dir"] != second["data_dir"]
     assert '[groups.backups]\nprimary = "nyc3"' in (godwit.home / "1.toml").read_text()
     assert_error(godwit("recover", "b", "--new-secret", "--config", "1.toml", expect=4), "exists")
+
+
+def test_recover_counts_the_holes_of_the_store(godwit):
+    write_file(godwit.home / "b/.godwit/group", b'{"group": "backups", "target": "nyc3"}')
+    for name in ("01", "02", "02.data"):
+        write_file(godwit.home / "b/.godwit/holes" / name)
+    assert summary(godwit, "recover", "b", "--new-secret", "--dry-run")["holes"] == 2
+    assert "has 2 holes" in godwit("recover", "b", "--new-secret").stdout

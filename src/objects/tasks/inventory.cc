@@ -16,6 +16,7 @@
 #include "objects/records/data_keys.h"
 #include "objects/tags.h"
 #include "replica/format/bucket_record.h"
+#include "replica/format/hole_record.h"
 #include "replica/format/stamp.h"
 #include "replica/format/system_record.h"
 
@@ -51,6 +52,17 @@ struct RecordReader {
     }
   }
 };
+
+Task<void> add_holes_to(const Context& context, Store& store, Inventory& inventory) {
+  const auto listing = store.list({.prefix = std::string(replica::kHoleKeys)});
+  while (true) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+    if (page.empty()) co_return Result<void>();
+    for (const ListEntry& entry : page) {
+      if (replica::is_hole_record_key(entry.key)) ++inventory.holes;
+    }
+  }
+}
 
 void add_bucket_to(Inventory& inventory, const std::string& name, const std::string& record,
                    const std::string& cluster_secret) {
@@ -114,7 +126,7 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
       ++inventory.accepted;
     }
   }
-  co_return Result<void>();
+  co_return co_await add_holes_to(context, store, inventory);
 }
 
 }  // namespace godwit::objects

@@ -19,6 +19,7 @@ struct Inventory {
   std::vector<std::string> rejected;  ///< describes each of those that does not match
   /// The records have lost their metadata, so a rebuilt catalog would accept none of them.
   bool lacks_metadata = false;
+  std::size_t holes = 0;    ///< the records of holes, including any that have just been filled
   std::uint32_t epoch = 0;  ///< the latest epoch in which one of the records was written
 };
 
