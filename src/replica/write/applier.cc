@@ -25,6 +25,13 @@ bool was_never_acknowledged(const ReplicaCore& core, const catalog::Version& los
   return own && own->id == loser.dot && own->is_tentative() && loser.epoch < core.roles.epoch;
 }
 
+/// Returns true if `keep_versions` has kept `loser`, and S3 versioning has kept the same version as
+/// `winner`. The winner has the same data, and only adds a label.
+bool is_redundant_copy(const std::string& key, const catalog::Version& loser,
+                       const catalog::Version& winner) {
+  return kind_of(key).is_in_history && loser.label().empty() && !winner.label().empty();
+}
+
 /// Returns true if `before` has a record of a lock or of an imported label, and both versions are
 /// other programs' objects. An object with the same time is the same version, imported again.
 Task<bool> replaces_locked_null(const Context& context, ReplicaCore& core, const std::string& key,
@@ -455,6 +462,10 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
     // The store that has the data of a losing hole archives it.
     if ((effect.loser == effect.before ? old.stored : change.stored).is_hole())
+      effect.loser.reset();
+    const bool has_hole = old.stored.is_hole() || change.stored.is_hole();
+    if (effect.loser && effect.after && !has_hole &&
+        is_redundant_copy(key, *effect.loser, *effect.after))
       effect.loser.reset();
     if (change.stored.is_hole() && effect.after && has_body(key, *effect.after) &&
         holds_body(core_, key, old, body_id(key, *effect.after))) {

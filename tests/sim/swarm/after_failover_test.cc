@@ -67,6 +67,24 @@ TEST_P(CleanFailover, a_failed_put_that_the_client_repeats_raises_no_alert) {
   EXPECT_EQ(read(), "repeated");
 }
 
+class CleanFailoverWithKeptVersions : public CleanFailover {
+ protected:
+  CleanFailoverWithKeptVersions() { cluster_.options().keep_versions = 24h; }
+};
+INSTANTIATE_TEST_SUITE_P(, CleanFailoverWithKeptVersions,
+                         Values(Variant{.stores = 2, .versioning = "Suspended", .degrades = true}),
+                         PrintToStringParamName());
+
+TEST_P(CleanFailoverWithKeptVersions, a_version_that_both_primaries_have_kept_raises_no_alert) {
+  put("old");
+  settle();
+  interrupt({Verb::put, "docs", "k", "", "failed"});  // "a" keeps the old version for operators
+  must({Verb::set_versioning, "docs", "", "", "Enabled"});
+  put("new");  // "b" keeps it for tenants
+  expect_quiet_return();
+  must({Verb::get_version, "docs", "k", "null"});
+}
+
 class LossyFailover : public AfterFailover {};
 INSTANTIATE_TEST_SUITE_P(
     , LossyFailover,
