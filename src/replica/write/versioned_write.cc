@@ -436,12 +436,24 @@ Task<void> VersionedWrite::remove_version(const Label& version, const DeleteVers
   }
   // Even if there is no copy, the tombstone defeats a copy that only a former primary holds.
   GODWIT_CO_CHECK(co_await remove(version_key(key_, version.id)));
-  if (is_current(version) && previous) {
-    GODWIT_CO_CHECK(co_await promote(*previous));
-  } else if (is_current(version)) {
-    GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
+  if (!is_current(version)) co_return Result<void>();
+  Result<void> replaced;
+  if (previous) {
+    replaced = co_await promote(*previous);
+  } else if (auto removed = co_await replica_.intents.remove(context_, held_, write_); !removed) {
+    replaced = fail(std::move(removed).error());
   }
-  co_return Result<void>();
+  const bool is_inherited = std::max(current_->epoch, catalog::kFirstEpoch) < core_.roles.epoch;
+  if (replaced || !is_inherited) co_return replaced;
+  // If a former primary returns with a newer version, the tombstone alone completes the delete.
+  Error error = std::move(replaced).error();
+  if (is_refusal(error)) {
+    // The store's own code would tell the client that its request was rejected.
+    error = Error(Code::unavailable, error.to_string()).caused_by(error);
+  } else if (!request_.may_miss_versions) {
+    co_return fail(std::move(error));  // the next primary may repeat the request
+  }
+  co_return fail(std::move(error).with(Outcome::unknown));
 }
 
 Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) {

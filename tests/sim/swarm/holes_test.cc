@@ -110,6 +110,29 @@ TEST_P(VersionedHoles, let_an_upload_with_refused_parts_succeed) {
   EXPECT_EQ(send({Verb::get, "docs", "other"}).status, Status::ok);
 }
 
+class RefusedVersionDelete : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, RefusedVersionDelete,
+                         testing::Values(Variant{
+                             .mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(RefusedVersionDelete, has_an_unknown_outcome_while_a_former_primary_may_complete_it) {
+  put("first");
+  const std::string second = put("second");
+  settle();
+  isolate_targets();
+  put("third");
+  fail_over();
+  cluster_.rejected("b")["docs/k"] = Code::invalid_argument;
+  const Response response = send({Verb::remove_version, "docs", "k", second});
+  EXPECT_EQ(response.status, Status::failed);
+  EXPECT_EQ(response.error, "ServiceUnavailable");
+  cluster_.rejected("b").clear();
+  bring_back();
+  EXPECT_EQ(read(), "third");
+  must({Verb::list_versions, "docs", "k"});
+}
+
 class RefusedPut : public RefusedKey {};
 INSTANTIATE_TEST_SUITE_P(, RefusedPut,
                          testing::Values(Variant{.stores = 2},
