@@ -459,6 +459,20 @@ TEST_F(HolesTest, a_write_that_failed_in_an_outage_is_undone_when_the_target_ref
   EXPECT_EQ(status("nyc3").holes, 0U);
 }
 
+TEST_F(HolesTest, a_former_primary_does_not_list_a_failed_write_that_the_new_primary_lacks) {
+  mode_ = Mode::semi_sync;
+  start();
+  denial_ = {.part = "quirk", .error = Error(Code::unavailable, "later")};
+  ASSERT_FALSE(put("quirk", "1"));
+  ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  ASSERT_EQ(held("quirk"), "1|-|-");  // the rollback waits for the next retry of the copy
+  const auto listing = group_->list({}, {.preference = ReadPreference::secondary});
+  EXPECT_THAT(run(listing->next(context_)).value(), IsEmpty());
+  denial_ = {};
+  wait(1min);
+  EXPECT_EQ(get("quirk"), "not_found");
+}
+
 TEST_F(HolesTest, a_write_that_another_target_has_acknowledged_leaves_a_hole) {
   names_ = kStores;
   mode_ = Mode::semi_sync;

@@ -438,6 +438,13 @@ class ReadRouter::RoutedListing final : public Listing {
     co_return page;
   }
 
+  /// Returns true if `store` is a former primary with writes that `primary` may yet roll back.
+  [[nodiscard]] bool may_have_leftovers(const Member& store, const Member& primary) const {
+    if (!router_.node_.role.state().member(store.name()).is_deposed) return false;
+    return !store.replica->status().pending.empty() ||
+           !router_.node_.group.replicas().follower(primary, *store.replica).has_all();
+  }
+
   /// Chooses the local stores that serve the rest of the listing, and returns the next page.
   Task<Entries> start(const Context& context, Member& primary) {
     GODWIT_CO_CHECK(co_await router_.takeover_.ensure_range(context, primary, range_));
@@ -446,11 +453,12 @@ class ReadRouter::RoutedListing final : public Listing {
     if (source.readiness().is_refilling) {
       GODWIT_CO_CHECK(co_await source.until(context, replica::Ready::surveyed));
     }
-    if (primary.lacks_keys || source.readiness().is_refilling)
-      options_.preference = ReadPreference::secondary;
+    const bool needs_target = primary.lacks_keys || source.readiness().is_refilling;
+    if (needs_target) options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = router_.preferred_stores(options_);
     std::erase_if(order, [&](const Member* store) {
       if (store == &primary) return false;
+      if (!needs_target && may_have_leftovers(*store, primary)) return true;
       return source.uncommitted_writes() > 0 || !source.readiness().is_known ||
              !router_.node_.group.replicas().follower(*store, source).has_all();
     });
