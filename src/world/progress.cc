@@ -83,14 +83,14 @@ void MeteredCall::advance(Bytes count) {
 void MeteredCall::succeed() {
   const MonoTime now = meter_.world_.mono_now();
   moved_at_ = now;
-  if (size() == 0) return;
-  if (size() <= kSlowestUnseenRate) {
+  meter_.moved_ += size();
+  if (load_.sent == 0) return;  // a store can copy its own objects while all uploads to it hang
+  if (load_.sent <= kSlowestUnseenRate) {
     // The calls that outlast one outage raise the latency only once, and only by a step.
     const Duration step = begun_ >= meter_.written_at_ ? kMaxLatencyStep : Duration();
     meter_.latency_ = std::min(now - begun_, meter_.latency_ + step);
   }
   meter_.written_at_ = now;
-  meter_.moved_ += size();
 }
 
 Duration StallTimer::observe(Duration stall) {

@@ -18,7 +18,7 @@ class MeteredCall;
 ///
 /// - its start, or its own last byte;
 /// - the last byte or the success of an older call, behind which the call may be queued;
-/// - the last time that the store finished writing any data.
+/// - the last time that the store finished writing any data that was sent to it.
 ///
 /// The bytes of younger calls do not count, because even a hung store fills a buffer for each new
 /// call. A call that waits for its source, such as a client or a bandwidth limit, is not silent.
@@ -46,7 +46,7 @@ class ProgressMeter {
   World& world_;
   std::list<MeteredCall*> calls_;  ///< oldest first
   Bytes moved_ = 0;
-  MonoTime written_at_{};  ///< when a call with data last succeeded
+  MonoTime written_at_{};  ///< when a call that sent data last succeeded
   Duration latency_{};
 };
 

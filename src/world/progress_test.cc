@@ -22,12 +22,13 @@ class ProgressTest : public testing::Test {
   ProgressMeter meter_{world_};
 };
 
-TEST_F(ProgressTest, new_calls_that_fill_buffers_do_not_hide_a_hung_store) {
+TEST_F(ProgressTest, new_calls_that_fill_buffers_or_copy_do_not_hide_a_hung_store) {
   const MeteredCall hung(meter_, {});
   for (int i = 0; i < 5; ++i) {
     wait(1s);
     MeteredCall(meter_, {.sent = kKiB}).advance(kKiB);
     MeteredCall(meter_, {}).succeed();
+    MeteredCall(meter_, {.copied = kKiB}).succeed();
   }
   EXPECT_GE(meter_.stall(), 5s);
   EXPECT_EQ(meter_.moved(), 0U);
