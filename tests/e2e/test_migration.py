@@ -2,6 +2,7 @@
 import contextlib
 import datetime
 import json
+import re
 import shutil
 import subprocess
 import threading
@@ -506,7 +507,7 @@ def test_unreadable_objects_are_listed_and_reported_until_they_are_resolved(daem
         def copies():
             return {path.name: path.read_bytes() for path in (daemon.home / "new/bucket").iterdir()}
 
-        eventually(lambda: "3 holes" in str(attention(daemon)))
+        eventually(lambda: re.search("3 (are )?holes", str(attention(daemon))))
         assert daemon.cli("status", expect=None).returncode != 0
         assert "bucket/released" in daemon.cli("review", expect=None).stdout
         assert when_served(s3.list_objects_v2, Bucket="bucket")["KeyCount"] == 4
