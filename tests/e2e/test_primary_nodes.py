@@ -125,8 +125,8 @@ def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
         with ThreadPoolExecutor(3) as pool:
             try:
                 upload = pool.submit(regions.put, "nyc3", f"large-{command}", body())
-                eventually(lambda: f"large-{command}"
-                           in regions.cli(old, "failover", new, "--json"))
+                store = regions[old].home / f"{old}-documents"
+                eventually(lambda: any(store.glob(".godwit/uploads/*")))
                 move = (start_switchover if command == "switchover" else run_failover)(pool, new)
                 assert regions.put("nyc3", "small") == 200
                 assert regions.put("nyc3", "another-large", bytes(9 * MIB)) == 200
