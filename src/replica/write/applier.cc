@@ -25,6 +25,15 @@ bool was_never_acknowledged(const ReplicaCore& core, const catalog::Version& los
   return own && own->id == loser.dot && own->is_tentative() && loser.epoch < core.roles.epoch;
 }
 
+/// Returns true if this former primary's row `old` holds a protection that may have been
+/// acknowledged, and that the sender of `offer` has not seen. A hidden version has no value, so the
+/// primary could no longer list the protection for review once `offer` has been applied.
+bool is_unseen_protection(const ReplicaCore& core, const catalog::Entry& old,
+                          const catalog::FeedEntry& offer) {
+  return core.is_target() && core.roles.may_lack_commits && catalog::is_protection(offer.key) &&
+         old.own && !offer.record.context.covers(old.own->id);
+}
+
 /// Returns true if `keep_versions` has kept `loser`, and S3 versioning has kept the same version as
 /// `winner`. The winner has the same data, and only adds a label.
 bool is_redundant_copy(const std::string& key, const catalog::Version& loser,
@@ -412,6 +421,10 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
     GODWIT_CO_TRY(const Effect effect, co_await begin_apply(held, offer, archived));
     if (effect.is_unknown) continue;
+    if (effect.loser && catalog::is_protection(offer.key)) {
+      co_return fail(Error(Code::unavailable, "the primary has yet to see this store's own change")
+                         .with(Retry::later));
+    }
     if (effect.loser && effect.loser != archived) {
       GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
       if (is_adopted) co_return applied;
@@ -459,6 +472,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
     if (tables.intents().contains(key)) return Effect{.is_unknown = true};
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
+    if (effect.hides_before && is_unseen_protection(core_, old, change)) return effect;
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
     // The store that has the data of a losing hole archives it.
     if ((effect.loser == effect.before ? old.stored : change.stored).is_hole())
