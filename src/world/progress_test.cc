@@ -22,16 +22,22 @@ class ProgressTest : public testing::Test {
   ProgressMeter meter_{world_};
 };
 
-TEST_F(ProgressTest, new_calls_that_fill_buffers_or_copy_do_not_hide_a_hung_store) {
+TEST_F(ProgressTest, new_calls_that_fill_buffers_do_not_hide_a_hung_store) {
   const MeteredCall hung(meter_, {});
   for (int i = 0; i < 5; ++i) {
     wait(1s);
     MeteredCall(meter_, {.sent = kKiB}).advance(kKiB);
     MeteredCall(meter_, {}).succeed();
-    MeteredCall(meter_, {.copied = kKiB}).succeed();
   }
   EXPECT_GE(meter_.stall(), 5s);
   EXPECT_EQ(meter_.moved(), 0U);
+}
+
+TEST_F(ProgressTest, a_copy_within_the_store_does_not_hide_a_hung_upload) {
+  const MeteredCall hung(meter_, {.sent = 1});
+  wait(5s);
+  MeteredCall(meter_, {.copied = kKiB}).succeed();
+  EXPECT_GE(meter_.stall(), 5s);
 }
 
 TEST_F(ProgressTest, a_queued_call_progresses_with_the_calls_ahead) {
