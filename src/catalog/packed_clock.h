@@ -1,7 +1,7 @@
 #pragma once
 
 #include "base/described.h"
-#include "catalog/rules.h"
+#include "catalog/rows.h"
 
 /// The binary encoding of write IDs, version vectors and contents in catalog rows.
 namespace godwit {
@@ -10,6 +10,9 @@ namespace catalog {
 BOOST_DESCRIBE_STRUCT(Dot, (), (replica, counter))
 BOOST_DESCRIBE_STRUCT(Content, (),
                       (etag, is_rebuilt, attributes, value, region, replaced, label, crc))
+BOOST_DESCRIBE_STRUCT(Timeline, (), (writes, unfinished, end, epoch))
+BOOST_DESCRIBE_STRUCT(CutState, (),
+                      (timeline, ahead_after, is_sealed, is_recorded, is_rebuilt, is_torn))
 }  // namespace catalog
 
 template <>

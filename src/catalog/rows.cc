@@ -99,13 +99,17 @@ Result<T> if_valid(bool is_valid, T value) {
 
 }  // namespace
 
+bool Timeline::includes(const Dot& write) const {
+  return writes.covers(write) && !std::ranges::binary_search(unfinished, write);
+}
+
 std::string encode(const ReplicaState& self, std::uint32_t format) {
   const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer) |
                               (self.stage == SyncStage::synced ? kSynced : 0) |
                               (self.stage == SyncStage::seeding ? kSeed : 0);
   return pack(format, self.id, self.counter, self.clock, self.seen_in_records, self.last,
               self.read_from, self.read_by, self.is_paused, flags, self.objects, self.bytes,
-              self.scanned_epoch, self.usage);
+              self.scanned_epoch, self.usage, self.cut);
 }
 
 std::string encode(const Entry& entry) {
@@ -162,7 +166,7 @@ Result<ReplicaState> decode_self(std::string_view row) {
   const bool is_read =
       unpack_from(fields, format, self.id, self.counter, self.clock, self.seen_in_records,
                   self.last, self.read_from, self.read_by, self.is_paused, flags, self.objects,
-                  self.bytes, self.scanned_epoch, self.usage);
+                  self.bytes, self.scanned_epoch, self.usage, self.cut);
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
   if ((flags & kSeed) != 0) self.stage = SyncStage::seeding;

@@ -30,11 +30,12 @@
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
 ///   w KEY POSITION the change feed of the older versions of one key: `history_feed_key`
 ///   x KEY          why the store lacks the key's object, and when to retry: Hole
+///   q KEY          a change that waits for its cut: replica/format/cut_record.h
 namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
 /// increment the version and add a step to migrations.cc.
-inline constexpr std::uint32_t kFormat = 6;
+inline constexpr std::uint32_t kFormat = 7;
 
 /// The number and total size of user objects.
 struct Usage {
@@ -73,6 +74,31 @@ enum class SyncStage : std::uint8_t {
   synced    ///< has held a complete copy once
 };
 
+/// Names a state of a primary by the writes that had finished there.
+struct Timeline {
+  VersionVector writes;
+  std::vector<Dot> unfinished = {};  ///< covered by `writes`, but still in flight; sorted
+  FeedPosition end = 0;              ///< of the primary's change feed; 0 before the first cut
+  std::uint32_t epoch = 0;
+
+  [[nodiscard]] bool includes(const Dot& write) const;
+  bool operator==(const Timeline&) const = default;
+};
+
+/// How far a target has moved from cut to cut. See replica/cut/README.md.
+struct CutState {
+  /// The last complete cut. Absent while every row counts, as at a primary or an in-sync target.
+  std::optional<Timeline> timeline = {};
+  /// No row up to this position of the replica's own change feed is ahead of `timeline`.
+  FeedPosition ahead_after = 0;
+  bool is_sealed = false;   ///< the held changes belong to `timeline`, and must be applied
+  bool is_recorded = true;  ///< the store's record has this state
+  bool is_rebuilt = false;  ///< read from the store's record, because the catalog was lost
+  bool is_torn = false;     ///< the store was full, and has applied deletes ahead of their cut
+
+  bool operator==(const CutState&) const = default;
+};
+
 struct ReplicaState {
   ReplicaId id = 0;
   std::uint64_t counter = 0;  ///< sequence number of the latest write begun at this replica
@@ -90,6 +116,7 @@ struct ReplicaState {
   Bytes bytes = 0;            ///< total size of the objects, as far as their sizes are recorded
   std::uint32_t scanned_epoch = 0;  ///< the last epoch in which the store was scanned as primary
   Usage usage = {};                 ///< all user objects
+  CutState cut = {};
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
   std::uint64_t held = 0;   ///< keys whose external delete awaits review; not persisted

@@ -67,6 +67,7 @@ struct Member {
   /// The keys whose copy to this replica, from at least one peer, has failed all its attempts
   /// without leaving a hole.
   std::set<std::string> dead_letters = {};
+  std::uint32_t voided_cuts = 0;  ///< since the last complete cut
   MovingAverage round_trip = {};
   MovingAverage read_time = {};
   /// The first names of archived versions that await an operator's decision, and how many versions
