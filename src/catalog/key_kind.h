@@ -87,6 +87,16 @@ inline constexpr std::array<std::string_view, 5> kProtectionFolders{
                              [key](auto folder) { return key.starts_with(folder); });
 }
 
+/// The prefix of the records that revoke access keys and rights (objects/records/key_record.h).
+inline constexpr std::string_view kRevocationKeys = ".godwit/system/keys/.revoked-";
+
+/// Returns true if `key` is a revocation or a data key. Such a record is never deleted, its name
+/// determines its meaning, and it depends on no other key. It therefore overtakes cuts, and is
+/// merged from any store and any epoch instead of being set aside.
+[[nodiscard]] constexpr bool is_add_only(std::string_view key) {
+  return key.starts_with(kRevocationKeys) || key.starts_with(".godwit/system/data-keys/");
+}
+
 /// Returns true if a listing of `prefix` includes keys of the same kind as `key`.
 [[nodiscard]] constexpr bool is_listed(std::string_view key, std::string_view prefix) {
   const KeyKind& kind = kind_of(key);
