@@ -2,7 +2,7 @@ godwit_add_library(objects
   SOURCES protocol/config.cc protocol/listing.cc protocol/network.cc protocol/s3_error.cc
           protocol/xml.cc
           records/access_keys.cc records/cluster_secret.cc records/data_keys.cc
-          records/import_state.cc records/record_folder.cc
+          records/import_state.cc records/key_record.cc records/record_folder.cc
           tasks/expiry.cc tasks/inventory.cc tasks/lifecycle_pass.cc tasks/restore.cc
           tasks/version_importer.cc
           acl.cc bucket.cc bucket_locations.cc buckets.cc cors.cc encrypted_body.cc encryption.cc

@@ -6,7 +6,6 @@
 #include <cctype>
 #include <utility>
 
-#include "base/text.h"
 #include "world/secret.h"
 
 namespace godwit::objects {
@@ -15,36 +14,6 @@ namespace {
 constexpr std::size_t kMaxCredentialLength = 128;
 /// MinIO has the same minimum, so migrated applications can keep their credentials.
 constexpr std::size_t kMinSecretLength = 8;
-/// The record of a revoked key. A deleted record could return if `data_dir` is lost while a store
-/// lags, whereas the newer of two records always wins.
-constexpr std::string_view kRevoked = "revoked";
-
-/// Returns the label of a key's record, which makes the record valid under one ID only.
-std::string key_label(const std::string& id) { return "access key " + id; }
-
-std::string encrypt_key(World& world, const std::string& cluster_secret, const AccessKey& key) {
-  Fields fields{{"secret", key.secret}, {"incarnation", key.incarnation}};
-  for (const Right right : kRights) {
-    fields[name_of(right)] = fmt::to_string(fmt::join(key.*patterns_of(right), "\n"));
-  }
-  return encrypt_record(world, cluster_secret, key_label(key.id), encode_fields(fields));
-}
-
-Result<AccessKey> decrypt_key(const std::string& cluster_secret, const std::string& id,
-                              std::string_view record) {
-  const DecryptedRecord decrypted = decrypt_record(cluster_secret, key_label(id), record);
-  if (decrypted.secret == ProtectedBy::none) {
-    return fail(Error(Code::corrupted, fmt::format("cannot decrypt the access key '{}'", id))
-                    .with_hint("restore the original cluster_secret, or revoke the key"));
-  }
-  GODWIT_TRY(Fields fields, decode_fields(decrypted.text));
-  AccessKey key{.id = id, .secret = fields["secret"], .incarnation = fields["incarnation"]};
-  for (const Right right : kRights) {
-    const std::vector<std::string_view> patterns = split(fields[name_of(right)], '\n');
-    (key.*patterns_of(right)).assign(patterns.begin(), patterns.end());
-  }
-  return key;
-}
 
 bool is_valid_id(std::string_view id) {
   const auto is_legal = [](unsigned char c) {
@@ -59,30 +28,44 @@ std::unexpected<Error> no_such_access_key(const std::string& id) {
                   .with_hint("see godwit key list"));
 }
 
-Result<void> add_pattern(std::vector<std::string>& patterns, const std::string& named) {
-  if (std::ranges::count(patterns, named) == 0) patterns.push_back(named);
+Result<void> add_right(std::vector<GrantedRight>& rights, const GrantedRight& named) {
+  const auto is_same = [&](const GrantedRight& own) {
+    return own.right == named.right && own.pattern == named.pattern;
+  };
+  if (std::ranges::none_of(rights, is_same)) rights.push_back(named);
   return {};
 }
 
-Result<void> remove_pattern(std::vector<std::string>& patterns, const std::string& named) {
-  std::erase_if(patterns, [&](const std::string& own) { return overlap(own, named) == own; });
-  for (const std::string& own : patterns) {
-    if (!overlap(own, named)) continue;
+Result<void> remove_right(std::vector<GrantedRight>& rights, const GrantedRight& named) {
+  std::erase_if(rights, [&](const GrantedRight& own) {
+    return own.right == named.right && overlap(own.pattern, named.pattern) == own.pattern;
+  });
+  for (const GrantedRight& own : rights) {
+    if (own.right != named.right || !overlap(own.pattern, named.pattern)) continue;
     return fail(Error(Code::invalid_argument,
-                      fmt::format("the key has this right through the pattern '{}'", own))
+                      fmt::format("the key has this right through the pattern '{}'", own.pattern))
                     .with_hint("deny that pattern, then allow narrower patterns"));
   }
   return {};
 }
 
-}  // namespace
-
-KeyRecordState check_key_record(const std::string& cluster_secret, const std::string& id,
-                                std::string_view record) {
-  if (record == kRevoked) return KeyRecordState::revoked;
-  return decrypt_key(cluster_secret, id, record) ? KeyRecordState::usable
-                                                 : KeyRecordState::undecryptable;
+Task<void> write_revocation(RecordFolder& folder, const GrantIds& grants) {
+  const RevocationRecord revocation(grants);
+  const RecordFolder::Edit add = [&](std::optional<std::string>& value) {
+    value = revocation.value;
+    return Result<void>();
+  };
+  Result<void> written = co_await folder.update(revocation.name, add);
+  if (written) co_return written;
+  // The store's own code could tell the client that the key is unchanged.
+  co_return fail(
+      Error(Code::unavailable, "cannot make the revocation permanent: " + written.error().message())
+          .caused_by(written.error())
+          .with(Outcome::unknown)
+          .with_hint("repeat the request"));
 }
+
+}  // namespace
 
 AccessKeys::AccessKeys(World& world, const Config& config, const Groups& groups)
     : world_(world), config_(config), configured_(config.keys) {
@@ -123,16 +106,18 @@ std::vector<KeyInfo> AccessKeys::snapshot() const {
   std::vector<KeyInfo> keys;
   for (const AccessKey& key : configured_) keys.push_back({.key = key, .is_configured = true});
   if (!records_ || !records_->is_loaded()) return keys;
-  for (const auto& [id, record] : records_->values()) {
-    if (record == kRevoked || is_configured(id)) continue;
-    auto& [source, info] = decrypted_[id];
-    if (source.empty() || source != record) {
-      Result<AccessKey> key = decrypt_key(config_.cluster_secret, id, record);
-      info = key ? KeyInfo{.key = *std::move(key)}
-                 : KeyInfo{.key = {.id = id}, .error = key.error().to_string()};
-      source = record;
+  const GrantIds revoked = revoked_grants(records_->values());
+  for (const auto& [id, value] : records_->values()) {
+    if (is_revocation(id) || is_configured(id)) continue;
+    auto& [source, record, content] = decrypted_[id];
+    if (source.empty() || source != value) {
+      record = KeyRecord::parse(id, value);
+      content = record.decrypt(config_.cluster_secret);
+      source = value;
     }
-    keys.push_back(info);
+    if (!record.has_key(revoked)) continue;
+    keys.push_back(content ? KeyInfo{.key = record.to_key(*content, revoked)}
+                           : KeyInfo{.key = {.id = id}, .error = content.error().to_string()});
   }
   return keys;
 }
@@ -155,9 +140,8 @@ Task<std::vector<KeyInfo>> AccessKeys::list() {
 SecretUse AccessKeys::count_records(const std::string& secrets) const {
   SecretUse use;
   if (!records_ || !records_->is_loaded()) return use;
-  for (const auto& [id, record] : records_->values()) {
-    if (record == kRevoked || is_configured(id)) continue;
-    use.add(decrypt_record(secrets, key_label(id), record).secret);
+  for (const KeyRecord& record : active_keys(records_->values())) {
+    if (!is_configured(record.id)) use.add(record.protected_by(secrets));
   }
   return use;
 }
@@ -169,21 +153,21 @@ Task<std::uint64_t> AccessKeys::reencrypt() {
   }
   GODWIT_CO_TRY(RecordFolder* const folder, records());
   GODWIT_CO_CHECK(co_await folder->refresh());
-  const RecordFolder::Values listed = folder->values();
+  const std::string& secrets = config_.cluster_secret;
+  const std::vector<KeyRecord> keys = active_keys(folder->values());
   std::uint64_t changed = 0;
-  for (const auto& [id, value] : listed) {
-    const std::string label = key_label(id);
-    if (decrypt_record(config_.cluster_secret, label, value).secret != ProtectedBy::another)
-      continue;
+  for (const KeyRecord& listed : keys) {
+    if (listed.protected_by(secrets) != ProtectedBy::another) continue;
     // The key may have been changed or revoked since the listing.
-    const RecordFolder::Edit edit = [&](std::optional<std::string>& record) {
-      const DecryptedRecord key =
-          decrypt_record(config_.cluster_secret, label, record.value_or(""));
-      if (key.secret == ProtectedBy::another)
-        record = encrypt_record(world_, config_.cluster_secret, label, key.text);
-      return Result<void>();
+    const RecordFolder::Edit edit = [&](std::optional<std::string>& value) -> Result<void> {
+      KeyRecord record = KeyRecord::parse(listed.id, value.value_or(""));
+      if (record.protected_by(secrets) != ProtectedBy::another) return {};
+      GODWIT_TRY(const KeyContent content, record.decrypt(secrets));
+      record.encrypt(world_, secrets, content);
+      value = record.encode();
+      return {};
     };
-    GODWIT_CO_CHECK(co_await folder->update(id, edit));
+    GODWIT_CO_CHECK(co_await folder->update(listed.id, edit));
     ++changed;
   }
   co_return changed;
@@ -199,7 +183,9 @@ Result<RecordFolder*> AccessKeys::records() {
                   .with_hint("set cluster_secret in [node] on all nodes, and restart"));
 }
 
-Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {
+/// Applies `edit` to the key's record, and then writes the revocation of the grants that have
+/// ended.
+Task<void> AccessKeys::update(const std::string& id, KeyEdit edit) {
   if (is_configured(id)) {
     co_return fail(Error(Code::precondition_failed,
                          fmt::format("the access key '{}' is defined in the config", id))
@@ -207,12 +193,25 @@ Task<void> AccessKeys::update(const std::string& id, RecordFolder::Edit edit) {
   }
   if (!is_valid_id(id)) co_return no_such_access_key(id);
   GODWIT_CO_TRY(RecordFolder* const folder, records());
-  co_return co_await folder->update(id, [&](std::optional<std::string>& record) -> Result<void> {
-    if (record == kRevoked) record.reset();
-    GODWIT_CHECK(edit(record));
-    if (!record) record = kRevoked;
-    return {};
-  });
+  GrantIds ended;
+  Result<void> edited;
+  const RecordFolder::Edit change = [&](std::optional<std::string>& value) {
+    KeyRecord record = value ? KeyRecord::parse(id, *value) : KeyRecord{id};
+    const GrantIds revoked = revoked_grants(folder->values());
+    std::erase_if(record.ended, [&](const std::string& grant) { return revoked.contains(grant); });
+    ended = record.ended;
+    edited = edit(record, revoked);
+    if (!edited) return edited;
+    ended = record.ended;
+    value = record.encode();
+    return edited;
+  };
+  const Result<void> updated = co_await folder->update(id, change);
+  // A refused edit still finishes an interrupted change, so that a second `revoke` reports
+  // not_found only for a key that cannot return.
+  if ((updated || !edited) && !ended.empty())
+    GODWIT_CO_CHECK(co_await write_revocation(*folder, ended));
+  co_return updated;
 }
 
 Result<void> check_credentials(const std::string& id, const std::string& secret) {
@@ -229,19 +228,21 @@ Result<void> check_credentials(const std::string& id, const std::string& secret)
 Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
   const AccessKey key{.id = id.empty() ? "GW" + new_secret(world_, 9) : id,
                       .secret = secret.empty() ? new_secret(world_) : secret,
-                      .incarnation = std::to_string(world_.wall_now().time_since_epoch().count())};
+                      .incarnation = new_grant_id(world_)};
   GODWIT_CO_CHECK(check_credentials(key.id, key.secret));
-  GODWIT_CO_CHECK(co_await update(key.id, [&](std::optional<std::string>& record) -> Result<void> {
-    if (record) {
+  const KeyEdit add = [&](KeyRecord& record, const GrantIds& revoked) -> Result<void> {
+    if (record.has_key(revoked)) {
       return fail(Code::precondition_failed, fmt::format("the access key '{}' already exists", id));
     }
-    const auto is_active = [](const auto& entry) { return entry.second != kRevoked; };
-    if (std::cmp_greater_equal(std::ranges::count_if(records_->values(), is_active), kMaxKeys)) {
+    const RecordFolder::Values& all = records_->values();
+    if (all.size() >= kMaxKeys && active_keys(all).size() >= kMaxKeys) {
       return fail(Code::precondition_failed, "the limit of 10,000 access keys is reached");
     }
-    record = encrypt_key(world_, config_.cluster_secret, key);
+    record.grant_id = key.incarnation;
+    record.encrypt(world_, config_.cluster_secret, {.secret = key.secret});
     return {};
-  }));
+  };
+  GODWIT_CO_CHECK(co_await update(key.id, add));
   co_return KeyInfo{.key = key};
 }
 
@@ -251,30 +252,39 @@ Task<KeyInfo> AccessKeys::edit_rights(std::string id, Grant grant, RightsEdit ed
     co_return fail(Code::invalid_argument, "name at least one of read, write, delete and list");
   }
   AccessKey key;
-  GODWIT_CO_CHECK(co_await update(id, [&](std::optional<std::string>& record) -> Result<void> {
-    if (!record) return no_such_access_key(id);
-    GODWIT_TRY(key, decrypt_key(config_.cluster_secret, id, *record));
+  const KeyEdit change = [&](KeyRecord& record, const GrantIds& revoked) -> Result<void> {
+    if (!record.has_key(revoked)) return no_such_access_key(id);
+    GODWIT_TRY(KeyContent content, record.decrypt(config_.cluster_secret));
+    std::vector<GrantedRight>& rights = content.rights;
+    std::erase_if(rights, [&](const GrantedRight& own) { return revoked.contains(own.grant_id); });
+    for (const GrantedRight& before : rights) record.ended.insert(before.grant_id);
     for (const Right right : grant.rights)
-      GODWIT_CHECK(edit(key.*patterns_of(right), grant.pattern));
-    record = encrypt_key(world_, config_.cluster_secret, key);
+      GODWIT_CHECK(edit(rights, {new_grant_id(world_), right, grant.pattern}));
+    for (const GrantedRight& kept : rights) record.ended.erase(kept.grant_id);
+    record.encrypt(world_, config_.cluster_secret, content);
+    key = record.to_key(content, revoked);
     return {};
-  }));
+  };
+  GODWIT_CO_CHECK(co_await update(id, change));
   co_return KeyInfo{.key = key};
 }
 
 Task<KeyInfo> AccessKeys::allow(std::string id, Grant grant) {
-  return edit_rights(std::move(id), std::move(grant), add_pattern);
+  return edit_rights(std::move(id), std::move(grant), add_right);
 }
 
 Task<KeyInfo> AccessKeys::deny(std::string id, Grant grant) {
-  return edit_rights(std::move(id), std::move(grant), remove_pattern);
+  return edit_rights(std::move(id), std::move(grant), remove_right);
 }
 
 Task<void> AccessKeys::revoke(std::string id) {
-  co_return co_await update(id, [&](std::optional<std::string>& record) -> Result<void> {
-    if (!std::exchange(record, std::nullopt)) return no_such_access_key(id);
+  const KeyEdit end = [&](KeyRecord& record, const GrantIds& revoked) -> Result<void> {
+    if (!record.has_key(revoked)) return no_such_access_key(id);
+    if (!record.grant_id.empty()) record.ended.insert(record.grant_id);
+    record.encrypted.clear();
     return {};
-  });
+  };
+  co_return co_await update(id, end);
 }
 
 }  // namespace godwit::objects

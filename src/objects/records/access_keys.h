@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -8,6 +9,7 @@
 
 #include "objects/protocol/config.h"
 #include "objects/records/cluster_secret.h"
+#include "objects/records/key_record.h"
 #include "objects/records/record_folder.h"
 
 namespace godwit::objects {
@@ -30,9 +32,10 @@ struct Grant {
 
 /// The S3 access keys: those in the config, and those created at run time.
 ///
-/// A run-time key is a system record of the group `keys_in`. The whole record is encrypted and
-/// authenticated with the cluster secret, so access to a store neither reveals a secret nor grants
-/// a right. A configured key hides a record with the same ID.
+/// A run-time key is a system record of the group `keys_in`. Its secret and rights are encrypted
+/// and authenticated with the cluster secret, so access to a store neither reveals a secret nor
+/// grants a right. A configured key hides a record with the same ID. A successful `deny` or
+/// `revoke` prevails over all changes that had not seen it (key_record.h).
 ///
 /// Errors of all changes: precondition_failed without a cluster secret or for a configured key;
 /// those of `RecordFolder::update`. Thread safety: event loop thread only.
@@ -89,11 +92,18 @@ class AccessKeys {
   [[nodiscard]] Task<std::uint64_t> reencrypt();
 
  private:
-  using RightsEdit = Result<void> (*)(std::vector<std::string>& patterns, const std::string& named);
+  using KeyEdit = std::function<Result<void>(KeyRecord& record, const GrantIds& revoked)>;
+  using RightsEdit = Result<void> (*)(std::vector<GrantedRight>& rights, const GrantedRight& named);
+
+  struct DecryptedKey {
+    std::string value;
+    KeyRecord record;
+    Result<KeyContent> content;
+  };
 
   [[nodiscard]] std::vector<KeyInfo> snapshot() const;
   [[nodiscard]] Result<RecordFolder*> records();
-  [[nodiscard]] Task<void> update(const std::string& id, RecordFolder::Edit edit);
+  [[nodiscard]] Task<void> update(const std::string& id, KeyEdit edit);
   [[nodiscard]] Task<KeyInfo> edit_rights(std::string id, Grant grant, RightsEdit edit);
 
   World& world_;
@@ -101,13 +111,8 @@ class AccessKeys {
   std::vector<AccessKey> configured_;
   std::uint64_t reloads_ = 0;
   /// Each key's last record and its content, so that one change does not decrypt all keys again.
-  mutable std::map<std::string, std::pair<std::string, KeyInfo>> decrypted_;
+  mutable std::map<std::string, DecryptedKey> decrypted_;
   std::optional<RecordFolder> records_;  ///< absent without a cluster secret or an open group
 };
-
-enum class KeyRecordState : std::uint8_t { usable, revoked, undecryptable };
-/// Checks the system record of the access key `id`.
-[[nodiscard]] KeyRecordState check_key_record(const std::string& cluster_secret,
-                                              const std::string& id, std::string_view record);
 
 }  // namespace godwit::objects

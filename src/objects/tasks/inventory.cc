@@ -11,9 +11,9 @@
 #include "objects/notifications.h"
 #include "objects/policy.h"
 #include "objects/public_access.h"
-#include "objects/records/access_keys.h"
 #include "objects/records/cluster_secret.h"
 #include "objects/records/data_keys.h"
+#include "objects/records/key_record.h"
 #include "objects/tags.h"
 #include "replica/format/bucket_record.h"
 #include "replica/format/hole_record.h"
@@ -110,13 +110,12 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
     if (policy.has_lock) inventory.buckets[name].emplace_back("object_lock");
   }
   for (const auto& [name, record] : buckets) add_bucket_to(inventory, name, record, cluster_secret);
-  for (const auto& [id, record] : keys) {
-    const KeyRecordState state = check_key_record(cluster_secret, id, record);
-    if (state == KeyRecordState::usable) {
-      inventory.keys.push_back(id);
+  for (const KeyRecord& key : active_keys({keys.begin(), keys.end()})) {
+    if (key.decrypt(cluster_secret)) {
+      inventory.keys.push_back(key.id);
       ++inventory.accepted;
-    } else if (state == KeyRecordState::undecryptable) {
-      inventory.rejected.push_back(fmt::format("the access key '{}'", id));
+    } else {
+      inventory.rejected.push_back(fmt::format("the access key '{}'", key.id));
     }
   }
   for (const auto& [id, record] : data_keys) {
