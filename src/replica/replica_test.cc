@@ -294,6 +294,39 @@ TEST_F(ReplicaTest, a_rebuilt_catalog_takes_a_damaged_lock_record_from_another_s
   EXPECT_EQ(bodies(key), record + "|" + record);
 }
 
+TEST(Protection, a_lock_record_names_its_version) {
+  const std::string record = lock_record({"b/a,hold=0:", "1-2"}, {.legal_hold = true});
+  EXPECT_EQ(parse_lock_record(record).value().legal_hold, true);
+  const LockSubject subject = parse_lock_subject(record).value_or(LockSubject());
+  EXPECT_EQ(subject.key, "b/a,hold=0:");
+  EXPECT_EQ(subject.version, "1-2");
+  EXPECT_FALSE(parse_lock_subject(record.substr(0, record.size() - 1)));
+  EXPECT_FALSE(parse_lock_subject(VersioningPolicy{.has_lock = true}.to_text()));
+}
+
+TEST(Protection, tightening_neither_weakens_nor_invents_a_lock) {
+  using enum RetentionMode;
+  const WallTime now(std::chrono::days(10));
+  const auto until = [](RetentionMode mode, int day) {
+    return ObjectLock{{mode, RetentionDate(std::chrono::days(day))}};
+  };
+  const auto replaces = [&](const ObjectLock& own, const ObjectLock& other) {
+    const ObjectLock result = tightened_lock(own, other, now);
+    EXPECT_TRUE(result == own || result == other);
+    return result == other;
+  };
+  EXPECT_TRUE(replaces({}, until(governance, 20)));
+  EXPECT_TRUE(replaces(until(compliance, 20), until(compliance, 30)));
+  EXPECT_TRUE(replaces(until(governance, 20), until(compliance, 20)));
+  EXPECT_TRUE(replaces(until(compliance, 5), until(governance, 20)));
+  EXPECT_TRUE(replaces({.legal_hold = false}, {.legal_hold = true}));
+  EXPECT_FALSE(replaces(until(governance, 20), {}));
+  EXPECT_FALSE(replaces(until(governance, 30), until(compliance, 20)));
+  EXPECT_FALSE(replaces(until(compliance, 20), until(governance, 30)));
+  EXPECT_FALSE(replaces({}, until(compliance, 5)));
+  EXPECT_FALSE(replaces({.legal_hold = true}, {.legal_hold = false}));
+}
+
 TEST(Protection, a_damaged_record_still_protects) {
   const std::string intact = with_checksum("state=1,mode=2,until=1700");
   for (std::size_t size = 0; size < intact.size(); ++size) {
@@ -302,7 +335,7 @@ TEST(Protection, a_damaged_record_still_protects) {
     EXPECT_TRUE(VersioningPolicy::parse(damaged).has_lock);
   }
   EXPECT_FALSE(parse_lock_record("state=0" + intact.substr(7)));
-  EXPECT_EQ(parse_lock_record(lock_record({})).value(), ObjectLock());
+  EXPECT_EQ(parse_lock_record(lock_record({}, {})).value(), ObjectLock());
   EXPECT_EQ(parse_lock_record(with_checksum("hold=1,newer_field=2")).value().legal_hold, true);
 }
 

@@ -8,6 +8,7 @@
 /// Source: docs.aws.amazon.com, Amazon S3 User Guide, "Locking objects with Object Lock".
 namespace godwit {
 
+/// Ordered from the weakest mode to the strictest.
 enum class RetentionMode : std::uint8_t {
   none,
   governance,  ///< can be bypassed with a permission

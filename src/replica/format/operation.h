@@ -60,7 +60,7 @@ struct DeleteBucket {
   bool must_lack_settings = false;
 };
 
-// Only the primary itself creates the next four operations, so they are never forwarded.
+// Only the primary itself creates the remaining operations, so they are never forwarded.
 
 /// Writes the state of the key, or of one older version, again in this epoch. Clients see no
 /// change.
@@ -86,8 +86,16 @@ struct Undo {
   const catalog::Entry* previous = nullptr;  ///< must outlive the write
 };
 
+/// Adds a lock that only a returning store holds to a version's lock, which is never weakened (see
+/// `tightened_lock`). Errors: not_found if there is no such version in a bucket with object lock;
+/// precondition_failed if the version's lock record is damaged.
+struct TightenLock {
+  std::string version;
+  ObjectLock lock;
+};
+
 using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, CreateBucket, DeleteBucket,
-                               Rewrite, Tidy, Settle, Undo>;
+                               Rewrite, Tidy, Settle, Undo, TightenLock>;
 
 /// Returns true if `operation` is one of `Kinds`.
 template <class... Kinds>
@@ -97,7 +105,7 @@ template <class... Kinds>
 
 /// Returns true if the result of `operation` depends on the key's older versions or their locks.
 [[nodiscard]] inline bool needs_history(const Operation& operation) {
-  return is_any<DeleteVersion, SetLock>(operation);
+  return is_any<DeleteVersion, SetLock, TightenLock>(operation);
 }
 
 }  // namespace godwit::replica

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,10 +16,18 @@ namespace godwit::replica {
 /// Returns true if `value` is a result of `with_checksum`.
 [[nodiscard]] bool has_valid_checksum(std::string_view value);
 
+/// The version that a lock record protects. The record's name has only a hash of the key.
+struct LockSubject {
+  std::string key;
+  std::string version;  ///< Label::id
+};
+
 /// Returns the value of a lock record.
-[[nodiscard]] std::string lock_record(const ObjectLock& lock);
+[[nodiscard]] std::string lock_record(const LockSubject& subject, const ObjectLock& lock);
 /// Errors: precondition_failed, as for a locked version, if the record is damaged.
 [[nodiscard]] Result<ObjectLock> parse_lock_record(std::string_view value);
+/// Returns nullopt unless `value` is an intact lock record.
+[[nodiscard]] std::optional<LockSubject> parse_lock_subject(std::string_view value);
 
 /// Returns true if the system record `key` holds a lock or a policy, and `value` is damaged.
 [[nodiscard]] bool is_damaged_protection(std::string_view key, std::string_view value);

@@ -41,10 +41,14 @@ T number_in(std::string_view text, std::string_view name, T max) {
 
 bool flag_in(std::string_view text, std::string_view name) { return field_in(text, name) == "1"; }
 
+bool is_active(const Retention& retention, WallTime now) {
+  return retention.mode != RetentionMode::none &&
+         std::chrono::floor<std::chrono::milliseconds>(now) < retention.until;
+}
+
 bool is_binding(const Retention& retention, bool bypasses_governance, WallTime now) {
-  if (retention.mode == RetentionMode::none) return false;
   if (retention.mode == RetentionMode::governance && bypasses_governance) return false;
-  return std::chrono::floor<std::chrono::milliseconds>(now) < retention.until;
+  return is_active(retention, now);
 }
 
 std::unexpected<Error> retention_error(const Retention& retention) {
@@ -175,6 +179,17 @@ Result<ObjectLock> changed_lock(ObjectLock lock, const SetLock& request, WallTim
     return retention_error(lock.retention);
   }
   return ObjectLock{next, request.legal_hold ? request.legal_hold : lock.legal_hold};
+}
+
+ObjectLock tightened_lock(ObjectLock lock, const ObjectLock& other, WallTime now) {
+  if (other.legal_hold.value_or(false)) lock.legal_hold = true;
+  // Combining one retention's mode with the other's date could lock a version irreversibly for
+  // longer than any client has asked.
+  const Retention& offered = other.retention;
+  const bool weakens = is_active(lock.retention, now) &&
+                       (offered.mode < lock.retention.mode || offered.until < lock.retention.until);
+  if (is_active(offered, now) && !weakens) lock.retention = offered;
+  return lock;
 }
 
 std::string policy_key(std::string_view prefix) {

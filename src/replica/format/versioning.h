@@ -99,6 +99,9 @@ struct VersioningPolicy {
 /// shorten an active retention or change its mode.
 [[nodiscard]] Result<ObjectLock> changed_lock(ObjectLock lock, const SetLock& request,
                                               WallTime now);
+/// Returns `lock` with the legal hold of `other`, if that is on, and with the retention of `other`,
+/// if that is active and weakens neither the mode nor the date of an active retention.
+[[nodiscard]] ObjectLock tightened_lock(ObjectLock lock, const ObjectLock& other, WallTime now);
 
 inline constexpr std::string_view kPolicyFolder = "versioning";
 inline constexpr std::size_t kMaxPolicyPrefix = 200;  ///< in bytes

@@ -216,6 +216,8 @@ Task<Written> VersionedWrite::execute() {
     co_return co_await delete_version(*deletion, time);
   if (const auto* const change = std::get_if<SetLock>(&operation))
     co_return co_await set_lock(*change, time);
+  if (const auto* const replay = std::get_if<TightenLock>(&operation))
+    co_return co_await tighten_lock(*replay, time);
   if (is_any<Delete>(operation)) co_return co_await delete_current(time);
   if (const auto* const again = std::get_if<Rewrite>(&operation)) {
     write_.epoch = again->tombstone_epoch;
@@ -466,13 +468,30 @@ Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) 
   GODWIT_CO_TRY(const auto record, co_await find_lock_record(version));
   const WallTime now = core_.world.wall_now();
   GODWIT_CO_TRY(const ObjectLock lock, changed_lock(record.value_or(version.lock), request, now));
-  const catalog::Content content{.value = lock_record(lock), .region = core_.options.region};
+  GODWIT_CO_CHECK(co_await put_lock(version, lock));
+  co_return unchanged_key(time, version);
+}
+
+Task<Written> VersionedWrite::tighten_lock(const TightenLock& request, HybridTime time) {
+  GODWIT_CO_TRY(const std::optional<Label> version, co_await find_version(request.version));
+  if (!version || !policy_.has_lock)
+    co_return fail(Code::not_found, "the version does not exist in a bucket with object lock");
+  GODWIT_CO_TRY(const auto record, co_await find_lock_record(*version));
+  const ObjectLock lock =
+      tightened_lock(record.value_or(version->lock), request.lock, core_.world.wall_now());
+  GODWIT_CO_CHECK(co_await put_lock(*version, lock));
+  co_return unchanged_key(time, version);
+}
+
+Task<void> VersionedWrite::put_lock(const Label& version, ObjectLock lock) {
+  const catalog::Content content{.value = lock_record({key_, version.id}, lock),
+                                 .region = core_.options.region};
   const std::string key = attribute_key(Attribute::lock, key_, version.written());
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  GODWIT_CO_CHECK(co_await put_record(held, content, core_.clock.tick(now)));
+  GODWIT_CO_CHECK(co_await put_record(held, content, core_.clock.tick(core_.world.wall_now())));
   auto recorded = co_await core_.catalog.read_key(context_, key);  // readers use the row
   if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::unknown));
-  co_return unchanged_key(time, version);
+  co_return Result<void>();
 }
 
 /// Copies the current version to the history, as replaced at `time`.

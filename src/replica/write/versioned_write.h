@@ -70,6 +70,7 @@ class VersionedWrite {
   [[nodiscard]] Task<Written> delete_current(HybridTime time);
   [[nodiscard]] Task<Written> delete_version(const DeleteVersion& request, HybridTime time);
   [[nodiscard]] Task<Written> set_lock(const SetLock& request, HybridTime time);
+  [[nodiscard]] Task<Written> tighten_lock(const TightenLock& request, HybridTime time);
   [[nodiscard]] Task<void> rewrite(const std::string& id);
   [[nodiscard]] Task<void> undo(const Undo& request);
   [[nodiscard]] Task<void> tidy(const std::string& deleted);
@@ -87,6 +88,7 @@ class VersionedWrite {
   [[nodiscard]] Task<void> promote(const Label& version);
   [[nodiscard]] Task<void> copy(const Held& from, const Held& to, std::string deleted_marker = {});
   [[nodiscard]] Task<void> put_record(const Held& held, catalog::Content content, HybridTime time);
+  [[nodiscard]] Task<void> put_lock(const Label& version, ObjectLock lock);
   [[nodiscard]] Task<void> remove(std::string key);
   [[nodiscard]] LocalWrite step(std::optional<HybridTime> time = {}) const {
     // A former primary cannot rejoin until these operations have succeeded.
