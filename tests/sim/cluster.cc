@@ -285,6 +285,19 @@ std::string Cluster::primary(const std::string& group) const {
   return latest.second;
 }
 
+const std::vector<Cluster::Promotion>& Cluster::promotions(const std::string& group) {
+  GroupState& watched = watched_states_[group];
+  for (Node& node : nodes_) {
+    if (!node.runner(group).group) continue;
+    const GroupState& state = node.runner(group).group->role().state();
+    if (state.epoch <= watched.epoch) continue;
+    if (state.failovers != watched.failovers)
+      promotions_[group].push_back({world_.mono_now(), state.epoch, state.is_forced});
+    watched = state;
+  }
+  return promotions_[group];
+}
+
 std::size_t Cluster::serving() {
   const auto serves = [](Node& node) { return node.is_up && node.group->receive({}).is_serving; };
   return static_cast<std::size_t>(std::ranges::count_if(nodes_, serves));
@@ -427,7 +440,7 @@ asio::awaitable<void> Cluster::start_primary_role(Node& node, GroupRunner& runne
   runner.group = *std::move(group);
   runner.group->events().subscribe([this, name = runner.group_name](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
-    if (event.type == EventType::failover_triggered) failed_over_.insert(name);
+    if (event.type == EventType::failover_triggered) promotions(name);
   });
 }
 

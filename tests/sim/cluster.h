@@ -84,6 +84,13 @@ class Cluster {
     std::size_t writes = 0;
   };
 
+  /// A failover, as the first node has learned of it.
+  struct Promotion {
+    MonoTime time;
+    std::uint32_t epoch = 0;
+    bool is_forced = false;  ///< see `GroupState::is_forced`
+  };
+
   /// The part of a process that runs one group.
   struct GroupRunner {
     std::string group_name = kGroup;
@@ -179,10 +186,9 @@ class Cluster {
   [[nodiscard]] const std::multimap<MonoTime, std::string>& moves() const { return moves_; }
   /// Returns the number of requests that have reached the witness.
   [[nodiscard]] const WitnessRequests& witness_requests() const { return witness_requests_; }
-  /// Returns true if a node has reported a failover of any group, as opposed to a switchover.
-  [[nodiscard]] bool has_failed_over(const std::string& group = kGroup) const {
-    return failed_over_.contains(group);
-  }
+  /// Returns the failovers of a group that any node has known of, without the switchovers. A
+  /// failover is dated by the first call or event that finds it.
+  const std::vector<Promotion>& promotions(const std::string& group = kGroup);
 
  private:
   class Route;
@@ -215,7 +221,8 @@ class Cluster {
   std::map<std::string, std::map<std::string, Code>> rejected_keys_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
-  Names failed_over_;  ///< groups
+  std::map<std::string, std::vector<Promotion>> promotions_;  ///< by group
+  std::map<std::string, GroupState> watched_states_;          ///< of the latest epoch, by group
   std::unique_ptr<Store> witness_;
   WitnessRequests witness_requests_;
   std::function<void(const std::string&)> on_change_ = [](const std::string&) {};

@@ -49,17 +49,6 @@ Status status_of(const Operation& write, const Result<void>& response) {
   return is_mismatch ? Status::condition_failed : Status::not_applied;
 }
 
-/// Returns the part of a history that G2 covers without G1: the writes and the final read.
-KeyHistory writes_and_final_read(const KeyHistory& history) {
-  KeyHistory part;
-  for (const Operation& operation : history) {
-    if (!operation.is_write() && &operation != &history.back()) continue;
-    part.push_back(operation);
-    part.back().expected.reset();
-  }
-  return part;
-}
-
 class FailoverRun {
  public:
   FailoverRun(const FailoverScenario& scenario, std::uint64_t seed)
@@ -414,7 +403,7 @@ class FailoverRun {
       report(check_failed_writes(history));
       co_return;
     }
-    if (!scenario_.two_primaries) report(check_failed_writes(writes_and_final_read(history)));
+    if (!scenario_.two_primaries) report(check_failed_writes(writes_and_final_read(key, history)));
     report(find_stale_read(key, history));
     co_await check_last_puts(history);
   }
@@ -452,6 +441,23 @@ class FailoverRun {
     const auto& moves = cluster_.moves();
     return std::any_of(moves.lower_bound(MonoTime(write.start)),
                        moves.upper_bound(MonoTime(write.end + kMaxFailoverDelay)), names);
+  }
+
+  /// Returns the part of a history that G2 covers without G1: the writes and the final read. A
+  /// write that a failover may have lost counts as a write without a response.
+  [[nodiscard]] KeyHistory writes_and_final_read(const std::string& key,
+                                                 const KeyHistory& history) const {
+    KeyHistory part;
+    for (const Operation& operation : history) {
+      if (!operation.is_write() && &operation != &history.back()) continue;
+      Operation& copy = part.emplace_back(operation);
+      copy.expected.reset();
+      if (copy.is_acknowledged_write() && scenario_.mode == Mode::async && is_named(key, copy)) {
+        copy.status = Status::unknown;
+        copy.end = Operation::kNoResponse;
+      }
+    }
+    return part;
   }
 
   /// Checks the weaker form of oracle 5.

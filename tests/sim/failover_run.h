@@ -57,7 +57,8 @@ struct FailoverScenario {
 ///    not apply (`async`, `shared_keys`), oracles 2 and 3 and a weaker rule take its place: no read
 ///    returns a replaced value, and no two conditional writes replace the same version. That rule
 ///    ignores a write that no target acknowledged and that a failover reported.
-/// 6. G2: a failed write never replaces a later acknowledged write.
+/// 6. G2: a failed write never replaces a later acknowledged write, unless a failover has reported
+///    that write as lost. The swarm simulation checks G3.
 /// 7. Writes never stall for longer than `longest_pause`.
 /// 8. No write fails at a node that keeps running.
 /// 9. Replaced versions are retained, and expire on time: see older_versions.h.

@@ -1,11 +1,11 @@
 # The reference model and the judge do not depend on the engine, so they cannot share a bug with it.
 add_library(godwit_s3_model STATIC
-  judge.cc key_model.cc liveness.cc operation.cc settings_models.cc)
+  judge.cc key_model.cc lineage.cc liveness.cc operation.cc recovery.cc settings_models.cc)
 target_link_libraries(godwit_s3_model PUBLIC godwit_base)
 target_include_directories(godwit_s3_model PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_s3_model)
 
-godwit_add_test(s3_model_test SOURCES judge_test.cc DEPS s3_model)
+godwit_add_test(s3_model_test SOURCES judge_test.cc recovery_test.cc DEPS s3_model)
 
 add_library(godwit_swarm_client STATIC catalog_check.cc client.cc hostile.cc story.cc subscriber.cc)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
@@ -24,8 +24,8 @@ godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS 
 godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
-  SOURCES disaster.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc store_faults.cc
-          workload.cc
+  SOURCES backup_tool.cc disaster.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
+          store_faults.cc workload.cc
   DEPS swarm_client allocator)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.

@@ -203,7 +203,7 @@ TEST_P(FailbackBetweenNodes, a_restarted_node_gets_its_role_back_after_an_uninte
   wait(6s);
   reconnect_all();
   expect_failback_after(kCooldown);
-  EXPECT_FALSE(cluster_.has_failed_over());
+  EXPECT_TRUE(cluster_.promotions().empty());
 }
 
 }  // namespace

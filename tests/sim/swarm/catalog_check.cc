@@ -9,6 +9,7 @@
 
 #include "catalog/key_kind.h"
 #include "catalog/rows.h"
+#include "replica/format/cut_record.h"
 
 namespace godwit::swarm {
 namespace {
@@ -77,6 +78,20 @@ class CheckedCatalog {
       if (!keys.insert(intent.key).second) violate("a key has two intents", intent.key);
       if (intent.own && intent.own->replica == self_.id && self_.clock.covers(*intent.own))
         violate("a version vector covers a pending write", intent.key);
+    }
+  }
+
+  void check_cut() const {
+    const catalog::CutState& cut = self_.cut;
+    if (cut.is_sealed && !cut.timeline) violate("a sealed cut has no timeline", "its state");
+    if (!cut.timeline) return;
+    for (const auto& [key, entry] : entries_) {
+      if (entry.position > cut.ahead_after) continue;
+      for (const catalog::Version& version : entry.record.versions) {
+        // A target keeps replaced versions by itself, and those are no writes of clients.
+        if (version.dot.replica != self_.id && replica::is_ahead_of(*cut.timeline, key, version))
+          violate("a promotion would overlook a key that is ahead of its cut", key);
+      }
     }
   }
 
@@ -156,6 +171,7 @@ std::vector<Violation> check_catalogs(const Catalogs& catalogs, MemberSet member
     each.check_totals();
     each.check_entries();
     each.check_intents();
+    each.check_cut();
     for (const CheckedCatalog& other : all) each.check_against(other, members);
   }
   return violations;

@@ -23,6 +23,7 @@ enum class MemberSet : std::uint8_t { fixed, changing };
 /// 3. A key has at most one intent, and the version vector covers no pending local write.
 /// 4. No replica knows a write or a feed position that its origin has forgotten.
 /// 5. If a version vector covers a write, the replica holds or has replaced the write.
+/// 6. A target can find every key that is ahead of its last complete cut.
 ///
 /// REQUIRES: no catalog was damaged or restored from a backup.
 [[nodiscard]] std::vector<Violation> check_catalogs(const Catalogs& catalogs, MemberSet members);

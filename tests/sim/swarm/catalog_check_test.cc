@@ -81,5 +81,18 @@ TEST_F(CatalogCheckTest, finds_a_skipped_overwrite_but_accepts_lag) {
   EXPECT_EQ(broken_rules(), Rules{"a covered write is neither held nor replaced"});
 }
 
+TEST_F(CatalogCheckTest, finds_a_key_that_a_promotion_would_not_set_aside) {
+  change(kTarget, [this](CatalogTables& tables, RowBatch& rows) {
+    tables.set_cut({.timeline = catalog::Timeline()});
+    written_.record.versions.front().content = {};  // without a checksum, the put is external
+    ASSERT_TRUE(tables.take(rows, "docs/k", written_.record));
+  });
+  EXPECT_EQ(broken_rules(), Rules());
+  change(kTarget, [](CatalogTables& tables, RowBatch& /*rows*/) {
+    tables.set_cut({.timeline = catalog::Timeline(), .ahead_after = tables.self().last});
+  });
+  EXPECT_EQ(broken_rules(), Rules{"a promotion would overlook a key that is ahead of its cut"});
+}
+
 }  // namespace
 }  // namespace godwit::swarm

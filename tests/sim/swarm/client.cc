@@ -200,6 +200,11 @@ Task<std::optional<objects::Bucket>> watched_bucket(objects::Buckets& buckets,
   co_return to_result(co_await buckets.find(name, "restore"));
 }
 
+/// Makes the cluster look for failovers now, because the nodes report them only after a delay.
+void date_failovers(sim::Cluster& cluster) {
+  for (const std::string& group : cluster.groups()) cluster.promotions(group);
+}
+
 }  // namespace
 
 std::vector<sim::Cluster::Node*> running_nodes(sim::Cluster& cluster) {
@@ -210,6 +215,16 @@ std::vector<sim::Cluster::Node*> running_nodes(sim::Cluster& cluster) {
   return nodes;
 }
 
+Failovers lossy_failovers(sim::Cluster& cluster, Mode mode, const std::string& group) {
+  Failovers failovers;
+  for (const auto& [time, epoch, is_forced] : cluster.promotions(group)) {
+    if (mode != Mode::async && !is_forced) continue;
+    failovers.push_back(
+        {time.time_since_epoch(), group == sim::Cluster::kGroup ? epoch : 0, is_forced});
+  }
+  return failovers;
+}
+
 asio::awaitable<Response> Client::send(Node& node, Request request) {
   co_await node.world->until_running();
   if (!node.is_up) co_return Response();
@@ -217,6 +232,8 @@ asio::awaitable<Response> Client::send(Node& node, Request request) {
   const Request& sent = operation.request;
   const auto primary = [&node] { return node.group ? ">" + node.group->primary() : ""; };
   const std::string first_primary = primary();
+  date_failovers(cluster_);
+  if (node.group) operation.epoch = node.group->role().epoch();
   ++node.calls;
   if (sent.verb == Verb::restore) {
     operation.response = co_await restore(node, sent);
@@ -229,6 +246,7 @@ asio::awaitable<Response> Client::send(Node& node, Request request) {
   --node.calls;
   if (!node.is_up) operation.response = {};
   operation.end = now();
+  date_failovers(cluster_);
   history_.push_back(operation);
   if (story_.tells_everything())
     story_.add(fmt::format("{:<8} {}", sent.bucket, operation.to_string()));
@@ -241,7 +259,7 @@ void Client::record_external(Request request) {
     remember_content(request.value);
     response.versions = {{kNullId, request.value}};
   }
-  history_.push_back({std::move(request), std::move(response), now(), now(), "direct"});
+  history_.push_back({std::move(request), std::move(response), now(), now(), kExternal});
 }
 
 void Client::remember_content(const std::string& content) {
@@ -431,7 +449,7 @@ std::vector<ShownVersion> Client::decode_listing(const Request& request,
 
 std::string Client::content_of(const std::string& etag) const {
   const auto found = contents_.find(etag);
-  return found == contents_.end() ? "the unknown ETag " + etag : found->second;
+  return found == contents_.end() ? kUnknownContent + etag : found->second;
 }
 
 }  // namespace godwit::swarm

@@ -7,7 +7,7 @@
 
 #include "sim/cluster.h"
 #include "sim/swarm/hostile.h"
-#include "sim/swarm/operation.h"
+#include "sim/swarm/lineage.h"
 #include "sim/swarm/story.h"
 
 namespace godwit::swarm {
@@ -15,12 +15,19 @@ namespace godwit::swarm {
 /// Returns the nodes that serve clients.
 [[nodiscard]] std::vector<sim::Cluster::Node*> running_nodes(sim::Cluster& cluster);
 
+/// Returns the failovers of `group` that may have lost acknowledged writes in the mode `mode`.
+[[nodiscard]] Failovers lossy_failovers(sim::Cluster& cluster, Mode mode,
+                                        const std::string& group = sim::Cluster::kGroup);
+
 /// Sends requests to the nodes of a cluster, and records each request with its response.
 ///
 /// Requests go through the node's real S3 gateway. Access keys and `godwit restore` have no S3
 /// request, so the client calls the functions behind those commands.
 class Client {
  public:
+  /// Begins the content of a body that no put has written.
+  static constexpr const char* kUnknownContent = "the unknown ETag ";
+
   /// All arguments must outlive this object.
   Client(World& world, sim::Cluster& cluster, Story& story)
       : world_(world), cluster_(cluster), story_(story) {}

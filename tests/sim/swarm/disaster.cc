@@ -27,7 +27,6 @@ asio::awaitable<std::optional<Violation>> Disaster::strike(Duration time) {
   victim_ = choose_victim();
   for (const std::string& group : cluster_.groups()) {
     if (!cluster_.members(cluster_.nodes().front(), group).contains(victim_)) continue;
-    has_hit_primary_ |= loss_in(group).is_primary;
     permits_writes_ &= loss_in(group).permits_writes();
   }
   const Loss loss = loss_in(sim::Cluster::kGroup);

@@ -27,8 +27,6 @@ class Disaster {
 
   /// Returns the store that `strike` has destroyed, or "".
   [[nodiscard]] const std::string& victim() const { return victim_; }
-  /// Returns true if the victim was the primary of any group.
-  [[nodiscard]] bool has_hit_primary() const { return has_hit_primary_; }
   /// Returns true if the survivors satisfy the mode of every group.
   [[nodiscard]] bool permits_writes() const { return permits_writes_; }
 
@@ -53,7 +51,6 @@ class Disaster {
   Client client_{world_, cluster_, story_};
   Dice dice_{plan_.seed, "disaster"};
   std::string victim_;
-  bool has_hit_primary_ = false;
   bool permits_writes_ = true;
 };
 

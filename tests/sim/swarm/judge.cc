@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
-#include <set>
-#include "sim/swarm/search.h"
+#include "sim/swarm/recovery.h"
 
 namespace godwit::swarm {
 namespace {
@@ -32,6 +32,7 @@ void order_optional_writes(std::vector<Candidate>& candidates,
                            bool (*is_ordered)(const Operation&)) {
   for (Candidate& candidate : candidates) {
     const Operation& write = *candidate.operation;
+    candidate.precedes.clear();
     if (!candidate.is_optional || !is_ordered(write)) continue;
     for (std::size_t i = 0; i < candidates.size(); ++i) {
       const Operation& later = *candidates[i].operation;
@@ -43,16 +44,20 @@ void order_optional_writes(std::vector<Candidate>& candidates,
   }
 }
 
-/// Returns true if another primary has added a version to the key since the unversioned delete
-/// `removal`. If that delete missed the failover, it loses (section 8, rule 2 of the design), and
-/// has no marker that could join the history.
-bool may_be_overtaken(const Operation& removal, const Operations& operations) {
-  if (removal.request.verb != Verb::remove || !removal.response.versions.empty()) return false;
-  return std::ranges::any_of(operations, [&](const Operation* later) {
-    const std::vector<ShownVersion>& added = later->response.versions;
-    return later->is_write() && later->end > removal.start &&
-           later->primary() != removal.primary() && !added.empty() && added.front().id != kNullId;
-  });
+bool has_failed(const Operation& write) { return write.response.status == Status::failed; }
+bool has_succeeded(const Operation& write) { return write.is_ok(); }
+
+/// Searches for an order of the candidates of one reign and its past.
+template <class Model>
+std::optional<DeadEnd> search_reign(Model model, std::vector<Candidate> candidates) {
+  if constexpr (std::is_same_v<Model, KeyModel>) {
+    // The final listing of another reign says nothing about this reign's versions.
+    Operations operations(candidates.size());
+    std::ranges::transform(candidates, operations.begin(), &Candidate::operation);
+    model.hindsight.final_ids = KeyModel::Hindsight::of(operations).final_ids;
+  }
+  order_optional_writes(candidates, has_failed);
+  return Search(model, candidates).run();
 }
 
 Operations without_declined(Operations operations) {
@@ -127,36 +132,50 @@ class Judge {
   }
 
   std::vector<Violation> run() {
+    Failovers forced;
+    std::ranges::copy_if(expectations_.failovers, std::back_inserter(forced), &Failover::is_forced);
     for (const auto& [name, operations] : buckets_) {
-      check("bucket " + name, BucketModel(), operations);
+      if (forced.empty()) check("bucket " + name, BucketModel(), operations);
     }
     for (const auto& [name, operations] : keys_) check_key(name.first, name.second, operations);
+    for (const auto& [name, operations] : buckets_) {
+      // The home group holds a part of a roaming bucket's state in any case.
+      if (!expectations_.failovers.empty() && !name.starts_with(kRoamingPrefix))
+        ordered_[""].push_back(subject_of("bucket " + name, BucketModel(), operations));
+    }
+    for (const auto& [bucket, subjects] : ordered_) check_together(subjects, failovers_of(bucket));
     for (const auto& [id, operations] : access_keys_) {
-      check("access key " + id, AccessKeyModel(), operations);
+      if (forced.empty()) {
+        check("access key " + id, AccessKeyModel(), operations);
+      } else {  // An access key overtakes other writes, so it has its own recovery points.
+        check_together({subject_of("access key " + id, AccessKeyModel(), operations)}, forced);
+      }
     }
     return std::move(violations_);
   }
 
  private:
-  [[nodiscard]] bool is_at_risk(const Operation& operation) const {
-    const Request& request = operation.request;
-    const bool is_plain = request.verb <= Verb::remove || request.verb == Verb::set_tags;
-    return is_plain && operation.end >= expectations_.at_risk_from &&
-           operation.start <= expectations_.at_risk_until;
+  [[nodiscard]] Failovers failovers_of(const std::string& bucket) const {
+    if (!bucket.starts_with(kRoamingPrefix)) return expectations_.failovers;
+    Failovers both;
+    std::ranges::merge(expectations_.failovers, expectations_.home_failovers,
+                       std::back_inserter(both), {}, &Failover::time, &Failover::time);
+    return both;
   }
 
-  /// Returns true if a key had a write at risk, and its newest version is not current in the end.
-  [[nodiscard]] bool is_torn(const Operations& operations) const {
-    const auto hides_newest = [](const Operation* read) {
-      const std::vector<ShownVersion>& listed = read->response.versions;
-      return read->is_final && read->request.verb == Verb::list_versions && !listed.empty() &&
-             !listed.front().is_latest;
-    };
-    return std::ranges::any_of(operations, hides_newest) &&
-           std::ranges::any_of(operations,
-                               [this](const Operation* each) { return is_at_risk(*each); });
+  template <class Model>
+  [[nodiscard]] JudgedSubject subject_of(std::string name, const Model& model,
+                                         const Operations& operations) const {
+    return {std::move(name), candidates_of<Model>(without_declined(operations)),
+            std::bind_front(search_reign<Model>, model)};
   }
 
+  void check_together(const std::vector<JudgedSubject>& subjects, const Failovers& failovers) {
+    if (auto violation = judge_recovery(subjects, failovers, expectations_.archive))
+      violations_.push_back(*std::move(violation));
+  }
+
+  template <class Model>
   [[nodiscard]] std::vector<Candidate> candidates_of(const Operations& operations) const {
     // Without a primary, a delete removes only the puts that its node has seen. Any write up to the
     // last delete may therefore be the one that survives.
@@ -183,29 +202,24 @@ class Judge {
         earliest = std::min(earliest, expectations_.first_fault) - Expectations::kMaxCacheAge;
       }
       const bool may_lose =
-          (operation->request.verb <= Verb::remove && operation->start <= last_delete) ||
-          (expectations_.promise == Promise::eventually_linearizable &&
-           may_be_overtaken(*operation, operations)) ||
-          is_at_risk(*operation);
+          operation->request.verb <= Verb::remove && operation->start <= last_delete;
       const Request& request = operation->request;
       const bool is_unseen = request.verb == Verb::put && !operation->is_ok() &&
                              !request.expected && request.lock == Lock() &&
                              !shown.contains(request.value);
+      const bool is_observer = std::is_same_v<Model, BucketModel> && !request.key.empty();
       candidates.push_back(
-          {operation, earliest, !operation->is_decided() || may_lose, {}, is_unseen});
+          {operation, earliest, !operation->is_decided() || may_lose, {}, is_unseen, is_observer});
     }
     std::ranges::stable_sort(candidates, {}, &Candidate::earliest);
-    const auto has_failed = [](const Operation& write) {
-      return write.response.status == Status::failed;
-    };
-    const auto has_succeeded = [](const Operation& write) { return write.is_ok(); };
-    order_optional_writes(candidates, has_primary ? +has_failed : +has_succeeded);
+    order_optional_writes(candidates, has_primary ? has_failed : has_succeeded);
     return candidates;
   }
 
   [[nodiscard]] KeyModel model_of(const std::string& bucket, const std::string& key) {
     KeyModel model{.may_be_versioned = false,
                    .allows_hidden_writes = expectations_.promise != Promise::linearizable};
+    model.replays_locks = std::ranges::any_of(expectations_.failovers, &Failover::is_forced);
     Duration versioned_since = Duration::max();
     bool may_stop_versioning = false;
     for (const Operation* const operation : buckets_[bucket]) {
@@ -221,9 +235,11 @@ class Judge {
       }
     }
     model.hindsight = KeyModel::Hindsight::of(keys_.at({bucket, key}));
-    model.is_torn = is_torn(keys_.at({bucket, key}));
+    // The rollback of a lost write repeats the key's version, and so races with a conditional put.
+    const Failovers failovers = failovers_of(bucket);
     for (const Operation* const operation : keys_.at({bucket, key})) {
-      if (is_at_risk(*operation)) model.at_risk.insert(operation);
+      if (!failovers.empty() && operation->end >= failovers.front().time)
+        model.hindsight.raced.insert(operation);
     }
     const auto is_early = [&](const Operation* operation) {
       return operation->start < versioned_since;
@@ -243,20 +259,22 @@ class Judge {
           operation->is_write() && operation->response.status != Status::refused;
       return model.allows_hidden_writes && !has_effect && !operation->is_final;
     });
-    check(fmt::format("key {}/{}", bucket, key), model, operations);
+    const std::string name = fmt::format("key {}/{}", bucket, key);
+    if (failovers_of(bucket).empty()) return check(name, model, operations);
+    JudgedSubject subject = subject_of(name, model, operations);
+    subject.may_expire = model.expires_after.has_value();
+    ordered_[bucket.starts_with(kRoamingPrefix) ? bucket : ""].push_back(std::move(subject));
   }
 
   template <class Model>
   void check(const std::string& subject, const Model& model, const Operations& operations) {
-    const std::vector<Candidate> candidates = candidates_of(without_declined(operations));
+    const std::vector<Candidate> candidates = candidates_of<Model>(without_declined(operations));
     const std::optional<DeadEnd> end = Search(model, candidates).run();
     if (!end) return;
     std::string rule = end->reason;
     if (end->operation == nullptr)
       return violations_.push_back({rule, subject + evidence(operations, *end)});
     rule = find_cause(*end->operation, model, operations).value_or(rule);
-    if (expectations_.promise == Promise::eventually_linearizable)
-      rule.insert(0, "after an async failover, ");
     if (expectations_.promise == Promise::last_write_wins) rule.insert(0, "without a primary, ");
     violations_.push_back({rule, subject + evidence(operations, *end)});
   }
@@ -267,11 +285,11 @@ class Judge {
                                                       const Operations& operations) const {
     if (shows_deleted_version(dead_end, operations))
       return "a version returns after its deletion by ID";
-    if (gets_past(dead_end, model, candidates_of(operations)))
+    if (gets_past(dead_end, model, candidates_of<Model>(operations)))
       return "a write has an effect although its error denies any";
     if (expectations_.promise == Promise::last_write_wins) return std::nullopt;
     const Operation* const late =
-        find_late_write(dead_end, model, candidates_of(without_declined(operations)));
+        find_late_write(dead_end, model, candidates_of<Model>(without_declined(operations)));
     if (late == nullptr) return std::nullopt;
     return fmt::format("a failed {} overtakes a later write", name_of(late->request.verb));
   }
@@ -280,6 +298,8 @@ class Judge {
   std::map<std::pair<std::string, std::string>, Operations> keys_;  ///< by bucket and key
   std::map<std::string, Operations> buckets_;
   std::map<std::string, Operations> access_keys_;
+  /// The subjects that share recovery points: those of each roaming bucket, and all others ("").
+  std::map<std::string, std::vector<JudgedSubject>> ordered_;
   std::vector<Violation> violations_;
 };
 

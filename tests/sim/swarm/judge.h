@@ -1,9 +1,10 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
-#include "sim/swarm/operation.h"
+#include "sim/swarm/lineage.h"
 
 namespace godwit::swarm {
 
@@ -17,13 +18,18 @@ struct Violation {
 enum class Promise : std::uint8_t {
   /// G1 and G2: every response is that of a single server, and a failed write takes effect before
   /// the next acknowledged write of the same thing, or never.
+  /// G3: each of `Expectations::failovers` may take that server back to an earlier state.
   linearizable,
-  /// An `async` group after a failover: reads may miss writes, but the final state is that of a
-  /// single server. Buckets and access keys remain linearizable, and locks still protect.
-  eventually_linearizable,
   /// A group without a primary: the last put of a key wins in the end, unless a delete follows.
   /// A failed write may take effect at any time.
   last_write_wins,
+};
+
+/// The writes that await review in the stores at the end of a run.
+struct Archive {
+  /// A put that is acknowledged from then on may be in a store that never returned.
+  Duration complete_until = Duration::min();
+  std::function<bool(const Request& put)> holds = {};
 };
 
 struct Expectations {
@@ -37,14 +43,13 @@ struct Expectations {
   bool are_final_copies_fresh = true;
   Duration lifecycle_day{};  ///< the age at which a lifecycle rule expires a version
   Duration max_staleness{};  ///< how long before its request a plain get may take effect
-  /// An `async` primary was lost for good. Writes that overlap this period may be lost with the
-  /// primary, unless they are protections.
-  Duration at_risk_from = Duration::max();
-  Duration at_risk_until = Duration::min();
+  Failovers failovers = {};
+  Failovers home_failovers = {};  ///< of the home group, which affect only the roaming buckets
+  Archive archive = {};
 };
 
 /// Checks the history of each key, bucket and access key against the reference model (model.h).
-/// Returns at most one violation for each of them.
+/// After a failover that may lose writes, checks them all together (recovery.h).
 [[nodiscard]] std::vector<Violation> judge(const History& history,
                                            const Expectations& expectations);
 

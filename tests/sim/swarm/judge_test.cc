@@ -188,34 +188,6 @@ TEST_F(JudgeTest, AConflictNeedsAConcurrentWrite) {
   EXPECT_THAT(rules(), ElementsAre("a conflict has no concurrent write"));
 }
 
-TEST_F(JudgeTest, OnlyAfterAnAsyncFailoverCanTagsReachAVersionThatAMarkerHasReplaced) {
-  add({Verb::create_bucket, "paused"}, kOk);
-  add({Verb::set_versioning, "paused", "", "", "Suspended"}, kOk);
-  add({Verb::put, "paused", "k", "", "1"}, shows({{kNullId, "1"}}));
-  add({Verb::remove, "paused", "k"}, shows({{kNullId, ""}}));
-  add({Verb::set_tags, "paused", "k", kNullId, "tag"}, kOk);
-  EXPECT_THAT(rules({Promise::eventually_linearizable}), IsEmpty());
-  EXPECT_THAT(rules(), ElementsAre("a deleted or replaced version exists"));
-}
-
-TEST_F(JudgeTest, AnUnversionedDeleteLosesOnlyToAVersionOfAnotherAsyncPrimary) {
-  const auto keep_deleted_object = [this](const char* bucket, const char* next_origin) {
-    add({Verb::create_bucket, bucket}, kOk);
-    add({Verb::put, bucket, "k", "", "1"}, shows({{kNullId, "1"}}));
-    add({Verb::remove, bucket, "k"}, kOk).origin = "a>a";
-    add({Verb::set_versioning, bucket, "", "", "Enabled"}, kOk);
-    add({Verb::put, bucket, "k", "", "2"}, shows({{"2", "2"}})).origin = next_origin;
-    add({Verb::list_versions, bucket, "k"}, shows({{"2", "2", true}, {kNullId, "1"}})).is_final =
-        true;
-  };
-  keep_deleted_object("moved", "c>b");
-  EXPECT_THAT(rules({Promise::eventually_linearizable}), IsEmpty());
-  EXPECT_THAT(rules(), ElementsAre("a deleted or replaced version exists"));
-  keep_deleted_object("stayed", "c>a");
-  EXPECT_THAT(rules({Promise::eventually_linearizable}),
-              ElementsAre("after an async failover, a deleted or replaced version exists"));
-}
-
 TEST_F(JudgeTest, AFailedDeleteCannotRemoveAVersionThatWasLockedLater) {
   put("1");
   on_version(Verb::remove_version, "1", kFailed);
@@ -234,17 +206,6 @@ TEST_F(JudgeTest, ALifecycleRuleDeletesOnlyOldVersions) {
   list_at_end({"2"});
   EXPECT_THAT(rules({.lifecycle_day = 10s}), IsEmpty());
   EXPECT_THAT(rules({.lifecycle_day = 20s}), ElementsAre("a version is lost"));
-}
-
-TEST_F(JudgeTest, AnAsyncFailoverMayHideAWriteButNotLoseIt) {
-  const Expectations expectations{Promise::eventually_linearizable};
-  put("1");
-  put("2");
-  get("1");
-  list_at_end({"2", "1"});
-  EXPECT_THAT(rules(expectations), IsEmpty());
-  list_at_end({"1"});
-  EXPECT_THAT(rules(expectations), ElementsAre("after an async failover, a version is lost"));
 }
 
 TEST_F(JudgeTest, WithoutAPrimaryAnEarlierPutSurvivesOnlyADelete) {
@@ -296,20 +257,6 @@ TEST_F(JudgeTest, ARevokedKeyWorksOnlyWhileANodeMayCacheIt) {
   add(use, refused("AccessDenied"));
   EXPECT_THAT(rules(), ElementsAre("a revoked access key exists"));
   EXPECT_THAT(rules({.first_fault = 3s}), IsEmpty());
-}
-
-TEST_F(JudgeTest, only_the_last_async_writes_may_vanish_with_their_primary) {
-  put("v1");
-  const Duration acknowledged = put("v2").end;
-  list_at_end({"v1"});
-  const auto rules_after_loss = [&](Duration time) {
-    return rules({.promise = Promise::eventually_linearizable,
-                  .at_risk_from = time - 3s,
-                  .at_risk_until = time});
-  };
-  EXPECT_THAT(rules_after_loss(acknowledged + 1s), IsEmpty());
-  EXPECT_THAT(rules_after_loss(acknowledged + 4s),
-              ElementsAre("after an async failover, a version is lost"));
 }
 
 std::string rule_of(const Loss& loss, const Outage& outage) {

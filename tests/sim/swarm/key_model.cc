@@ -71,13 +71,12 @@ class KeyStep {
     for (const Version& version : state_) {
       const bool has_id = id.empty() || version.id == id;
       if (version.content == content && has_id) return true;
-      if (!may_be_gone(version) && !model_.is_torn) break;
+      if (!may_be_gone(version)) break;
     }
     return false;
   }
   [[nodiscard]] bool may_be_absent() const {
-    return state_.empty() || model_.is_torn || state_.front().content.empty() ||
-           is_old(state_.front());
+    return state_.empty() || state_.front().content.empty() || is_old(state_.front());
   }
 
   /// Returns true if adding the version `id` now contradicts the order of the final listing.
@@ -123,9 +122,6 @@ class KeyStep {
       if (std::erase_if(state, has_id) > 0 && id != kNullId) {
         objection = "a version ID is used twice";
       } else if (!is_out_of_order(id)) {
-        const bool deletes_older = state.size() < state_.size() &&
-                                   (state_.front().id != kNullId || state_.front().content.empty());
-        if (deletes_older && model_.at_risk.contains(&operation_)) states.push_back(state);
         state.insert(state.begin(),
                      {id, is_seen ? content : "unseen", written, request_.lock, inherited_tag()});
         states.push_back(std::move(state));
@@ -150,7 +146,7 @@ class KeyStep {
       if (current != *expected || (!state_.empty() && is_old(state_.front()))) return done();
       return std::unexpected("a true condition is refused");
     }
-    if (expected && !model_.allows_hidden_writes) {
+    if (expected) {
       const bool holds = expected->empty() ? may_be_absent() : may_be_current(*expected);
       if (!holds) return std::unexpected("a false condition is accepted");
     }
@@ -183,7 +179,7 @@ class KeyStep {
 
   Step<Versions> list(const std::vector<ShownVersion>& listed) {
     for (const ShownVersion& shown : listed) {
-      if (shown.is_latest != (&shown == &listed.front()) && !model_.is_torn) {
+      if (shown.is_latest != (&shown == &listed.front())) {
         return std::unexpected(listed.front().content.empty()
                                    ? "the newest entry is a marker, but not the latest"
                                    : "the newest entry is a version, but not the latest");
@@ -232,9 +228,7 @@ class KeyStep {
     const auto locked = std::ranges::find(
         state_, true, [](const Version& version) { return version.lock.protects(); });
     if (locked != state_.end()) return std::unexpected("a bucket with a locked version is deleted");
-    if (!state_.empty() && !model_.allows_hidden_writes) {
-      return std::unexpected("a bucket with objects is deleted");
-    }
+    if (!state_.empty()) return std::unexpected("a bucket with objects is deleted");
     return std::vector<Versions>(1);
   }
 
@@ -275,7 +269,7 @@ class KeyStep {
     if (operation_.got("MethodNotAllowed"))
       return is_marker || is_old(*version) ? done() : lost(*version);
     if (is_refused()) return impossible_error();
-    if (is_marker) return is_hidden_tag ? done() : std::unexpected(kReturned);
+    if (is_marker) return std::unexpected(kReturned);
     return use(*version);
   }
 
@@ -286,6 +280,13 @@ class KeyStep {
       version.tagged = operation_.is_ok() ? operation_.end : Duration::max();
     }
     if (request_.verb == Verb::set_retention) version.lock.is_retained = true;
+    if (request_.verb == Verb::set_retention && version.was_held) {
+      const Versions released = state_;
+      version.lock.is_held = true;
+      return std::vector{released, state_};
+    }
+    if (request_.verb == Verb::set_hold)
+      version.was_held |= model_.replays_locks && version.lock.is_held;
     if (request_.verb == Verb::set_hold) version.lock.is_held = request_.value == "ON";
     if (request_.verb == Verb::get_tags && !model_.allows_hidden_writes && version.tag != kAnyTag &&
         operation_.response.value != version.tag) {

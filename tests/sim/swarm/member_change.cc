@@ -100,10 +100,10 @@ bool MemberChange::move_clients() {
   return is_drained_;
 }
 
-/// Returns true if the leaving store may be an earlier primary of an `async` group. Removing that
-/// store before it has returned declares its unreplicated writes lost.
+/// Returns true if the leaving store may be a former primary with unreplicated writes. Removing
+/// that store before it has returned declares those writes lost.
 bool MemberChange::holds_writes_at_risk(const std::string& group) const {
-  if (!plan_.has_primary() || cluster_.options().mode != Mode::async) return false;
+  if (!plan_.has_primary() || plan_.mode != Mode::async) return false;
   const Node& node = cluster_.node_of(cluster_.primary(group));
   if (!node.is_up) return false;
   const group::Seat seat = node.runner(group).stores().replicas().roster().of(leaving_);

@@ -32,7 +32,8 @@ struct KeyModel {
     Duration written{};   ///< the earliest possible time; only set if the key can expire
     Lock lock = {};
     std::string tag = {};
-    Duration tagged{};  ///< when the request that set `tag` ended
+    Duration tagged{};      ///< when the request that set `tag` ended
+    bool was_held = false;  ///< only set with `replays_locks`
     auto operator<=>(const Version&) const = default;
   };
   using State = std::vector<Version>;  ///< newest first
@@ -44,15 +45,10 @@ struct KeyModel {
   /// If present, a lifecycle rule may hide any version of this age, and delete the version unless
   /// it is locked. The rule's own delete markers are not modelled, so all markers are ignored.
   std::optional<Duration> expires_after = {};
-  /// Writes may have been hidden for a while, as after a failover in `async` mode. An acknowledged
-  /// write then applies even if its condition is false, and tags are not compared.
+  /// The group has no primary, so a write may have missed earlier writes. Tags are not compared.
   bool allows_hidden_writes = false;
-  /// The key's history has survived the loss of an `async` primary, but its latest change has not.
-  /// Any version may then be current. See "Failover to a store that lags" in docs/known-limits.md.
-  bool is_torn = false;
-  /// The writes that may have been lost with such a primary. By the same defect, a new null version
-  /// can be lost although the deletion of its predecessor has arrived.
-  std::set<const Operation*> at_risk = {};
+  /// A forced failover may have lost a retention. Its replay also restores the hold of that time.
+  bool replays_locks = false;
 
   /// What the whole history reveals. Without this knowledge, the search would try every order of
   /// concurrent writes, and every position for each write without a response.

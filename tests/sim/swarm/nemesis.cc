@@ -77,7 +77,8 @@ asio::awaitable<bool> Nemesis::finish_member_change() {
 asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
   co_await wait_until(episode.start);
   first_fault_ = std::min(first_fault_, now());
-  const bool is_forced = episode.fault == Ingredient::forced_failover;
+  const bool is_forced = episode.fault == Ingredient::forced_failover ||
+                         episode.fault == Ingredient::catch_up_failover;
   const bool hits_home = plan_.drawn.contains(Ingredient::locations) && dice.chance(30) &&
                          plan_.has(Ingredient::locations) && !is_forced;
   const bool hits_primary = (dice.chance(80) || is_forced) && plan_.has_primary() && !hits_home;
@@ -87,7 +88,7 @@ asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
   if (hits_home) victim = cluster_.primary(sim::Cluster::kHomeGroup);
   const std::size_t changes = 1 + dice.below(12);
   if (running_node_of(victim) == nullptr) co_return;
-  if (plan_.has(Ingredient::mid_request)) co_await until_changed(victim, changes);
+  if (plan_.has(Ingredient::mid_request)) co_await until_changed(victim, changes, 1500ms);
   story_.add(fmt::format("{} of {}", name_of(episode.fault), victim));
   const Dice for_successor{dice.next()};
   victim_returns_ = leaves_store_readable(episode.fault) ? now() : episode.end;
@@ -102,10 +103,11 @@ asio::awaitable<void> Nemesis::play(const Episode& episode, Dice dice) {
 }
 
 /// Returns at the instant of a store's nth change, before the node can replicate that change.
-asio::awaitable<void> Nemesis::until_changed(std::string store, std::size_t changes) {
+asio::awaitable<void> Nemesis::until_changed(std::string store, std::size_t changes,
+                                             Duration limit) {
   watched_store_ = std::move(store);
   changes_ = 0;
-  const Context context = Context(world_).with_timeout(1500ms);
+  const Context context = Context(world_).with_timeout(limit);
   const auto changed = co_await changed_.wait_until(context, [&] { return changes_ >= changes; });
   if (changed) world_.mark("a fault interrupts a request");
 }
@@ -139,6 +141,7 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
       cluster_.network().cut(node.name, true);
       node.reaches_etcd = false;
       break;
+    case Ingredient::catch_up_failover: co_await fail_over_in_catch_up(store, other, dice); break;
     case Ingredient::etcd_away:
       for (Node& each : cluster_.nodes()) each.reaches_etcd = false;
       break;
@@ -156,10 +159,46 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
   co_await wait_until(now() + 2s);
   if (Node* const survivor = running_node_of(other);
       survivor != nullptr && cluster_.primary() == store) {
-    // They also exempt the promotion of a store that is behind, which members_test.cc covers.
+    // Only `catch_up_failover` promotes a store that is behind.
     if (survivor->stores().replicas().roster().of(other).standing == Standing::in_sync)
       co_await move_primary(*survivor, {.kind = MoveKind::failover, .to = other});
   }
+}
+
+/// Lets all targets fall behind, ends the primary while `target` catches up, and promotes `target`.
+asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
+                                                     const std::string& target, Dice& dice) {
+  const std::vector<std::string> stores = member_change_.running_stores();
+  for (const std::string& each : stores) set_isolated(each, each != primary);
+  co_await wait_until(now() + dice.between(5s, 8s));
+  story_.add("the targets return");
+  for (const std::string& each : stores) set_isolated(each, false);
+  co_await until_changed(target, 1 + dice.below(16), 5s);
+  // G3 does not cover an initial sync.
+  if (cluster_.primary() != primary || target == MemberChange::kJoiningStore ||
+      running_node_of(primary) == nullptr)
+    co_return;
+  // A store that leaves during its outage never returns, so no archive would get its writes.
+  if (plan_.has(Ingredient::leaving) && !member_change_.is_complete()) co_return;
+  story_.add("loss of " + primary);
+  if (plan_.has_node_per_store) {
+    co_await cluster_.kill(cluster_.node_of(primary), Crash::process);
+  } else {
+    set_isolated(primary, true);
+  }
+  are_failovers_clean_ = false;
+  for (int attempt = 0; attempt < 6; ++attempt) {
+    co_await wait_until(now() + dice.between(0s, 1s));
+    Node* const survivor = running_node_of(target);
+    if (survivor == nullptr || cluster_.primary() != primary) break;
+    co_await move_primary(*survivor, {.kind = MoveKind::failover, .to = target});
+  }
+}
+
+void Nemesis::set_isolated(const std::string& store, bool is_isolated) {
+  if (!plan_.has_node_per_store) return cluster_.set_away(store, is_isolated);
+  cluster_.network().cut(store, is_isolated);
+  cluster_.node_of(store).reaches_etcd = !is_isolated;
 }
 
 asio::awaitable<void> Nemesis::lose_power_everywhere() {

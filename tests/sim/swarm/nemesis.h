@@ -36,9 +36,13 @@ class Nemesis {
 
   void watch_primary();
   [[nodiscard]] asio::awaitable<void> play(const Episode& episode, Dice dice);
-  [[nodiscard]] asio::awaitable<void> until_changed(std::string store, std::size_t changes);
+  [[nodiscard]] asio::awaitable<void> until_changed(std::string store, std::size_t changes,
+                                                    Duration limit);
   [[nodiscard]] asio::awaitable<void> inject(Ingredient fault, const std::string& store,
                                              Dice& dice);
+  [[nodiscard]] asio::awaitable<void> fail_over_in_catch_up(const std::string& primary,
+                                                            const std::string& target, Dice& dice);
+  void set_isolated(const std::string& store, bool is_isolated);
   [[nodiscard]] asio::awaitable<void> lose_power_everywhere();
   [[nodiscard]] asio::awaitable<void> replace_successor(std::string former, Duration end,
                                                         Dice dice);

@@ -63,6 +63,11 @@ inline constexpr const char* kExisting = "existing";
 /// Begins the keys that a store may refuse. Some of their versions have `kRefusedMetadata`.
 inline constexpr const char* kRefusedPrefix = "refused/";
 inline constexpr const char* kRefusedMetadata = "refused";
+/// With locations, each creation of a bucket with this prefix chooses either group. All other
+/// buckets are in the location.
+inline constexpr const char* kRoamingPrefix = "roaming-";
+/// The `Operation::origin` of a write that another program has made in a store.
+inline constexpr const char* kExternal = "direct";
 
 struct Lock {
   bool is_retained = false;  ///< under a compliance retention that outlasts the run
@@ -118,13 +123,13 @@ struct Operation {
   Duration end{};
   std::string origin = {};  ///< the client's node and its primaries, such as "c>a>b"
   bool is_final = false;    ///< sent after the faults ended and the stores converged
+  std::uint32_t epoch = 0;  ///< that the client's node knew at the request
 
   [[nodiscard]] bool is_write() const { return request.verb <= kLastWrite; }
   [[nodiscard]] bool is_cached_read() const { return request.verb >= Verb::head_bucket; }
   [[nodiscard]] bool is_ok() const { return response.status == Status::ok; }
   /// Returns true if the response is one that a server without faults can give.
   [[nodiscard]] bool is_decided() const { return response.status <= Status::refused; }
-  [[nodiscard]] std::string primary() const { return origin.substr(origin.rfind('>') + 1); }
   [[nodiscard]] bool got(std::string_view error) const { return response.error == error; }
   [[nodiscard]] std::string to_string() const;
 };

@@ -58,6 +58,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"hostile_values", 20},
     {"prefilled", 15, kPrimary},
     {"direct_writer", 12, kPrimary},
+    {"backups", 10, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
@@ -71,6 +72,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"etcd_away", 8, kEtcd},
     {"etcd_emptied", 5, kEtcd},
     {"forced_failover", 15, kEtcd | kThreeStores},
+    {"catch_up_failover", 18, kPrimary},
     {"store_away", 25},
     {"store_stalls", 15},
     {"catalog_errors", 12},
@@ -156,10 +158,26 @@ void draw_episodes(Dice& dice, Plan& plan) {
     const Duration start = plan.end + dice.between(2s, 5s);
     plan.end = start + dice.between(shortest, shortest + 14s);
     if (faults.empty()) continue;
-    plan.episodes.push_back({dice.any_of(faults), start, plan.end});
-    plan.drawn.insert(plan.episodes.back().fault);
+    const Ingredient fault = dice.any_of(faults);
+    if (fault == Ingredient::catch_up_failover)
+      plan.end = std::max<Duration>(plan.end, start + 13s);
+    plan.episodes.push_back({fault, start, plan.end});
+    plan.drawn.insert(fault);
   }
   plan.end += dice.between(0s, 4s);
+}
+
+/// Adds the ingredients that test G3 to the plans whose failovers can lose writes.
+void prepare_lossy_failovers(Plan& plan) {
+  const bool is_forced = plan.drawn.contains(Ingredient::catch_up_failover);
+  if (is_forced) {
+    plan.drawn.insert(Ingredient::degrade);
+    // G3 holds within one group, and a bucket with a location has records in two.
+    plan.drawn.erase(Ingredient::locations);
+  }
+  const bool is_async = plan.has_primary() && plan.mode == Mode::async;
+  if ((is_forced || is_async) && Dice(plan.seed, "lossy").chance(60))
+    plan.drawn.insert(Ingredient::backups);
 }
 
 }  // namespace
@@ -206,6 +224,7 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   for (const Ingredient each : required) {
     if (is_episode(each) && plan.drawn.insert(each).second) plan.episodes.back().fault = each;
   }
+  prepare_lossy_failovers(plan);
   if (required.contains(Ingredient::slow_witness)) plan.drawn.insert(Ingredient::witness);
   if (plan.drawn.contains(Ingredient::takeover)) plan.drawn.erase(Ingredient::witness);
   if (!plan.drawn.contains(Ingredient::witness)) plan.drawn.erase(Ingredient::slow_witness);

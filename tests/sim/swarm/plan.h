@@ -45,6 +45,7 @@ enum class Ingredient : std::uint8_t {
   hostile_values,  ///< keys, tags, metadata and sizes are at the limits of the endpoint
   prefilled,       ///< the first primary's store has objects before the group exists
   direct_writer,   ///< another program keeps writing to that store
+  backups,         ///< a `BackupTool` runs, and its packs are slow to reach the targets
   // Faults that last for an episode.
   switchover,
   stop,
@@ -58,7 +59,8 @@ enum class Ingredient : std::uint8_t {
   cut_from_etcd,
   etcd_away,
   etcd_emptied,
-  forced_failover,  ///< the primary is cut off, and an operator replaces the primary
+  forced_failover,    ///< the primary is cut off, and an operator replaces the primary
+  catch_up_failover,  ///< the operator replaces a primary that is lost while its targets catch up
   store_away,
   store_stalls,
   catalog_errors,  ///< commits of a node's catalogs fail with I/O errors

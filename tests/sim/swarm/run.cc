@@ -35,6 +35,7 @@ constexpr Duration kMaxStaleness = 2s;
 constexpr Duration kMaxAsyncLag = 3s;
 /// An object of the other shard. It differs in each store, and must stay so.
 constexpr const char* kNeighbour = "d/k";
+constexpr const char* kArchive = ".godwit/conflicts/";
 
 Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscriber) {
   Cluster::Options options{
@@ -116,9 +117,11 @@ bool is_replicated(const std::string& key) {
 /// events.
 bool may_be_at_home(const std::string& key) {
   constexpr std::array kAllowed{
-      ".godwit/group",           ".godwit/overflow/",         ".godwit/probes/",
-      ".godwit/system/buckets/", ".godwit/system/data-keys/", ".godwit/system/keys/"};
-  return key.contains(Workload::kRoamingPrefix) ||
+      ".godwit/cut/",        ".godwit/group",           ".godwit/overflow/",
+      ".godwit/probes/",     ".godwit/system/buckets/", ".godwit/system/data-keys/",
+      ".godwit/system/keys/"};
+  // A body that waits for a cut is named after its write, whose key the home group has received.
+  return key.contains(kRoamingPrefix) ||
          std::ranges::any_of(kAllowed, [&](const char* part) { return key.contains(part); });
 }
 
@@ -143,6 +146,9 @@ class Run {
       world_.mark(fmt::format("{}: {}", name_of(operation.request.verb),
                               operation.is_decided() ? result : "failed"));
     }
+    if (failovers().size() >= 3) world_.mark("three failovers may lose writes");
+    if (std::ranges::any_of(failovers(), &Failover::is_forced))
+      world_.mark("a store that is behind is promoted");
     return {std::move(violations_), story_.text(), world_.trace(), world_.marks()};
   }
 
@@ -156,10 +162,16 @@ class Run {
   std::unique_ptr<Store> wrap(const std::string& name, std::unique_ptr<Store> store) {
     if (plan_.has(Ingredient::refusals) && name == refusal_.store)
       store = with_refusals(std::move(store), world_, refusal_);
+    const auto is_target = [this, name] { return cluster_.primary() != name; };
     if (plan_.has(Ingredient::slow_transfers)) {
-      store = with_slow_uploads(std::move(store),
-                                {plan_.large_size / (kSlowTransfer / 1s),
-                                 [this, name] { return cluster_.primary() != name; }});
+      store =
+          with_slow_uploads(std::move(store), {plan_.large_size / (kSlowTransfer / 1s), is_target});
+    }
+    if (plan_.has(Ingredient::backups)) {
+      // Before a disaster, a protection must get its cut in time, or the targets would fall behind.
+      constexpr Bytes kPack = BackupTool::kPackSize;
+      const Bytes rate = plan_.loses_store() ? 3 * kPack : kPack;
+      store = with_slow_uploads(std::move(store), {rate, is_target, kPack, kPack + kKiB});
     }
     if (!plan_.has(Ingredient::vendors)) return store;
     Dice dice{plan_.seed, static_cast<std::uint64_t>(name.front())};
@@ -168,24 +180,64 @@ class Run {
     return escaping::with_overflow(world_, std::move(store));
   }
 
-  [[nodiscard]] bool may_have_lost_writes() const {
-    return plan_.mode == Mode::async && disaster_.has_hit_primary();
+  /// Returns the failovers of `group` that may lose writes, and how far back each one may go.
+  [[nodiscard]] Failovers failovers(const std::string& group = Cluster::kGroup) {
+    const bool may_force = plan_.has(Ingredient::catch_up_failover);
+    if (plan_.mode != Mode::async && !may_force) return {};
+    Failovers all = lossy_failovers(cluster_, plan_.mode, group);
+    // A cut waits for its slowest object, and until a refused object has become a hole.
+    const bool may_stall = plan_.has(Ingredient::slow_transfers) || plan_.has(Ingredient::refusals);
+    for (Failover& each : all) {
+      each.is_forced &= may_force;
+      if (each.time > disaster_time_) {
+        each.oldest_point = may_stall ? recovery_time_ : disaster_time_ - kMaxAsyncLag;
+      } else if (!may_stall) {
+        each.oldest_point = std::min(nemesis_.first_fault(), each.time) - kMaxAsyncLag;
+      }
+    }
+    return all;
   }
 
-  [[nodiscard]] Expectations expectations() const {
+  [[nodiscard]] bool may_have_lost_writes() {
+    return !failovers().empty() || !failovers(Cluster::kHomeGroup).empty();
+  }
+
+  /// Reads the entries that await review in all stores, including those that have left.
+  asio::awaitable<void> read_archives() {
+    for (const std::string& group : cluster_.groups()) {
+      for (const auto* const names : {&cluster_.options().stores, &cluster_.options().spares}) {
+        for (const std::string& name : *names) co_await read_archive(cluster_.view_of(name, group));
+      }
+    }
+  }
+
+  asio::awaitable<void> read_archive(std::unique_ptr<Store> store) {
+    const auto names = (co_await replica::archived_names(context_, *store)).value();
+    for (const std::string& name : names) {
+      if (const auto aside = replica::parse_set_aside(name); aside && !aside->is_put()) continue;
+      const std::string digest = co_await sim::digest_at(context_, *store, kArchive + name);
+      archived_.emplace(name, client_.content_of(digest));
+    }
+  }
+
+  [[nodiscard]] bool is_archived(const Request& put) const {
+    if (put.key.starts_with(kRefusedPrefix)) return true;  // a hole has no body
+    return std::ranges::any_of(archived_, [&](const auto& entry) {
+      const auto& [name, content] = entry;
+      const bool is_encrypted =
+          plan_.has(Ingredient::encryption) && content.starts_with(Client::kUnknownContent);
+      return name.contains(put.bucket + "/" + put.key) &&
+             (is_encrypted || content == put.value.substr(0, put.value.find(kInParts)));
+    });
+  }
+
+  [[nodiscard]] Expectations expectations() {
     Expectations expected{.first_fault = std::min(nemesis_.first_fault(), disaster_time_),
                           .are_final_copies_fresh = disaster_.permits_writes(),
-                          .lifecycle_day = kShortDay};
-    // Only the roaming buckets can have objects in the home group.
-    const bool has_failed_over =
-        cluster_.has_failed_over() ||
-        (plan_.has(Ingredient::buckets) && cluster_.has_failed_over(Cluster::kHomeGroup));
-    if (plan_.mode == Mode::async && has_failed_over)
-      expected.promise = Promise::eventually_linearizable;
-    if (may_have_lost_writes()) {
-      expected.at_risk_from = disaster_time_ - kMaxAsyncLag;
-      expected.at_risk_until = disaster_time_;
-    }
+                          .lifecycle_day = kShortDay,
+                          .failovers = failovers(),
+                          .home_failovers = failovers(Cluster::kHomeGroup),
+                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
     if (plan_.has(Ingredient::stale_reads)) expected.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expected.promise = Promise::last_write_wins;
     return expected;
@@ -244,10 +296,10 @@ class Run {
     TaskGroup clients(world_.executor());
     disaster_time_ = now() + Dice(plan_.seed, "time").between(5s, 6s);
     if (plan_.has(Ingredient::slow_transfers)) {
-      // An `async` target that lacks an acknowledged write for that long would be stale.
+      // An `async` target would fall behind as soon as a protection has waited for that transfer.
       if (plan_.mode != Mode::async) disaster_time_ += FailoverConfig().max_lag;
       clients.spawn(
-          workload_.transfer_slowly(plan_.mode == Mode::async ? disaster_time_ - 2s : now()));
+          workload_.transfer_slowly(plan_.mode == Mode::async ? disaster_time_ - 1s : now()));
     }
     clients.spawn(workload_.run_around(disaster_time_));
     const std::optional<Violation> violation = co_await disaster_.strike(disaster_time_);
@@ -298,6 +350,8 @@ class Run {
 
   asio::awaitable<void> check_recovered_state() {
     story_.add("all is well");
+    recovery_time_ = now();
+    if (may_have_lost_writes()) co_await read_archives();
     for (const std::string& group : cluster_.groups()) {
       if ((co_await find_difference(group)).empty()) continue;
       // A node learns of another node's writes only after a delay.
@@ -309,8 +363,8 @@ class Run {
 
   /// Checks that nothing awaits review, unless an acknowledged write may have lost a conflict.
   asio::awaitable<void> check_reviews() {
-    if (expectations().promise != Promise::linearizable || !are_failovers_clean_) co_return;
-    if (cluster_.has_failed_over()) world_.mark("a failover is clean");
+    if (!plan_.has_primary() || may_have_lost_writes() || !are_failovers_clean_) co_return;
+    if (!cluster_.promotions().empty()) world_.mark("a failover is clean");
     for (const std::string& name : cluster_.nodes().front().config) {
       const std::unique_ptr<Store> store = cluster_.view_of(name);
       const auto entries = (co_await replica::archived_names(context_, *store)).value();
@@ -343,8 +397,8 @@ class Run {
     client_.begin_final_reads();
     co_await outsider_.read_everything();
     co_await workload_.read_everything();
-    if (plan_.has(Ingredient::events) && disaster_.permits_writes() && !may_have_lost_writes()) {
-      const bool is_exact = plan_.mode != Mode::async || !cluster_.has_failed_over();
+    if (plan_.has(Ingredient::events) && disaster_.permits_writes()) {
+      const bool is_exact = failovers().empty();
       std::ranges::move(subscriber_.check(client_, is_exact), std::back_inserter(violations_));
     }
     if (disaster_.permits_writes()) co_await workload_.write_everywhere();
@@ -437,6 +491,8 @@ class Run {
   Disaster disaster_{world_, plan_, cluster_, story_};
   const RefusalRule refusal_ = RefusalRule::draw(plan_);
   bool are_failovers_clean_ = true;
+  Duration recovery_time_{};  ///< when all stores had returned and caught up
+  std::multimap<std::string, std::string> archived_;  ///< the contents at that time, by entry name
   Duration disaster_time_ = Duration::max();
   std::vector<Violation> violations_;
 };

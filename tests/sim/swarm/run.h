@@ -27,7 +27,8 @@ struct Report {
 /// 4. the reference model explains all responses, including those of the final reads (judge.h);
 /// 5. no data of a bucket with a location was ever written to the home group;
 /// 6. the catalogs keep their invariants, also after each fault (catalog_check.h);
-/// 7. nothing awaits review, unless an acknowledged write may have lost a conflict.
+/// 7. nothing awaits review, unless a failover may have lost acknowledged writes. Each lost put
+///    must then await review.
 ///
 /// A fault that never heals strikes between the checks 2 and 3, under load. Service must then
 /// resume in time (liveness.h), and the survivors must pass the other checks.

@@ -80,9 +80,8 @@ void ScriptedTest::SetUp() {
 
 void ScriptedTest::TearDown() {
   run(background_.join());
-  Expectations expectations{.first_fault = 0s};
-  if (GetParam().mode == Mode::async && cluster_.has_failed_over())
-    expectations.promise = Promise::eventually_linearizable;
+  const Expectations expectations{.first_fault = 0s,
+                                  .failovers = lossy_failovers(cluster_, GetParam().mode)};
   for (const Violation& violation : judge(client_.history(), expectations)) {
     ADD_FAILURE() << "violation: " << violation.rule << "\n" << violation.details;
   }

@@ -73,7 +73,7 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   /// change of that store, or with the change that gives "docs/k" the body `content`.
   Response interrupt(Request request, const std::string& content = {});
   void reconnect_all();
-  /// Calls `reconnect_all` and `settle`. All later reads must see all acknowledged writes.
+  /// Calls `reconnect_all` and `settle`. All later reads are final.
   void bring_back();
 
   // Waiting.

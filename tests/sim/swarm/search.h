@@ -18,7 +18,9 @@ struct Candidate {
   bool is_optional = false;  ///< the operation may never take effect
   /// G2: an optional operation cannot follow any of these candidates, given by their indexes.
   std::vector<std::size_t> precedes = {};
-  bool is_unseen = false;  ///< a plain put whose content no response shows
+  bool is_unseen = false;    ///< a plain put whose content no response shows
+  bool is_observer = false;  ///< an object request, which only reads the state of its bucket
+  Duration latest = Duration::max();  ///< an optional operation takes effect by then, or never
 };
 
 /// The furthest point that a failed search has reached.
@@ -97,13 +99,15 @@ class Search {
       if (candidate.is_optional && has_twin(prefix, i, horizon)) continue;
       auto states = model_.next(prefix.state, *candidate.operation);
       if (!states) continue;
-      const bool is_read = !candidate.operation->is_write() || !candidate.operation->is_ok();
+      const bool is_read = candidate.is_observer || !candidate.operation->is_write() ||
+                           !candidate.operation->is_ok();
       for (auto& state : *states) {
         const bool is_unchanged = state == prefix.state;
         if (is_unchanged && candidate.is_optional) continue;
         Prefix longer{mark_used(prefix.is_used, i), std::move(state)};
-        // A read that matches now gains nothing from waiting.
-        if (is_unchanged && is_read) return {std::move(longer)};
+        // A read that matches now gains nothing from waiting, unless it rules out a write.
+        if (is_unchanged && is_read && longer.is_used.compare(0, i, prefix.is_used, 0, i) == 0)
+          return {std::move(longer)};
         (candidate.is_optional ? optional : required).push_back(std::move(longer));
       }
     }
@@ -114,14 +118,13 @@ class Search {
   /// Returns true if an equal optional request can take effect instead, and cannot wait longer.
   [[nodiscard]] bool has_twin(const Prefix& prefix, std::size_t index, Duration horizon) const {
     const Candidate& own = candidates_[index];
-    // No other request can have created the version whose ID this request has reported.
-    if (!own.operation->response.versions.empty()) return false;
+    if (own.operation->is_ok()) return false;
     for (std::size_t i = 0; i < candidates_.size() && candidates_[i].earliest <= horizon; ++i) {
       const Candidate& other = candidates_[i];
       const bool is_more_urgent =
           std::pair(other.precedes.size(), index) > std::pair(own.precedes.size(), i);
       if (prefix.is_used[i] == 0 && other.is_optional && is_more_urgent &&
-          !other.operation->is_ok() && are_alike(own, other)) {
+          other.latest <= own.latest && !other.operation->is_ok() && are_alike(own, other)) {
         return true;
       }
     }
@@ -135,7 +138,9 @@ class Search {
   [[nodiscard]] std::string mark_used(std::string is_used, std::size_t index) const {
     is_used[index] = 1;
     for (std::size_t i = 0; i < index; ++i) {
-      if (std::ranges::binary_search(candidates_[i].precedes, index)) is_used[i] = 1;
+      if (std::ranges::binary_search(candidates_[i].precedes, index) ||
+          candidates_[i].latest < candidates_[index].earliest)
+        is_used[i] = 1;
     }
     return is_used;
   }

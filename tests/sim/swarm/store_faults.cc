@@ -82,7 +82,7 @@ class PacedBody final : public Body {
       : context_(context), upload_(upload), pace_(pace) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
-    if (upload_.size < Pace::kMinSize || !pace_.applies())
+    if (upload_.size < pace_.min_size || upload_.size > pace_.max_size || !pace_.applies())
       co_return co_await upload_.body->read(into);
     const MutableByteSpan piece =
         into.first(std::min<Bytes>(into.size(), pace_.bytes_per_second / 4));

@@ -34,10 +34,10 @@ struct RefusalRule {
 
 /// The steady rate at which a store receives large bodies.
 struct Pace {
-  static constexpr Bytes kMinSize = 512 * kKiB;
-
   Bytes bytes_per_second = 0;
   std::function<bool()> applies;  ///< called for each piece; false delivers the piece at once
+  Bytes min_size = 512 * kKiB;
+  Bytes max_size = kGiB;
 };
 
 [[nodiscard]] std::unique_ptr<Store> with_slow_uploads(std::unique_ptr<Store> inner, Pace pace);

@@ -58,6 +58,14 @@ std::string check_final_read(const Operation& read, const Subscriber::Events& ev
              : "the last event is not the key's final state";
 }
 
+/// Returns true if an earlier epoch has written the key of `read`. If a failover has lost that
+/// write, no event retracts its announcement.
+bool has_earlier_epoch(const Operation& read, const History& history) {
+  return std::ranges::any_of(history, [&](const Operation& other) {
+    return other.is_write() && other.request.key == read.request.key && other.epoch < read.epoch;
+  });
+}
+
 /// Returns the rule that the events of a key break, given one of its requests, or "".
 std::string check_request(const Operation& operation, const Subscriber::Events& events,
                           const Client& client, bool is_exact) {
@@ -77,8 +85,13 @@ std::string check_request(const Operation& operation, const Subscriber::Events& 
   for (const ShownVersion& version : operation.response.versions) {
     if (!operation.is_write() && !version.content.empty() && !is_announced(version.content))
       return "a version that was read is not announced";
+    if (operation.is_final && version.id != kNullId &&
+        std::ranges::count(events, version.id, &Received::version) == 0)
+      return "a final version or marker is not announced";
   }
-  return operation.is_final ? check_final_read(operation, events, client) : "";
+  if (!operation.is_final || (!is_exact && has_earlier_epoch(operation, client.history())))
+    return "";
+  return check_final_read(operation, events, client);
 }
 
 }  // namespace

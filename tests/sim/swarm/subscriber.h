@@ -32,7 +32,8 @@ class Subscriber {
   /// Sets the bucket's rule. Returns false if that fails.
   [[nodiscard]] static asio::awaitable<bool> subscribe(sim::Cluster::Node& node);
   /// Checks that the events tell the story that the clients have seen. Unless `is_exact`, a write
-  /// that no final read shows needs no event. REQUIRES: no write follows the final reads.
+  /// that no final read shows needs no event, and a lost write may have one.
+  /// REQUIRES: no write follows the final reads.
   [[nodiscard]] std::vector<Violation> check(const Client& client, bool is_exact);
 
   [[nodiscard]] const Events& events_of(const std::string& key) { return events_[key]; }

@@ -159,9 +159,13 @@ asio::awaitable<void> Workload::run_clients(Duration start, Duration end,
                                             std::vector<Duration> faults) {
   TaskGroup clients(world_.executor());
   const std::size_t per_node = kClients / std::min<std::size_t>(cluster_.nodes().size(), 3);
+  if (plan_.has(Ingredient::backups)) clients.spawn(backups_.run(start, end));
   for (Node& node : cluster_.nodes()) {
-    for (std::size_t i = 0; i < per_node; ++i)
-      clients.spawn(run_client(node, ++clients_, start, end));
+    for (std::size_t i = 0; i < per_node; ++i) {
+      // The backup tool replaces a third of the clients, so that the run takes no longer.
+      if (++clients_ % 3 != 0 || !plan_.drawn.contains(Ingredient::backups))
+        clients.spawn(run_client(node, clients_, start, end));
+    }
   }
   for (const Duration fault : faults) {
     for (std::size_t slot = 0; slot < slots_.size() && plan_.has(Ingredient::mid_request); ++slot) {
@@ -348,7 +352,7 @@ std::string Workload::with_hostile_size(Subject& subject, const std::string& con
 }
 
 void Workload::learn(Subject& subject, const Request& request, const Response& response,
-                     Dice& dice) const {
+                     Dice& dice) {
   const bool is_write = request.verb <= kLastWrite;
   if (is_write && response.status >= Status::failed) {
     if (!std::exchange(subject.failed_verb, request.verb) && dice.chance(85)) {
@@ -366,8 +370,6 @@ void Workload::learn(Subject& subject, const Request& request, const Response& r
   if (request.verb == Verb::remove_version) subject.deleted.push_back(request.version);
   if (request.verb <= Verb::remove) subject.content = request.value;
   if (request.verb == Verb::get) subject.content = response.versions.front().content;
-  // After an `async` failover the judge ignores reads, so it would not know the IDs that they show.
-  if (!is_write && plan_.mode == Mode::async) return;
   for (const ShownVersion& version : response.versions) {
     if (is_write) std::erase(subject.deleted, version.id);
     if (std::ranges::count(subject.versions, version.id, &ShownVersion::id) == 0)
@@ -384,6 +386,7 @@ asio::awaitable<void> Workload::stop_expiry() {
 asio::awaitable<void> Workload::read_everything() {
   const std::vector<Node*> nodes = running_nodes(cluster_);
   TaskGroup readers(world_.executor());
+  readers.spawn(backups_.read_everything());
   const Subject vault{.kind = kSettings, .bucket = kVault};
   if (plan_.has(Ingredient::locks)) readers.spawn(read_subject(vault, *nodes.front()));
   std::size_t turn = 0;

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "sim/swarm/backup_tool.h"
 #include "sim/swarm/client.h"
 #include "sim/swarm/dice.h"
 #include "sim/swarm/plan.h"
@@ -19,10 +20,6 @@ namespace godwit::swarm {
 /// leave the subject alone, because a later overwrite would hide the damage.
 class Workload {
  public:
-  /// With `Ingredient::locations`, each creation of a bucket with this prefix chooses either group.
-  /// All other buckets are in the location.
-  static constexpr const char* kRoamingPrefix = "roaming-";
-
   /// Begins the keys of `transfer_slowly`.
   static constexpr const char* kLargePrefix = "large";
 
@@ -99,13 +96,14 @@ class Workload {
                                                           Dice& dice);
   [[nodiscard]] static std::string with_hostile_size(Subject& subject, const std::string& content,
                                                      Dice& dice);
-  void learn(Subject& subject, const Request& request, const Response& response, Dice& dice) const;
+  static void learn(Subject& subject, const Request& request, const Response& response, Dice& dice);
   [[nodiscard]] asio::awaitable<void> read_subject(const Subject& subject, Node& node);
 
   World& world_;
   const Plan& plan_;
   sim::Cluster& cluster_;
   Client& client_;
+  BackupTool backups_{world_, plan_.seed, cluster_, client_};
   std::vector<Slot> slots_;
   std::list<Subject> subjects_;
   std::uint64_t clients_ = 0;  ///< that have started
