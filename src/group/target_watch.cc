@@ -22,9 +22,11 @@ class TargetWatch {
       StallTimer timer(world_, 2 * kTick);
       while (co_await context_.sleep(kTick)) {
         if (!has_pushes() || !member_.replica->is_target()) break;
+        count_pushes();
         start_probes();
-        judge(timer.observe(std::max(meter_.stall(), catalog_stall())));
+        judge(timer.observe(std::max(store_stall(), waited_since(commit_begun_))));
       }
+      count_pushes();
       judge(Duration::zero());
     }
     co_await store_probe_.join();
@@ -34,6 +36,7 @@ class TargetWatch {
  private:
   static constexpr Duration kTick = std::chrono::milliseconds(250);
   static constexpr Duration kSuspectAfter = std::chrono::seconds(1);
+  static constexpr Duration kQueuedAfter = 2 * kTick;
   static constexpr Duration kProbePause = std::chrono::seconds(1);
   static constexpr Duration kProbeTimeout = std::chrono::seconds(30);
   /// A store that is always slow may stall for this multiple of its latency.
@@ -47,8 +50,17 @@ class TargetWatch {
     member_.health.record_progress(
         fail(Code::timed_out,
              fmt::format("writes to the {} have made no progress for {}",
-                         meter_.stall() >= limit ? "store" : "catalog",
+                         store_stall() >= limit ? "store" : "catalog",
                          format_duration(std::chrono::floor<std::chrono::seconds>(limit)))));
+  }
+
+  void count_pushes() {
+    if (pushes_.pending < 2) {
+      push_joined_.reset();
+    } else if (pushes_.pending > counted_pushes_ && !push_joined_) {
+      push_joined_ = world_.mono_now();
+    }
+    counted_pushes_ = pushes_.pending;
   }
 
   void start_probes() {
@@ -56,13 +68,23 @@ class TargetWatch {
     if (catalog_probe_.running() == 0) catalog_probe_.spawn(probe_catalog());
     // A large call can be silent at a working store. A small write tells the difference.
     const bool is_unclear = meter_.silence() - meter_.stall() >= kSuspectAfter;
-    if (is_unclear && store_probe_.running() == 0 && member_.replica->readiness().may_be_probed)
-      store_probe_.spawn(probe_store());
+    // A push that seems queued behind a moving upload may hang instead. A probe never queues.
+    const bool seems_queued =
+        meter_.is_writing() && waited_since(push_joined_) - meter_.silence() >= kQueuedAfter;
+    if (!is_unclear && !seems_queued) return;
+    if (store_probe_.running() > 0 || !member_.replica->readiness().may_be_probed) return;
+    push_joined_.reset();
+    store_probe_.spawn(probe_store());
   }
 
-  [[nodiscard]] Duration catalog_stall() const {
-    if (!commit_begun_) return {};
-    return world_.mono_now() - std::max(*commit_begun_, pushes_.ended_at);
+  /// Returns the time since `begun` or since the end of the last push, whichever is shorter.
+  [[nodiscard]] Duration waited_since(std::optional<MonoTime> begun) const {
+    if (!begun) return {};
+    return world_.mono_now() - std::max(*begun, pushes_.ended_at);
+  }
+
+  [[nodiscard]] Duration store_stall() const {
+    return std::max(meter_.stall(), waited_since(write_begun_));
   }
 
   Task<void> write_metered_probe() {
@@ -71,7 +93,9 @@ class TargetWatch {
   }
 
   asio::awaitable<void> probe_store() {
+    write_begun_ = world_.mono_now();
     const Result<void> written = co_await write_metered_probe();
+    write_begun_.reset();
     if (written) co_await remove_probe_object(context_, member_, kMaxStall);
     co_await end_probe("probe the store during a large write", written);
   }
@@ -96,6 +120,10 @@ class TargetWatch {
   ProgressMeter& meter_ = *member_.progress;
   PendingPushes& pushes_ = member_.pushes;
   std::optional<MonoTime> commit_begun_;  ///< of the catalog's probe in flight
+  std::optional<MonoTime> write_begun_;   ///< of the store's probe in flight
+  /// When a push first joined another pending push, since the store's last probe began.
+  std::optional<MonoTime> push_joined_;
+  std::size_t counted_pushes_ = 0;
   TaskGroup store_probe_{world_.executor()};
   TaskGroup catalog_probe_{world_.executor()};
 };

@@ -81,6 +81,17 @@ TEST_P(TargetProgress, a_target_whose_writes_hang_is_dropped_and_returns) {
   }
 }
 
+TEST_P(TargetProgress, an_upload_that_still_moves_does_not_hide_that_new_writes_hang) {
+  target().replica->set_bandwidth(transfer::BandwidthTimetable::parse("64KiB").value());
+  start({Verb::put, "docs", "large", "", large_});
+  wait(2s);
+  paces_["b"].delay = 2s;
+  expect_write_awaits_target("queued");
+  cluster_.set_stalled("b", true);
+  expect_write_drops_target("hung");
+  cluster_.set_stalled("b", false);
+}
+
 TEST_P(TargetProgress, a_target_that_only_passes_probes_is_dropped) {
   paces_["b"].delay = 20s;
   expect_write_drops_target("small");
