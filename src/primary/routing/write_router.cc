@@ -59,6 +59,11 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
       co_return std::move(last.result);
     }
     Error error = std::move(last.result).error();
+    // The refusal of a retry must not tell the client that the whole write has had no effect.
+    if (outcome == Outcome::unknown && error.code() != Code::unavailable && context.check()) {
+      error = Error(Code::unavailable, error.to_string())
+                  .with_context("cannot repeat an interrupted write");
+    }
     if (error.outcome() == Outcome::unknown) outcome = Outcome::unknown;
     if (!last.should_retry || stream.is_consumed() || retries == kMaxRetries || !context.check()) {
       const bool is_abandoned = error.code() == Code::cancelled && context.check();
