@@ -11,11 +11,10 @@ add_library(godwit_swarm_client STATIC catalog_check.cc client.cc hostile.cc sto
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 godwit_use_precompiled(godwit_swarm_client)
 
-godwit_add_test(scripted_test
+godwit_add_test(scripted_test SHARDS 4
   SOURCES deposed_primary_test.cc epochs_test.cc events_test.cc forwarding_test.cc
           interrupted_return_test.cc members_test.cc progress_test.cc script_fixture.cc
   DEPS swarm_client)
-set_tests_properties(scripted_test PROPERTIES COST 2000)  # The longest test must start first.
 godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc records_test.cc
                 script_fixture.cc DEPS swarm_client)
 godwit_add_test(after_failover_test SOURCES after_failover_test.cc script_fixture.cc
