@@ -235,7 +235,24 @@ TEST_P(SlowWitness, the_lease_is_short_again_when_the_heartbeats_resume) {
   wait(12s);
   cluster_.options().coordinator_delay = {};
   kill("a", Crash::power);
+  // A new process cannot know the age of the last renewal, so it waits for the whole period.
+  kill("b", Crash::process);
+  restart("b");
   EXPECT_LE(time_to_write("b"), 8s);
+}
+
+class InterruptedPut : public MembersTest {};
+INSTANTIATE_TEST_SUITE_P(, InterruptedPut, Values(Variant{.mode = Mode::sync}),
+                         PrintToStringParamName());
+
+TEST_P(InterruptedPut, has_an_unknown_outcome_although_the_next_primary_refuses_its_retry) {
+  cluster_.rejected("b")["docs/k"] = Code::invalid_argument;
+  start({Verb::put, "docs", "k", "", "interrupted"});
+  ASSERT_TRUE(until([this] { return holds("c", "docs/k", "interrupted"); }));
+  cluster_.rejected("c")["docs/k"] = Code::invalid_argument;
+  cluster_.set_away("a", true);
+  EXPECT_EQ(finish().status, Status::failed);
+  EXPECT_EQ(read(), "interrupted");
 }
 
 class AsyncSites : public MembersTest {};
@@ -245,6 +262,7 @@ INSTANTIATE_TEST_SUITE_P(
     PrintToStringParamName());
 
 TEST_P(AsyncSites, a_site_that_has_missed_over_a_minute_of_writes_does_not_promote_itself) {
+  settle();  // otherwise, the restarted primary drops "b" to commit the bucket's creation
   kill("b", Crash::power);
   put("first");
   wait(61s);
