@@ -59,13 +59,12 @@ function relevantMove({last_move: move, targets, at}) {
 
 /** Says "none" only if the daemon has counted the writes, or the group's mode guarantees it. */
 function riskOf(group, move, down) {
-  const until = `at risk until ${move.from} returns`;
-  if (group.primary_sync) return `objects that ${group.primary} has not copied are ${until}`;
+  if (group.primary_sync) return `objects that ${group.primary} has not copied are at risk`;
   // The count and the mode's guarantee rely on the other stores, and ignore earlier failovers.
   const lost = new Set([move.from, ...down]);
-  if (lost.size > 1) return `writes that only ${listOf(lost)} hold are at risk until they return`;
+  if (lost.size > 1) return `writes that only ${listOf(lost)} hold are at risk`;
   if (move.at_risk === 0) return 'none at risk';
-  if (move.at_risk > 0) return `${plural(move.at_risk, 'write is', 'writes are')} ${until}`;
+  if (move.at_risk > 0) return `${plural(move.at_risk, 'write is', 'writes are')} at risk`;
   if (!move.may_lack_commits) return `no ${group.mode} write is at risk`;
-  return `writes that had not left ${move.from} are ${until}`;
+  return `the latest writes to ${move.from} are at risk`;
 }

@@ -2,7 +2,7 @@
 
 import {api, post} from './api.js';
 import {ask, Button, inform} from './dialog.js';
-import {plural} from './format.js';
+import {clock, plural} from './format.js';
 import {html, Key, Notice, Select} from './ui.js';
 
 const kMaxListedKeys = 20;
@@ -43,9 +43,11 @@ async function move(group, kind) {
   inform(`${report.to} is the primary now`, html`<${Risk} report=${report} differing=${differing}/>`);
 }
 
-function Risk({report: {to, sync, lacking, backfilled, exact, at_risk: writes}, differing}) {
+function Risk({report: {to, sync, lacking, backfilled, exact, torn, last_cut: cut, at_risk: writes}, differing}) {
   if (sync) return html`<${Notice}>${to} is ${sync.text}, and lacks at least ${plural(lacking, 'object')}.<//>`;
   return html`
+    ${torn && html`<${Notice}>${to} is torn: it applied deletes ahead of earlier writes.<//>`}
+    ${cut && html`<p>Recovery point: ${clock(cut)}, the last complete cut.</p>`}
     ${lacking > 0 && html`<p>${to} lacks ${plural(lacking, 'key')}; other targets can supply ${backfilled}.</p>`}
     ${differing > 0 && html`
       <${Notice}>At risk: ${plural(differing, 'object')} that differed at ${to} in the last comparison.<//>`}
@@ -57,5 +59,5 @@ function Risk({report: {to, sync, lacking, backfilled, exact, at_risk: writes}, 
         ${writes.length > kMaxListedKeys && html`<li>and ${writes.length - kMaxListedKeys} more</li>`}
       </ul>`}
     ${!exact && html`<${Notice} tone="warn">The exact number of writes at risk is unknown.<//>`}
-    ${exact && differing + writes.length === 0 && html`<${Notice} tone="good">Nothing is at risk.<//>`}`;
+    ${exact && !torn && differing + writes.length === 0 && html`<${Notice} tone="good">Nothing is at risk.<//>`}`;
 }

@@ -2,7 +2,7 @@
 
 import {api, post} from './api.js';
 import {Button, toast} from './dialog.js';
-import {bytes, capitalize, count, duration, plural, rate} from './format.js';
+import {bytes, capitalize, clock, count, duration, plural, rate} from './format.js';
 import {useSession} from './state.js';
 import {Badge, Facts, html, kHealthTones} from './ui.js';
 
@@ -93,7 +93,7 @@ function Target({group, target}) {
     <${Button} kind="small" label="${capitalize(verb)} ${target.name}" action=${toggle}>${capitalize(verb)}<//>`;
   // The list of problems has the full error.
   const note = target.health === 'unhealthy' ? 'writes are queued until this store is back' : target.note;
-  const standing = target.leaving ? 'leaving' : target.standing;
+  const standing = target.leaving ? 'leaving' : target.torn ? 'torn' : target.standing;
   const label = target.state === 'active' ? standing : target.state;
   const badges = label !== 'in_sync' &&
       html`<${Badge} tone=${label === 'failed' ? 'bad' : 'warn'}>${label}<//>`;
@@ -104,6 +104,7 @@ function Target({group, target}) {
       <${Facts} layout="inline" rows=${[
         ['Lag', duration(target.lag_ms)],
         ['Queue', target.tasks === null ? 'unknown' : count(target.tasks)],
+        target.last_cut && ['Last cut', clock(target.last_cut)],
         target.round_trip_ms > 0 && target.health !== 'unhealthy' && ['Round trip', duration(target.round_trip_ms)],
         target.reads_locally && ['Reads', 'local'],
         target.dead_letters > 0 && ['Dead letters', count(target.dead_letters)],

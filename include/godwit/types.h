@@ -237,8 +237,8 @@ struct MoveOptions {
   std::string request_id = {};  ///< see `WriteOptions::request_id`
 };
 
-/// A write that was or may have been acknowledged, but that neither the new primary nor any target
-/// holds.
+/// A write that was or may have been acknowledged, but that a failover leaves out: no target holds
+/// the write, or it is newer than the last complete cut.
 struct WriteAtRisk {
   std::string key;
   Version version;
@@ -267,8 +267,8 @@ struct MoveReport {
   bool automatic = false;
   std::uint64_t lacking = 0;     ///< keys that the new primary lacked at the start
   std::uint64_t backfilled = 0;  ///< how many of those keys other targets supply
-  /// The writes that no target could supply. The former primary still holds them, and the conflict
-  /// policy resolves them when that store returns.
+  /// The writes that no target could supply. If the former primary returns, they are set aside
+  /// for review; see `diverged_writes`.
   std::vector<WriteAtRisk> at_risk;
   /// False if `at_risk` is inaccurate: either there was no time to query the other targets, so the
   /// list may include writes that they hold, or the keys were lost with the primary's node, so the
@@ -277,6 +277,10 @@ struct MoveReport {
   /// Present if `to` has no complete copy. `lacking` then counts its missing objects too, but
   /// `at_risk` may omit them. They are unavailable until a store that holds them is reachable.
   std::optional<SyncProgress> sync = {};
+  /// The cut on which a failover lands: that of `to`, or a newer one that another target supplies.
+  /// See TargetStatus::last_cut. Absent for a switchover.
+  std::optional<WallTime> last_cut = {};
+  bool is_torn = false;  ///< a failover promotes a torn store; see TargetStatus::is_torn
 };
 
 }  // namespace godwit

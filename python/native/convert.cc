@@ -210,6 +210,8 @@ py::dict to_dict(const MoveReport& report) {
   dict["backfilled"] = report.backfilled;
   dict["at_risk"] = std::move(at_risk);
   dict["exact"] = report.exact;
+  dict["last_cut"] = report.last_cut.transform(to_seconds);
+  dict["torn"] = report.is_torn;
   return dict;
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "base/timestamp.h"
 #include "cli/app.h"
 #include "cli/common/run_command.h"
 #include "cli/service_view.h"
@@ -164,6 +165,9 @@ nlohmann::ordered_json recovery_json(const daemon::Recovery& recovery) {
           {"secret", secret},
           {"unusable", inventory.rejected},
           {"holes", inventory.holes},
+          {"last_cut",
+           inventory.last_cut ? ServiceJson(timestamp(*inventory.last_cut)) : ServiceJson()},
+          {"torn", inventory.is_torn},
           {"data_dir", placement.data_dir}};
 }
 
@@ -186,6 +190,16 @@ std::string recovery_text(const daemon::Recovery& recovery) {
     text += "The cluster secret matches.\n";
   } else {
     text += "The store has no access key or policy against which to check the cluster secret.\n";
+  }
+  if (inventory.is_torn) {
+    text +=
+        "THE STORE IS TORN: it applied deletes ahead of earlier writes. Check backups and "
+        "tables.\n";
+  } else if (inventory.last_cut) {
+    text += fmt::format(
+        "Recovery point: {}, the store's last recorded cut.\n"
+        "The daemon sets aside any objects that arrived later, and `godwit review` lists them.\n",
+        format_time(*inventory.last_cut));
   }
   if (inventory.holes > 0) {
     text += fmt::format(
@@ -563,7 +577,8 @@ target. Stop all daemons of the old service first.
 
 At its first start, the daemon rebuilds the catalog from the store: objects, versions, locks, bucket
 settings and access keys. A store does not hold the config, so repeat --mode and --keep-versions.
-The access key 'admin' gets a new secret.
+The access key 'admin' gets a new secret. A target that was lagging returns to its last complete
+cut, and godwit review lists the objects that arrived later.
 
 With --nodes, rebuilds several sites, and writes the files of godwit init --nodes. Run the command
 on the first node's machine, and name that node after the surviving store. Give one STORE per node,

@@ -74,6 +74,17 @@ std::string failover_loss_text(const ServiceJson& group) {
   return text;
 }
 
+/// Lists the recovery point of each target that follows cuts.
+std::string last_cuts_text(const ServiceJson& group) {
+  std::string text;
+  for (const ServiceJson& target : targets_of(group)) {
+    if (!target.contains("last_cut")) continue;
+    text += fmt::format("  last complete cut at {}: {}\n", text_of(target, "name"),
+                        text_of(target, "last_cut"));
+  }
+  return text;
+}
+
 /// Describes the last scrub of each store that has had one.
 std::string scrubs_text(const ServiceJson& group) {
   std::string text;
@@ -209,6 +220,18 @@ std::string incomplete_copy_text(const ServiceJson& report) {
       is_total_known ? "" : ", and all that have not been scanned yet", text_of(report, "from"));
 }
 
+/// Describes the state on which a failover lands. Returns "" if the new primary follows no cuts.
+std::string recovery_point_text(const ServiceJson& report) {
+  if (report.value("torn", false)) {
+    return fmt::format(
+        "  {} IS TORN: it applied deletes ahead of earlier writes. Check backups and tables "
+        "afterwards.\n",
+        text_of(report, "to"));
+  }
+  if (!report.contains("last_cut")) return "";
+  return fmt::format("  Recovery point: {}, the last complete cut.\n", text_of(report, "last_cut"));
+}
+
 /// Counts the objects on target `name` that differed from the primary in the last full comparison.
 std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   for (const ServiceJson& target : targets_of(group)) {
@@ -246,8 +269,8 @@ std::string group_view(const ServiceJson& group) {
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += owners_text(group) + distances_text(group);
-  text += failover_text(group) + failback_text(group) + failover_loss_text(group) +
-          node_versions_text(group) + scrubs_text(group);
+  text += failover_text(group) + failback_text(group) + last_cuts_text(group) +
+          failover_loss_text(group) + node_versions_text(group) + scrubs_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }
@@ -323,6 +346,7 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
     return text +
            fmt::format("  {} is {}. The sync must finish first.\n", to, sync_text_of(report));
   }
+  text += recovery_point_text(report);
   const auto is_stale_successor = [&to](const ServiceJson& target) {
     return text_of(target, "name") == to && target.value("standing", "in_sync") != "in_sync";
   };
@@ -330,18 +354,18 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
       failover && std::ranges::any_of(list_of(group, "targets"), is_stale_successor);
   if (is_stale) {
     text += fmt::format(
-        "  {1} IS BEHIND: acknowledged writes are missing until {0} returns, and are lost if {0} "
-        "is replaced.\n",
+        "  {1} IS BEHIND: it may lack acknowledged writes. If {0} returns, they are set aside for "
+        "review.\n",
         from, to);
   }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
     if (is_stale) return text;
-    return text +
-           fmt::format(
-               "  NOT EXACT: this node cannot determine which writes only {} has. They are at risk "
-               "until it returns.\n"
-               "  Writes acknowledged as semi_sync or sync are also on a target{}.\n",
-               from, group.value("may_degrade", false) ? ", unless it fell behind unnoticed" : "");
+    return text + fmt::format(
+                      "  NOT EXACT: this node cannot determine which writes only {0} has.\n"
+                      "  If {0} returns, they are set aside for review.\n"
+                      "  Writes acknowledged as semi_sync or sync are also on a target{1}.\n",
+                      from,
+                      group.value("may_degrade", false) ? ", unless it fell behind unnoticed" : "");
   }
   text += missing_keys_text(report, group) + risk_of(report, group);
   // The holes of another node's store are only counted, which also makes a report inexact.

@@ -234,6 +234,23 @@ TEST(MoveView, warns_of_a_successor_that_is_behind) {
   EXPECT_NE(move_view(report, group).find("b IS BEHIND"), std::string::npos);
 }
 
+TEST(StatusView, shows_the_last_cut_of_the_targets_that_have_one) {
+  ServiceJson groups = group({target("nyc3"), target("fra1")});
+  groups[0]["targets"][1]["last_cut"] = "2026-11-21T05:00:00Z";
+  EXPECT_TRUE(status_view(groups).text.contains(
+      "epoch 3\n  last complete cut at fra1: 2026-11-21T05:00:00Z\n  TARGET"));
+}
+
+TEST(MoveView, shows_the_recovery_point_unless_the_successor_is_torn) {
+  ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"exact", false}};
+  const ServiceJson unreachable{{"primary_health", "unhealthy"}};
+  report["last_cut"] = "2026-11-21T05:00:00Z";
+  EXPECT_TRUE(move_view(report, unreachable).contains("Recovery point: 2026-11-21T05:00:00Z"));
+  report["torn"] = true;
+  EXPECT_FALSE(move_view(report, unreachable).contains("Recovery point"));
+  EXPECT_TRUE(move_view(report, unreachable).contains("b IS TORN"));
+}
+
 TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   ServiceJson report{{"from", "a"},     {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
                      {"backfilled", 5}, {"exact", false}, {"dry_run", true}};

@@ -40,7 +40,18 @@ void add_seat(const Seat& seat, TargetStatus& status) {
   }
 }
 
+/// Adds the recovery point of a store.
+void add_cut_state(const catalog::CutState& cut, TargetStatus& status) {
+  status.last_cut = time_of_cut(cut);
+  status.is_torn = cut.is_torn;
+}
+
 }  // namespace
+
+std::optional<WallTime> time_of_cut(const catalog::CutState& cut) {
+  if (!cut.timeline || cut.timeline->end == 0 || cut.is_torn) return std::nullopt;
+  return HybridTime{cut.timeline->end}.wall();
+}
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
   replica::StoreTrust& trust = member.replica->trust();
@@ -56,6 +67,7 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
                       .in_doubt = member.replica->status().unsettled,
                       .caught_up = trust.incomplete().empty(),
                       .last_comparison = trust.last_comparison(),
+                      .voided_cuts = member.voided_cuts,
                       .round_trip = member.round_trip.value,
                       .workers = member.limits.workers};
   if (status.last_error.empty()) status.last_error = trust.incomplete();
@@ -72,6 +84,7 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
   add_backlog(member, now, status);
+  add_cut_state(member.replica->self().cut, status);
   const std::string missing = quorums_overlap(replicas_) ? trust.missing_for_vote() : "";
   if (!missing.empty()) {
     status.caught_up = false;
@@ -139,7 +152,8 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .last_comparison = status.last_comparison,
           .stores = std::move(stores),
           .scrub = (*found)->replica->scrubber().status(),
-          .holes = status.holes};
+          .holes = status.holes,
+          .voided_cuts = status.voided_cuts};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -162,8 +176,10 @@ TargetStatus StatusReporter::status_of(const replica::RemoteReplica& remote, Wal
                       .holes = report.holes,
                       .in_doubt = report.in_doubt,
                       .caught_up = is_known && report.caught_up,
+                      .voided_cuts = report.voided_cuts,
                       .round_trip = is_reachable ? remote.round_trip() : Duration()};
   add_sync_progress(report.sync, status);
+  add_cut_state(remote.self().cut, status);
   if (refusal) status.last_error = refusal->to_string();
   if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
   if (is_known && quorums_overlap(replicas_) && !remote.self().may_vote) {

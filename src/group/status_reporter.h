@@ -5,6 +5,9 @@
 
 namespace godwit::group {
 
+/// Returns TargetStatus::last_cut for a store in the state `cut`.
+[[nodiscard]] std::optional<WallTime> time_of_cut(const catalog::CutState& cut);
+
 /// Computes a group's status and metrics from the state in memory, without any I/O.
 /// Thread safety: engine executor only.
 class StatusReporter {

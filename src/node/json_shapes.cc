@@ -48,6 +48,13 @@ Shape shape_of(const TargetStatus& target) {
        {"writes_at_risk", or_null(target.writes_at_risk),
         "acknowledged writes that a failover to the target could lose; null: unknown, or no "
         "primary"},
+       {"last_cut", target.last_cut,
+        "time of the newest change in the last complete cut, on which a failover would land; "
+        "absent: the target does not follow cuts, or has none"},
+       {"torn", only_if(target.is_torn, true),
+        "the store was full, and has applied deletes ahead of their cut"},
+       {"voided_cuts", only_if(target.voided_cuts > 0, target.voided_cuts),
+        "cuts abandoned since the last complete cut"},
        {"dead_letters", target.dead_letters},
        {"holes", target.holes, "dead letters whose objects the target lists but lacks"},
        {"replicated", target.counts.replicated},
@@ -409,6 +416,9 @@ Shape shape_of(const MoveReport& report, const MoveOptions& options) {
            {"at_risk", report.at_risk},
            {"exact", report.exact, "false: more writes may be at risk"},
            {"sync", report.sync, "present if the new primary has no complete copy"},
+           {"last_cut", report.last_cut, "time of the cut on which a failover lands, if any"},
+           {"torn", only_if(report.is_torn, true),
+            "the new primary holds a state that the old primary never had"},
            {"dry_run", options.dry_run}}};
 }
 

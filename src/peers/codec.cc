@@ -58,7 +58,8 @@ GODWIT_MAP(LastComparison, LastComparison, (when, by, compared, differ, extra, p
 GODWIT_MAP(ScrubStatus, ScrubStatus, (store, finished, objects, bytes, repaired, damaged));
 GODWIT_MAP(replica::SelfReport, SelfReport,
            (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
-            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub, holes));
+            bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub, holes,
+            voided_cuts));
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
@@ -112,7 +113,8 @@ GODWIT_MAP(Newest, Newest, (record));
 GODWIT_MAP(primary::FeedProgress, FeedProgress, (epoch, feed, end, committed, is_leased));
 GODWIT_MAP(WriteAtRisk, WriteAtRisk, (key, version, removal));
 GODWIT_MAP_PART(MoveReport, MoveReport,
-                (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync),
+                (from, to, epoch, kind, lacking, backfilled, at_risk, exact, sync, last_cut,
+                 is_torn),
                 /*not sent:*/ (automatic));
 
 template <>

@@ -248,7 +248,7 @@ def test_banner_never_understates_the_risk(page, daemon):
     former["health"] = "unhealthy"
     move = {"kind": "failover", "from": "b", "at": group["at"], "fenced": True, "at_risk": None,
             "may_lack_commits": True}
-    unknown = "Writes continue; writes that had not left b are at risk until b returns."
+    unknown = "Writes continue; the latest writes to b are at risk."
     page.visit()
     for changes, text in [
         ({}, unknown),
@@ -256,9 +256,9 @@ def test_banner_never_understates_the_risk(page, daemon):
         ({"mode": "sync", "may_degrade": True, "last_move": {**move, "may_lack_commits": False}},
          "Writes continue; no sync write is at risk."),
         ({"last_move": {**move, "at_risk": 2}},
-         "Writes continue; 2 writes are at risk until b returns."),
+         "Writes continue; 2 writes are at risk."),
         ({"last_move": {**move, "at_risk": 0}, "targets": [former, {**other, "health": "unhealthy"}]},
-         "Writes continue; writes that only b and c hold are at risk until they return."),
+         "Writes continue; writes that only b and c hold are at risk."),
         ({"last_move": None, "mode": "semi_sync", "targets": [former, {**other, "state": "paused"}]},
          "Writes may wait for a target."),
         ({"last_move": None, "mode": "semi_sync", "min_sync_replicas": 2}, "Writes may wait for a target."),
@@ -307,11 +307,13 @@ def test_failover_plan_lists_writes_at_risk(page, daemon):
     daemon.configure().start()
     page.visit()
     plan = {"from": "a", "to": "b", "lacking": 30, "backfilled": 5, "exact": False,
+            "last_cut": "2020-06-15T12:00:00Z",
             "at_risk": [{"key": f"<b>{i}", "removal": i == 0} for i in range(25)]}
     fake_responses(page, "/failover", f"() => ({json.dumps(plan)})")
     page.click("Fail over")
     page.click("Show the plan")
-    for part in ("b lacks 30 keys", "25 writes. <b>0 (delete)", "<b>19 and 5 more", "is unknown"):
+    for part in ("b lacks 30 keys", "25 writes. <b>0 (delete)", "<b>19 and 5 more", "is unknown",
+                 "Recovery point: 2020-06-1"):
         page.wait_text(part, "dialog")
 
 

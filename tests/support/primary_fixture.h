@@ -38,10 +38,11 @@ enum class Outage : std::uint8_t {
   stalls_slow,   ///< HEADs of the key "slow" take half a minute
   fails_gets,    ///< HEADs and writes work
   hangs_gets,
-  throttles,   ///< serves a HEAD or a write every two seconds, and no GET
-  hangs_puts,  ///< reads and deletes work
-  fails_puts,  ///< puts fail with an I/O error
-  is_full      ///< puts fail with no_space
+  throttles,         ///< serves a HEAD or a write every two seconds, and no GET
+  hangs_puts,        ///< reads and deletes work
+  fails_puts,        ///< puts fail with an I/O error
+  has_only_reserve,  ///< like is_full, but accepts godwit's own objects
+  is_full            ///< puts fail with no_space
 };
 
 /// The time after which a transport abandons a stalled request.
@@ -88,8 +89,10 @@ class FailingStore final : public ForwardingStore {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(co_await answer(context));
     if (outage_ == Outage::hangs_puts) GODWIT_CO_CHECK(co_await hang(context));
-    if (outage_ == Outage::fails_puts || outage_ == Outage::is_full) {
-      const Code code = outage_ == Outage::is_full ? Code::no_space : Code::unavailable;
+    const bool is_full = outage_ == Outage::is_full ||
+                         (outage_ == Outage::has_only_reserve && !key.starts_with(kOwnKeys));
+    if (outage_ == Outage::fails_puts || is_full) {
+      const Code code = is_full ? Code::no_space : Code::unavailable;
       co_return fail(Error(code, "cannot write").at(location_of(*this, "put", key)));
     }
     const bool is_choosy = outage_ == Outage::denies_bad || outage_ == Outage::fails_bad;

@@ -26,6 +26,7 @@ const FieldNames kLargest{"epoch",
                           "read_quorum",
                           "write_quorum",
                           "size",
+                          "voided_cuts",
                           "workers"};
 /// Values of which the smallest counts, and which are absent unless every shard has them.
 const FieldNames kSmallest{"all_met",        "all_well",      "caught_up", "cleaned",
@@ -90,7 +91,7 @@ void merge_field(std::string_view name, Json& sum, const Json& part) {
                   sum.emplace(store, Json(value)).first.value(), value);
   } else if (sum.is_object() && part.is_object()) {
     merge_into(sum, part);
-  } else if (kSmallest.contains(name)) {
+  } else if (kSmallest.contains(name) || name == "last_cut") {  // an empty shard has no cut
     sum = std::min(sum, part);
   } else if (sum.is_boolean() || name.ends_with("_ms") || kLargest.contains(name)) {
     sum = std::max(sum, part);
@@ -154,6 +155,7 @@ Json merge_attention(std::vector<ShardStatus>& shards) {
 void withdraw_claims(Json& status) {
   merge_field("primary_health", status["primary_health"], "unknown");
   for (Json& target : status["targets"]) {
+    target.erase("last_cut");
     target.update({{"caught_up", false},
                    {"lag_ms", nullptr},
                    {"tasks", nullptr},

@@ -31,6 +31,13 @@ TEST(MergeTest, a_target_is_as_good_as_its_worst_shard) {
   EXPECT_EQ(status["targets"], Json::array({expected}));
 }
 
+TEST(MergeTest, the_recovery_point_is_the_oldest_cut_of_any_shard) {
+  const Json status = merged_status({shard_with("a", R"({"name": "b", "last_cut": "2026-02"})"),
+                                     shard_with("a", R"({"name": "b"})"),
+                                     shard_with("a", R"({"name": "b", "last_cut": "2026-01"})")});
+  EXPECT_EQ(status["targets"][0]["last_cut"], "2026-01");
+}
+
 TEST(MergeTest, a_silent_shard_makes_the_lag_unknown) {
   const Json status =
       merged_status({shard_with("a", kCurrentTarget), {"", {{"error", {{"message", "gone"}}}}}});

@@ -11,6 +11,9 @@
 namespace godwit::daemon {
 namespace {
 
+/// A restart of the primary voids a cut, so fewer voided cuts than this need no action.
+constexpr std::uint32_t kVoidedCutsToReport = 3;
+
 /// Formats a count with its noun: "1 store", "2 stores".
 std::string count_of(std::uint64_t count, const char* singular, const char* plural) {
   return fmt::format("{} {}", count, count == 1 ? singular : plural);
@@ -147,6 +150,20 @@ std::optional<Attention> standing_problem(const ProblemSubject& at, const Target
   return describe(kind, at, std::move(message));
 }
 
+/// Reports a target that has no consistent state, or cannot reach a newer one.
+std::optional<Attention> cut_problem(const ProblemSubject& at, const TargetStatus& target) {
+  if (target.is_torn) {
+    return describe(Problem::torn, at,
+                    "is torn: it ran out of space, and applied deletes ahead of earlier writes");
+  }
+  if (target.voided_cuts < kVoidedCutsToReport) return std::nullopt;
+  return describe(
+      Problem::cuts_voided, at,
+      fmt::format(
+          "has abandoned {} cuts in a row, because objects were replaced before they were copied",
+          target.voided_cuts));
+}
+
 /// Reports a recent error on a target that still works.
 std::optional<Attention> recent_error(const ProblemSubject& at, const TargetStatus& target) {
   if (target.health == Health::degraded) {
@@ -238,7 +255,7 @@ std::optional<Remedy> remedy_for_pending_failover(const GroupStatus& status,
   const auto is_stale = [](const auto& each) { return each.standing != Standing::in_sync; };
   if (std::ranges::all_of(status.targets, is_stale)) {
     return Remedy{{fmt::format("bring {} back, because no target is in sync", status.primary)},
-                  {"a failover would hide acknowledged writes", failover}};
+                  {"a failover would lose acknowledged writes", failover}};
   }
   if (hold) {
     return Remedy{{describe_failover_hold(*hold, status.at)},
@@ -440,6 +457,8 @@ std::vector<Attention> attention_of(const GroupStatus& status, const GroupConfig
   std::ranges::move(review_problems(status, config), std::back_inserter(problems));
   for (const TargetStatus& target : status.targets) {
     std::ranges::move(target_problems(target, status, config), std::back_inserter(problems));
+    if (auto problem = cut_problem({config.name, target.name}, target))
+      problems.push_back(*std::move(problem));
   }
   std::ranges::move(latent_problems(status, config), std::back_inserter(problems));
   if (auto problem = moved_primary(status, config)) problems.push_back(*std::move(problem));

@@ -13,10 +13,11 @@ BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primar
                               writes_refused, no_quorum, failover_paused, coordinator, etcd_member,
                               one_copy, one_copy_written, primary_moved, scan, conflicts,
                               removals_held, holes, damaged, background, failed, paused, away, full,
-                              dead_letters, syncing, differs, extra, lag, queue, leaving, joining,
-                              behind, warning, certificate_expiring, certificate_expired,
-                              secret_of_records, secret_of_node, low_space, access_log, importing,
-                              not_imported, shard_away, shards_split, node_away)
+                              torn, cuts_voided, dead_letters, syncing, differs, extra, lag, queue,
+                              leaving, joining, behind, warning, certificate_expiring,
+                              certificate_expired, secret_of_records, secret_of_node, low_space,
+                              access_log, importing, not_imported, shard_away, shards_split,
+                              node_away)
 
 /// Returns an occurrence of `kind`, with the table's severity, consequence and remedy.
 [[nodiscard]] Attention describe(Problem kind, const ProblemSubject& subject, std::string message);

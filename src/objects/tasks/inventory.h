@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,9 @@ struct Inventory {
   bool lacks_metadata = false;
   std::size_t holes = 0;    ///< the records of holes, including any that have just been filled
   std::uint32_t epoch = 0;  ///< the latest epoch in which one of the records was written
+  /// The cut that the store records, or the oldest among its shards. See TargetStatus::last_cut.
+  std::optional<WallTime> last_cut;
+  bool is_torn = false;  ///< see TargetStatus::is_torn
 };
 
 /// Adds the system records that `group` wrote to `store`, which may be one shard's view, to

@@ -37,15 +37,13 @@ std::string describe_move(const MoveReport& move, const GroupState& state,
   if (count == 0 && mode != Mode::async && has_commits && group.status().primary_holes == 0)
     return fmt::format("from {}, with every acknowledged {} write", move.from, to_string(mode));
   if (count == 0) {
-    return fmt::format(
-        "from {}; writes that no target acknowledged are at risk until the old primary returns",
-        move.from);
+    return fmt::format("from {}; writes that no target acknowledged are at risk", move.from);
   }
   std::vector<std::string> keys;
   for (std::size_t i = 0; i < std::min(count, kMaxNamedKeys); ++i) {
     keys.push_back(move.at_risk[i].key);
   }
-  return fmt::format("from {}; at risk until the old primary returns: {} to '{}'{}", move.from,
+  return fmt::format("from {}; at risk: {} to '{}'{}", move.from,
                      count == 1 ? "a write" : fmt::format("{} writes,", count),
                      fmt::join(keys, "', '"), count > kMaxNamedKeys ? " and others" : "");
 }

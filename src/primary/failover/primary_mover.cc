@@ -9,6 +9,7 @@
 
 #include "group/catch_up.h"
 #include "group/follower.h"
+#include "group/status_reporter.h"
 
 namespace godwit::primary {
 namespace {
@@ -152,6 +153,52 @@ asio::awaitable<bool> has_applied(const Context& context, replica::Peer& store,
   co_return entry && entry->stored.gap == catalog::Gap::none && !is_news(record, entry->record);
 }
 
+/// Returns true if both stores follow cuts, and the last cut of `store` is the newer one.
+bool has_newer_cut(const replica::Peer& store, const replica::Peer& other) {
+  const auto& ours = store.self().cut.timeline;
+  const auto& theirs = other.self().cut.timeline;
+  return ours && theirs && std::tie(ours->epoch, ours->end) > std::tie(theirs->epoch, theirs->end);
+}
+
+/// Predicts what Landing and Takeover do after a failover.
+struct Succession {
+  std::vector<replica::Peer*> suppliers;  ///< the other stores whose writes the successor copies
+  const replica::Peer* cut_holder =
+      nullptr;              ///< has the cut to land on; null: nothing is set aside
+  std::uint32_t epoch = 0;  ///< that the failover ends
+
+  /// Returns true if `record`, which the primary changed at `changed`, is ahead of the cut.
+  [[nodiscard]] bool sets_aside(const catalog::Record& record, HybridTime changed) const {
+    if (cut_holder == nullptr) return false;
+    const catalog::ReplicaState& holder = cut_holder->self();
+    const auto& cut = holder.cut.timeline;
+    if (!cut || (cut->epoch == epoch && changed <= HybridTime{cut->end})) return false;
+    return std::ranges::any_of(record.versions, [&](const catalog::Version& version) {
+      return !holder.clock.covers(version.dot);
+    });
+  }
+};
+
+Succession succession_of(replica::Peer& to, const ReplicaSet& replicas, const GroupState& state,
+                         const StoreNames& unreachable) {
+  Succession succession{.epoch = state.epoch};
+  replica::Peer* newest = &to;
+  bool lands_on_cut = to.self().cut.timeline.has_value();
+  for (replica::Peer* const store : replicas.peers()) {
+    const std::string& name = store->name();
+    if (store == &to || name == state.primary || unreachable.contains(name)) continue;
+    if (!state.member(name).is_in_sync()) continue;
+    if (has_newer_cut(*store, *newest)) newest = store;
+    if (store->self().cut.timeline) continue;
+    succession.suppliers.push_back(store);
+    lands_on_cut = false;
+  }
+  if (!lands_on_cut) return succession;
+  if (newest != &to) succession.suppliers.push_back(newest);
+  succession.cut_holder = newest;
+  return succession;
+}
+
 /// Returns true if `store` lacks only tentative writes of `key`, which need a target to succeed.
 asio::awaitable<bool> lacks_only_tentative(const Context& context, replica::Replica& primary,
                                            replica::Peer& store, const std::string& key) {
@@ -273,6 +320,12 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   // Another target can have become unreachable during the probes.
   if (options.automatic) GODWIT_CO_CHECK(lease_.check_quorum(unreachable, to->name()));
   report.to = to->name();
+  if (is_failover) {
+    const replica::Peer* const holder =
+        succession_of(*to, replicas_, role_.state(), unreachable).cut_holder;
+    if (holder != nullptr) report.last_cut = group::time_of_cut(holder->self().cut);
+    report.is_torn = to->self().cut.is_torn;
+  }
   if (options.dry_run) {
     GODWIT_CO_CHECK(co_await find_at_risk(context, *to, unreachable, report));
     // A switchover would wait for the missing writes, so none are at risk.
@@ -335,10 +388,13 @@ std::vector<replica::Peer*> PrimaryMover::ranked_targets(const StoreNames& unrea
   catalog::VersionVector all_writes;
   for (const replica::Peer* const store : stores) all_writes.join(store->self().clock);
   std::ranges::sort(stores, {}, [&](const replica::Peer* store) {
+    const auto newer_cuts = std::ranges::count_if(
+        replicas_.peers(),
+        [store](const replica::Peer* other) { return has_newer_cut(*other, *store); });
     return std::tuple(group::sync_progress_of(replicas_, *store).has_value(),
                       !role_.state().member(store->name()).is_in_sync(),
-                      !lease_.check_quorum(unreachable, store->name()),
-                      store->self().clock.lacks_of(all_writes),
+                      !lease_.check_quorum(unreachable, store->name()), store->self().cut.is_torn,
+                      newer_cuts, store->self().clock.lacks_of(all_writes),
                       replicas_.role_of(store->name()).priority, store->name());
   });
   std::erase(stores, replicas_.peer(role_.primary()));
@@ -390,6 +446,7 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   // A former primary cannot know how many writes its successor has acknowledged without it.
   if (state.is_former) return "has not caught up since it was replaced";
   if (state.is_behind()) return "is behind: it may lack acknowledged writes";
+  if (target.self().cut.is_torn) return "is torn: it has applied deletes ahead of earlier writes";
   const bool is_complete = target.self().id != 0 && !group::sync_progress_of(replicas_, target);
   if (!is_complete || !state.is_in_sync()) return "is still syncing";
   if (!lease_.check_quorum(unreachable, target.name()))
@@ -477,7 +534,7 @@ Task<void> PrimaryMover::until_merged(const Context& context, replica::Peer& to)
   co_return Result<void>();
 }
 
-/// Adds to `report` the writes that `to` lacks and that no reachable target can supply.
+/// Adds to `report` the writes that `to` lacks or would set aside, and that no target can supply.
 Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
                                       const StoreNames& unreachable, MoveReport& report) const {
   const PrimaryLocation location = lease_.locate_primary();
@@ -510,10 +567,7 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
     co_return Result<void>();
   }
   replica::Replica& primary = *location.local->replica;
-  std::vector<replica::Peer*> others = replicas_.peers();
-  std::erase_if(others, [&](const replica::Peer* peer) {
-    return peer == &primary || peer == &to || unreachable.contains(peer->name());
-  });
+  const Succession succession = succession_of(to, replicas_, role_.state(), unreachable);
   const Context limited = context.with_deadline(lease_.query_deadline());
   const bool has_commits = replicas_.options().mode != Mode::async && !report.sync &&
                            are_commits_reachable(role_.state(), to.name(), unreachable);
@@ -521,11 +575,12 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
     if (!catalog::kind_of(key).is_user_data) continue;
     GODWIT_CO_TRY(const auto record,
                   co_await primary.record_of(context, key, replica::Pending::included));
-    bool is_safe = co_await has_applied(limited, to, key, record);
+    const bool is_ahead = succession.sets_aside(record, changed);
+    bool is_safe = !is_ahead && co_await has_applied(limited, to, key, record);
     if (is_safe) continue;
     ++report.lacking;
-    for (replica::Peer* const other : others) {
-      if (!is_safe) is_safe = co_await has_applied(limited, *other, key, record);
+    for (replica::Peer* const other : succession.suppliers) {
+      if (!is_safe && !is_ahead) is_safe = co_await has_applied(limited, *other, key, record);
     }
     if (is_safe) continue;
     if (has_commits && co_await lacks_only_tentative(limited, primary, to, key)) {

@@ -52,6 +52,49 @@ TEST_F(PromotionTest, the_time_since_the_last_write_does_not_count_as_lag) {
   EXPECT_EQ(successor(), "nyc3");
 }
 
+TEST_F(PromotionTest, the_newest_cut_outranks_priority_and_is_the_recovery_point) {
+  open();
+  ASSERT_TRUE(put("first", "1"));
+  wait(2s);
+  ASSERT_TRUE(stores().set_workers("nyc3", 0));
+  ASSERT_TRUE(put("second", "2"));
+  wait(2s);
+  ASSERT_TRUE(status("nyc3").last_cut);
+  EXPECT_LT(status("nyc3").last_cut, status("fra1").last_cut);
+  EXPECT_EQ(move({.kind = MoveKind::failover, .dry_run = true}).value().to, "fra1");
+  const MoveReport plan = move({.kind = MoveKind::failover, .to = "nyc3", .dry_run = true}).value();
+  EXPECT_EQ(plan.last_cut, status("fra1").last_cut);
+  EXPECT_EQ(plan.backfilled, 1U);
+}
+
+TEST_F(PromotionTest, a_key_that_is_ahead_of_the_last_cut_is_at_risk) {
+  names_ = {"sgp1", "nyc3"};
+  open();
+  outages_["nyc3"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad", "1"));
+  ASSERT_TRUE(put("later", "2"));
+  wait(200ms);
+  ASSERT_EQ(held("nyc3", "later"), "2");
+  outages_["sgp1"] = Outage::refuses;
+  EXPECT_THAT(keys_of(move({.kind = MoveKind::failover}).value()), ElementsAre("bad", "later"));
+  EXPECT_EQ(get("later"), "not_found");
+}
+
+TEST_F(PromotionTest, only_an_operator_promotes_a_torn_store) {
+  names_ = {"sgp1", "nyc3"};
+  open();
+  ASSERT_TRUE(put("old", "1"));
+  wait(2s);
+  outages_["nyc3"] = Outage::has_only_reserve;
+  ASSERT_TRUE(put("new", "2"));
+  ASSERT_TRUE(remove("old"));
+  wait(20s);
+  ASSERT_TRUE(status("nyc3").is_torn);
+  EXPECT_EQ(successor(), "sgp1");
+  EXPECT_THAT(hold(), HasSubstr("nyc3 is torn"));
+  EXPECT_TRUE(move({.kind = MoveKind::failover}).value().is_torn);
+}
+
 TEST_F(PromotionTest, a_target_that_cannot_write_is_passed_over) {
   open();
   outages_["nyc3"] = Outage::fails_puts;

@@ -39,6 +39,7 @@ struct SelfReport {
   std::set<std::string> stores = {};
   std::optional<ScrubStatus> scrub = {};
   std::uint64_t holes = 0;
+  std::uint32_t voided_cuts = 0;
 
   bool operator==(const SelfReport&) const = default;
 };
