@@ -256,22 +256,16 @@ Task<Entry> Catalog::find_latest(const Context& context, const std::string& key)
   co_return co_await write(context, std::move(step), kv::Durability::later);
 }
 
-Task<std::optional<LastComparison>> Catalog::last_comparison() const {
-  auto work = [this]() -> Result<std::optional<LastComparison>> {
-    GODWIT_TRY(const auto row, database_->get(kComparisonKey));
-    if (!row) return std::nullopt;
-    return decode_comparison(*row);
-  };
-  co_return co_await run_read(endless_, *threads_, *database_, std::move(work));
+Task<std::optional<std::string>> Catalog::raw_row(const Context& context, std::string key) const {
+  if (auto cached = database_->get_cached(key)) co_return std::move(cached->value);
+  auto work = [this, key = std::move(key)] { return database_->get(key); };
+  co_return co_await run_read(context, *threads_, *database_, std::move(work));
 }
 
-Task<std::vector<kv::Row>> Catalog::exposures(const std::string& after) const {
-  auto work = [&]() -> Result<std::vector<kv::Row>> {
-    GODWIT_TRY(auto rows, database_->scan(rows_below(exposure_key(""), exposure_key(after))));
-    for (kv::Row& row : rows) row.key.erase(0, 1);
-    return rows;
-  };
-  co_return co_await run_read(endless_, *threads_, *database_, std::move(work));
+Task<std::vector<kv::Row>> Catalog::raw_rows(const Context& context, const std::string& prefix,
+                                             const std::string& after) const {
+  auto work = [this, range = rows_below(prefix, after)] { return database_->scan(range); };
+  co_return co_await run_read(context, *threads_, *database_, std::move(work));
 }
 
 Task<std::vector<CatalogRow>> Catalog::rows(const Context& context, const std::string& prefix,

@@ -155,10 +155,14 @@ class Catalog {
   /// their details. An empty result marks the end.
   [[nodiscard]] Task<std::vector<HoleRow>> holes(const Context& context,
                                                  const std::string& after) const;
-  [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
-  /// Returns the next batch of exposed keys after `after`, each with the value that was put at its
-  /// `exposure_key`. An empty result marks the end.
-  [[nodiscard]] Task<std::vector<kv::Row>> exposures(const std::string& after) const;
+  /// Returns a committed row of a table that another layer encodes, such as `held_change_key`.
+  [[nodiscard]] Task<std::optional<std::string>> raw_row(const Context& context,
+                                                         std::string key) const;
+  /// Returns the next batch of such rows below `prefix`, after the row `after`. An empty result
+  /// marks the end.
+  [[nodiscard]] Task<std::vector<kv::Row>> raw_rows(const Context& context,
+                                                    const std::string& prefix,
+                                                    const std::string& after) const;
   /// Returns the unfinished store writes by key. After a restart, their outcome is unknown.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {
     return pending_;

@@ -103,6 +103,20 @@ bool Timeline::includes(const Dot& write) const {
   return writes.covers(write) && !std::ranges::binary_search(unfinished, write);
 }
 
+bool Timeline::includes(const Timeline& other) const {
+  const auto is_in_other = [&other](const Dot& write) { return other.includes(write); };
+  return writes.covers(other.writes) && std::ranges::none_of(unfinished, is_in_other);
+}
+
+void Timeline::join(const Timeline& other) {
+  std::vector<Dot> in_neither;
+  std::ranges::set_union(unfinished, other.unfinished, std::back_inserter(in_neither));
+  std::erase_if(in_neither,
+                [&](const Dot& write) { return includes(write) || other.includes(write); });
+  unfinished = std::move(in_neither);
+  writes.join(other.writes);
+}
+
 std::string encode(const ReplicaState& self, std::uint32_t format) {
   const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer) |
                               (self.stage == SyncStage::synced ? kSynced : 0) |
@@ -246,6 +260,8 @@ std::string usage_key(std::string_view segment) { return std::string("u").append
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string exposure_key(std::string_view key) { return std::string("e").append(key); }
 std::string held_key(std::string_view key) { return std::string("h").append(key); }
+std::string held_change_key(std::string_view key) { return 'q' + std::string(key); }
+
 std::string hole_key(std::string_view key) { return std::string("x").append(key); }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }

@@ -76,12 +76,18 @@ enum class SyncStage : std::uint8_t {
 
 /// Names a state of a primary by the writes that had finished there.
 struct Timeline {
+  /// A counter that covers all future writes of its replica.
+  static constexpr std::uint64_t kOpenEnd = std::uint64_t{1} << 62U;
+
   VersionVector writes;
   std::vector<Dot> unfinished = {};  ///< covered by `writes`, but still in flight; sorted
-  FeedPosition end = 0;              ///< of the primary's change feed; 0 before the first cut
+  FeedPosition end = 0;              ///< of the primary's change feed; 0 if unknown
   std::uint32_t epoch = 0;
 
   [[nodiscard]] bool includes(const Dot& write) const;
+  [[nodiscard]] bool includes(const Timeline& other) const;
+  /// Adds the writes of `other`.
+  void join(const Timeline& other);
   bool operator==(const Timeline&) const = default;
 };
 
@@ -247,6 +253,7 @@ inline const std::string kRenouncedKey = "n";
 [[nodiscard]] std::string removed_key(FeedPosition position);
 [[nodiscard]] std::string held_key(std::string_view key);
 [[nodiscard]] std::string hole_key(std::string_view key);
+[[nodiscard]] std::string held_change_key(std::string_view key);
 /// Returns the range of rows whose keys start with `prefix` and sort after `after`.
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
 /// Returns the number in the key of an intent, change feed or tombstone row.

@@ -345,7 +345,15 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
         {row.value, std::move(entry.record), page.end, std::move(entry.stored), entry.own});
   }
   page.is_last = rows.size() < limit;
-  if (page.is_last) page.end = self_.last;
+  if (!page.is_last) return page;
+  page.end = self_.last;
+  if (self_.cut.timeline) return page;  // some rows may be ahead, and others held
+  Timeline& timeline =
+      page.timeline.emplace(Timeline{.writes = self_.seen_in_records, .end = page.end});
+  timeline.writes.join(self_.clock);
+  for (const std::uint64_t counter : in_flight_) {
+    if (counter <= timeline.writes.of(self_.id)) timeline.unfinished.push_back({self_.id, counter});
+  }
   return page;
 }
 
@@ -377,6 +385,8 @@ Result<Entry> CatalogTables::find(const RowBatch& changes, const std::string& ke
 /// to the oldest write in flight, and a peer's ID only if it is the next in sequence.
 void CatalogTables::cover(const Dot& dot) {
   if (dot.replica != self_.id) {
+    if (self_.cut.timeline)
+      return;  // only a complete cut counts, because the write may be set aside
     if (dot.counter == self_.clock.of(dot.replica) + 1) self_.clock.raise(dot);
     return;
   }

@@ -22,6 +22,8 @@ struct FeedEntry {
   bool is_undecided = false;
   /// Set only by Peer::read_key: the sender may be undoing the write now.
   bool is_withdrawn = false;
+  /// Set only by Peer::read_key: see FeedPage.
+  std::vector<std::string> cut_followers = {};
 };
 
 /// A page of a change feed, with the replica's version vector (`clock`) at the time of the read.
@@ -30,6 +32,10 @@ struct FeedPage {
   FeedPosition end = 0;  ///< the position at which to read the next page
   bool is_last = false;  ///< last page; only now may the reader merge `clock` into its own
   VersionVector clock;
+  /// The state at the end of the last page. Other replicas get it only from Peer::read_cut.
+  std::optional<Timeline> timeline = {};
+  /// In a `sync` or `semi_sync` group, the stores that must apply these changes as a cut.
+  std::vector<std::string> cut_followers = {};
 };
 
 /// A write sent to the store. `stored_dot` is the new version's ID, absent once the write ends.
@@ -89,6 +95,7 @@ class CatalogTables {
   void renew(ReplicaId id);
   using Flag = bool ReplicaState::*;
   void set(Flag flag, bool value) { self_.*flag = value; }
+  void set_cut(CutState cut) { self_.cut = std::move(cut); }
   void set_stage(SyncStage stage) { self_.stage = stage; }
   void set_scanned_epoch(std::uint32_t epoch) { self_.scanned_epoch = epoch; }
   /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.

@@ -152,6 +152,8 @@ Task<void> CatchUp::advance() {
   const bool is_complete = reached >= required && is_scanned(replicas_, member_);
   if (is_complete && !sources.omits_peers) {
     GODWIT_CO_CHECK(co_await replica.set_sync_stage(SyncStage::synced));
+    // From now on, a target that may lack writes follows cuts.
+    for (Follower* const follower : replicas_.followers_of(member_)) follower->wake();
   } else if (is_seed && replica.self().stage != SyncStage::seeding) {
     GODWIT_CO_CHECK(co_await replica.set_sync_stage(SyncStage::seeding));
   }

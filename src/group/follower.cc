@@ -7,8 +7,6 @@
 namespace godwit::group {
 namespace {
 
-/// Maximum number of keys per page of a peer's change feed.
-constexpr std::size_t kFeedPageSize = 1000;
 /// Minimum size of the window. Copies share the catalog's commits, and a few slow keys must not
 /// block the others.
 constexpr std::size_t kMinCopyWindow = 64;
@@ -25,9 +23,6 @@ constexpr Duration kSaveInterval = std::chrono::seconds(1);
 /// Minimum interval between reads that reach the end of the peer's change feed, to batch writes:
 /// each read costs an fsync on both nodes. The first write after an idle period is not delayed.
 constexpr Duration kMinPageInterval = std::chrono::milliseconds(10);
-/// While pushes arrive from other nodes, how long the newest changes in a feed wait for their push.
-/// The push and the page leave the peer together, and the page must not start a needless download.
-constexpr Duration kPushGrace = std::chrono::milliseconds(50);
 /// Initial retry delay of `replicate_now`. Doubles with each attempt.
 constexpr Duration kFirstRetryDelay = std::chrono::milliseconds(1);
 
@@ -75,6 +70,24 @@ asio::awaitable<Fault> classify(const Context& context, const Member& member,
   co_return is_transient ? Fault::key : Fault::permanent;
 }
 
+/// Returns true if `attempt` was the last one that its key gets, and a hole may take its place.
+/// A refusal that concerns only this key has left a hole already.
+bool is_hopeless(const Member& member, const ReplicationQueue& queue,
+                 const ReplicationQueue::Attempt& attempt, const Error& error, Fault fault) {
+  const std::string& key = attempt.offer.key;
+  if (fault == Fault::store || replica::is_refusal(error) || catalog::is_protection(key))
+    return false;
+  if (error.reason() == Reason::key_rejected || queue.find(key) == nullptr) return false;
+  const ReplicationQueue::Failure* const failure = queue.failure_of(key);
+  return fault != Fault::key ||
+         (failure == nullptr ? 0 : failure->key_failures) + 1 >= member.limits.attempts;
+}
+
+Context context_for_copy(const Context& context, const catalog::FeedEntry& offer) {
+  return context.with_timeout(kKeyTimeout +
+                              std::chrono::seconds(offer.stored.size / kMinBytesPerSecond));
+}
+
 /// Updates the statistics of `member` and emits the events for an applied change.
 void count_applied(Member& member, Events& events, WallTime now, const catalog::FeedEntry& offer,
                    const replica::Applied& applied) {
@@ -114,6 +127,9 @@ Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& ev
       arbiter_(arbiter),
       queue_(member.part_size, member.limits),
       window_(world, kMinCopyWindow),
+      cuts_(member, peer, queue_,
+            {[this] { wake(); }, std::bind_front(&Follower::record_result, this),
+             [this] { return is_feed_valid(); }}),
       wakeup_(world.executor()),
       tasks_(world.executor()) {}
 
@@ -126,6 +142,17 @@ asio::awaitable<void> Follower::run(Context context) {
     }
     if (!is_feed_valid() || (is_provisional_ && !member_.replica->readiness().is_in_first_scan))
       begin_feed();
+    if (cuts_.must_prepare()) {
+      begin_feed();
+      const Result<void> prepared = co_await cuts_.prepare(context);
+      if (prepared || !context.check() || prepared.error().code() == Code::cancelled) continue;
+      failures_.report({"follow the changes of " + peer_.name(), member_.name()}, prepared);
+      member_.replica->report_failure();
+      std::ignore = co_await context.sleep(kFailurePause);
+      continue;
+    }
+    if (cuts_.is_active()) cuts_.advance(context, tasks_, read_position_);
+    if (cuts_.must_prepare()) continue;
     // Each worker dequeues a key before `spawn` returns, so this loop terminates.
     while (may_start()) tasks_.spawn(work(context));
     if (!is_freeing_space_ && should_free_space()) tasks_.spawn(free_space(context));
@@ -142,7 +169,7 @@ asio::awaitable<void> Follower::run(Context context) {
     }
     if (done || !context.check()) continue;  // a stop interrupts the work, which is no failure
     // `read_page` has waited in vain for the end of a first scan.
-    if (!is_provisional_ && member_.replica->readiness().is_in_first_scan) {
+    if (!is_provisional_ && !cuts_.is_active() && member_.replica->readiness().is_in_first_scan) {
       begin_feed();
       is_provisional_ = true;
       continue;
@@ -186,12 +213,18 @@ asio::awaitable<void> Follower::work(Context context) {
     const std::optional<ReplicationQueue::Attempt> attempt = queue_.start(world_.mono_now());
     if (!attempt) break;
     const Window::Slot slot = window_.begin(attempt->offer.stored.size);
-    const Result<void> applied = co_await apply(context, *attempt);
+    Result<void> applied = co_await apply(context, *attempt);
+    Fault fault = Fault::store;
+    if (!applied) fault = co_await classify(context, member_, peer_, *attempt, applied.error());
+    // A dead letter would block every later cut, so it becomes a hole.
+    if (!applied && cuts_.is_active() &&
+        is_hopeless(member_, queue_, *attempt, applied.error(), fault)) {
+      if (co_await cuts_.admit(context, attempt->offer, &applied.error())) applied = {};
+    }
     if (applied) {
       queue_.finish(*attempt);
       if (!queue_.has_failures()) last_error_.reset();
     } else {
-      const Fault fault = co_await classify(context, member_, peer_, *attempt, applied.error());
       // During an outage, the bodies would only use up the memory of the healthy stores.
       if (fault == Fault::store) applier_.kept_bodies().expire(MonoTime::max());
       record_failure(*attempt, applied.error(), fault);
@@ -203,6 +236,13 @@ asio::awaitable<void> Follower::work(Context context) {
 }
 
 Task<void> Follower::apply(const Context& context, const ReplicationQueue::Attempt& attempt) {
+  if (cuts_.is_active()) {
+    const Context bounded = context_for_copy(context, attempt.offer);
+    const Result<replica::Applied> admitted = co_await cuts_.admit(bounded, attempt.offer);
+    record_result(attempt.offer, admitted);
+    GODWIT_CO_CHECK(admitted);
+    co_return Result<void>();
+  }
   if (!attempt.has_failed) {
     const Result<void> applied = co_await apply(context, attempt.offer);
     if (!was_replaced(applied)) co_return applied;
@@ -210,12 +250,17 @@ Task<void> Follower::apply(const Context& context, const ReplicationQueue::Attem
   }
   GODWIT_CO_TRY(const catalog::FeedEntry entry,
                 co_await peer_.read_key(context, attempt.offer.key));
+  if (cuts_.defers(entry)) {
+    GODWIT_CO_CHECK(co_await cuts_.ask_standing(context));
+    co_return fail(Code::cancelled, "the change must wait for its cut");
+  }
   co_return co_await apply(context, entry);
 }
 
 void Follower::record_failure(const ReplicationQueue::Attempt& attempt, const Error& error,
                               Fault fault) {
   queue_.fail(attempt, error, fault, world_.mono_now());
+  if (queue_.failure_of(attempt.offer.key) == nullptr) return;  // the queue has been cleared
   if (error.code() != Code::not_found || attempt.has_failed) {
     last_error_ = error;
     failures_.report({"replicate a write yet", member_.name()}, Result<void>(fail(Error(error))));
@@ -245,10 +290,13 @@ bool Follower::has_all_up_to(catalog::FeedPosition end) const {
 }
 
 bool Follower::has_read(catalog::FeedPosition position) const {
-  return (is_reading() ? read_position_ : saved_position(member_, peer_)) >= position;
+  return (is_feed_valid() && !is_provisional_ ? read_position_ : saved_position(member_, peer_)) >=
+         position;
 }
 
 bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
+  const bool is_cut_stuck = cuts_.is_active() && queue_.dead_letter_count() > 0;
+  if (is_cut_stuck && has_read(end) && queue_.has_tried_up_to(end)) return true;
   if (!is_reading()) return saved_position(member_, peer_) >= end;
   return last_end_ >= end && queue_.has_tried_up_to(end);
 }
@@ -259,6 +307,7 @@ Task<void> Follower::replicate_key(const Context& context, const std::string& ke
 }
 
 Task<void> Follower::retry(const Context& context, const std::string& key) {
+  if (cuts_.is_active()) queue_.retry(key);  // only the queue copies the changes of a cut
   GODWIT_CO_CHECK(co_await replicate_key(context, key));
   queue_.retry(key);
   wake();
@@ -267,17 +316,9 @@ Task<void> Follower::retry(const Context& context, const std::string& key) {
 
 void Follower::set_retired(bool is_retired) {
   if (std::exchange(is_retired_, is_retired) == is_retired) return;
+  begin_feed();
   feed_id_ = 0;
-  clear();
   wake();
-}
-
-void Follower::clear() {
-  // The queue no longer counts a key as dead while a retry is pending, but the member still does.
-  std::erase_if(member_.dead_letters,
-                [this](const std::string& key) { return queue_.failure_of(key) != nullptr; });
-  queue_.clear();
-  last_error_.reset();
 }
 
 /// Returns true if a queued key may start. A bandwidth limit also limits the concurrent copies, so
@@ -287,7 +328,8 @@ bool Follower::may_start() const {
   const std::optional<Bytes> limit = applier_.bandwidth().limit();
   const bool is_saturated = limit && member_.replica->is_target() &&
                             queue_.active() >= std::max(kMinCopies, *limit / kMinBytesPerSecond);
-  return !is_saturated && window_.has_room() && queue_.may_start(world_.mono_now());
+  return !is_saturated && !cuts_.must_prepare() && window_.has_room() &&
+         queue_.may_start(world_.mono_now());
 }
 
 /// Returns true if the peer's change feed has unread entries and a page should be read now.
@@ -295,12 +337,13 @@ bool Follower::should_read() const {
   // A window that has grown would run empty during the round trip for the next page.
   const std::size_t ahead = std::max(window_.size(), kMinCopyWindow) - kMinCopyWindow;
   if (read_position_ < peer_.self().last) return queue_.wants_more(world_.mono_now(), ahead);
+  if (cuts_.is_active()) return cuts_.wants_page(read_position_);
   return !is_provisional_ && queue_.empty() && !covers_clock_of(member_, peer_);
 }
 
 /// Returns true if only deletes that the queue has no room for can make the queue advance.
 bool Follower::should_free_space() const {
-  return !is_paused() && queue_.is_blocked_by_full_store() &&
+  return !is_paused() && !cuts_.is_active() && queue_.is_blocked_by_full_store() &&
          std::max(deletes_end_, read_position_) < peer_.self().last;
 }
 
@@ -314,6 +357,7 @@ bool Follower::should_save() const {
 }
 
 Duration Follower::lag(WallTime now) const {
+  if (const auto oldest = cuts_.oldest()) return age_of(*oldest, now);
   if (const auto oldest = queue_.oldest()) return age_of(*oldest, now);
   const catalog::FeedPosition last = peer_.self().last;
   if (position() >= last) return {};
@@ -344,7 +388,12 @@ void Follower::begin_feed() {
   feed_id_ = peer_.self().id;
   lost_results_ = applier_.lost_results();
   read_position_ = last_end_ = applied_end_ = deletes_end_ = saved_position(member_, peer_);
-  clear();
+  // The queue no longer counts a key as dead while a retry is pending, but the member still does.
+  std::erase_if(member_.dead_letters,
+                [this](const std::string& key) { return queue_.failure_of(key) != nullptr; });
+  queue_.clear();
+  cuts_.reset();
+  last_error_.reset();
   pending_end_.reset();
   is_provisional_ = false;
   // Resend our change feed position to the peer: the last report before a restart may be lost.
@@ -357,18 +406,15 @@ Task<void> Follower::read_page(const Context& context) {
   }
   const catalog::ReplicaId peer = feed_id_;
   const MonoTime begun = world_.mono_now();
-  GODWIT_CO_TRY(catalog::FeedPage page,
-                co_await peer_.read_feed(context, read_position_, kFeedPageSize));
+  GODWIT_CO_TRY(auto next, co_await cuts_.read(context, read_position_));
+  if (!next) co_return Result<void>();
+  catalog::FeedPage& page = *next;
   if (page.is_last) next_page_ = begun + kMinPageInterval;
-  if (page.is_last && member_.replica->has_push_traffic(world_.mono_now())) {
-    GODWIT_CO_CHECK(co_await context.sleep(kPushGrace));
-  }
-  for (catalog::FeedEntry& offer : page.offers) {
-    offer.record.context = seen(offer.record, page.clock);
+  for (const catalog::FeedEntry& offer : page.offers) {
     // The delete of an object that never arrived bypasses the queue, but must end its dead letter.
     if (is_delete(offer) && queue_.failure_of(offer.key) != nullptr) queue_.retry(offer.key);
   }
-  if (!is_provisional_) {
+  if (!is_provisional_ && !cuts_.is_active()) {
     GODWIT_CO_TRY(page.offers,
                   co_await applier_.apply_metadata_only(context, std::move(page.offers)));
   }
@@ -378,7 +424,7 @@ Task<void> Follower::read_page(const Context& context) {
   read_position_ = page.end;
   if (page.is_last) last_end_ = page.end;
   // Keep an earlier catch-up goal until it is met: under constant writes, the end keeps moving.
-  if (page.is_last && !pending_end_ && !is_provisional_)
+  if (page.is_last && !pending_end_ && !is_provisional_ && !cuts_.is_active())
     pending_end_ = {.position = page.end, .clock = std::move(page.clock)};
   progressed_.notify_all();
   co_return Result<void>();
@@ -434,6 +480,7 @@ Task<void> Follower::save(const Context& context) {
     GODWIT_ASSERT(queue_.empty() || clock == nullptr || pending_end_->position < queue_.oldest());
     GODWIT_CO_CHECK(co_await applier_.save_progress(progress));
     if (!is_reading()) co_return Result<void>();
+    if (is_end && !queue_.is_store_full()) cuts_.record_caught_up();
     if (is_end) applied_end_ = std::exchange(pending_end_, std::nullopt)->position;
     progressed_.notify_all();
   }
@@ -454,15 +501,29 @@ Task<void> Follower::replicate_history(const Context& context, const Context& qu
 
 Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
   const PendingPushes::Entry pending(world_, member_.pushes);
+  if (cuts_.defers(push.entry)) {
+    if (push.object && !push.object->is_upload() &&
+        push.object->body.size() == push.entry.stored.size)
+      applier_.kept_bodies().add(push.entry.key, push.write, {push.object}, world_.mono_now());
+    GODWIT_CO_TRY(const bool is_committed, co_await cuts_.commit_push(context, push));
+    if (is_committed) co_return co_await applier_.holding_of(context, push);
+  }
   if (push.history)
     GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
   GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
-  co_return co_await applier_.holding_of(context, push);
+  GODWIT_CO_TRY(const replica::Holding holding, co_await applier_.holding_of(context, push));
+  // The store may have begun to follow cuts meanwhile, and must never set this write aside.
+  if (cuts_.defers(push.entry)) GODWIT_CO_CHECK(co_await cuts_.commit_push(context, push));
+  co_return holding;
 }
 
 Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& entry,
                                    replica::KeyHistory history) {
+  if (cuts_.defers(entry)) {
+    GODWIT_CO_TRY(const bool is_copied, co_await cuts_.expedite(context, entry));
+    if (is_copied) co_return Result<void>();
+  }
   if (urgent_calls_ >= kMaxUrgent) {
     co_return fail(Code::limit_exceeded,
                    member_.name() + " already has too many urgent writes queued");
@@ -475,6 +536,7 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEn
     const auto slept = co_await context.sleep(pause);
     const auto latest = co_await peer_.read_key(context, entry.key);
     const bool has_changed = latest && latest->position != tried;
+    if (latest && cuts_.defers(*latest)) break;
     if (!slept || !latest || !(has_changed || was_replaced(applied))) break;
     tried = latest->position;
     applied = co_await apply(context, *latest);
@@ -493,20 +555,35 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   if (member_.is_stopping || is_retired_) {
     co_return fail(Code::unavailable, member_.name() + " is stopping");
   }
-  const auto transfer_time = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
-  const Context bounded = context.with_timeout(kKeyTimeout + transfer_time);
-  const bool needs_verdict = arbiter_ && applier_.needs_verdict(offer);
+  const Context bounded = context_for_copy(context, offer);
+  const bool is_from_donor = member_.lands_with(peer_);
+  if (is_from_donor) history = replica::KeyHistory::judged;
+  const bool needs_verdict = arbiter_ && !is_from_donor && applier_.needs_verdict(offer);
   auto applying = needs_verdict ? arbiter_(bounded, member_, peer_, offer)
                                 : applier_.apply(bounded, peer_, offer, history);
   const auto applied = co_await std::move(applying);
+  record_result(offer, applied);
+  GODWIT_CO_CHECK(applied);
+  co_return Result<void>();
+}
+
+void Follower::record_result(const catalog::FeedEntry& offer,
+                             const Result<replica::Applied>& applied) {
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = catalog::kind_of(offer.key).is_user_data;
   const bool was_tried = !applied || applied->has_changed_store || applied->hole;
   if (is_client_key && was_tried) ++member_.counts.attempts;
-  if (!applied) co_return std::unexpected(applied.error());
+  if (!applied) {
+    // A sealed cut cannot do without a protection, which is never a hole.
+    const bool blocks_cut = member_.replica->self().cut.is_sealed &&
+                            catalog::is_protection(offer.key) &&
+                            replica::is_refusal(applied.error());
+    if (blocks_cut && member_.dead_letters.insert(offer.key).second)
+      member_.health.record_write(fail(Error(applied.error())));
+    return;
+  }
   member_.dead_letters.erase(offer.key);
   if (is_client_key) count_applied(member_, events_, world_.wall_now(), offer, *applied);
-  co_return Result<void>();
 }
 
 }  // namespace godwit::group

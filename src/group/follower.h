@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "group/cut_follower.h"
 #include "group/events.h"
 #include "group/member.h"
 #include "world/condition.h"
@@ -22,7 +23,8 @@ using Arbiter = std::function<Task<replica::Applied>(
 /// The follower keeps reading the feed while earlier keys are in flight or await a retry (see
 /// ReplicationQueue). It never reports a position past the oldest unapplied change, and merges the
 /// peer's version vector only after applying the changes. After a restart it resumes from the saved
-/// position. Thread safety: engine executor only.
+/// position. A target that may lack acknowledged writes advances only from cut to cut
+/// (CutFollower). Thread safety: engine executor only.
 class Follower {
  public:
   Follower(World& world, Member& member, replica::Peer& peer, Events& events, FailureLog& failures,
@@ -31,6 +33,7 @@ class Follower {
   /// Replicates until `context` is cancelled. After cancelling, call the peer's `wake`.
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Applies the peer's change `entry` to the local store now, without waiting for the change feed.
+  /// A store that follows cuts waits for the change's cut, unless the change adds a key.
   /// Errors: as for Applier::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
   [[nodiscard]] Task<void> replicate_now(
@@ -73,7 +76,9 @@ class Follower {
   /// Notified when `queue`, `has_read`, `has_all_up_to` or `has_tried_up_to` may have changed.
   [[nodiscard]] ConditionVariable& progressed() { return progressed_; }
   /// Returns the latest error while any key awaits a retry, and nullopt otherwise.
-  [[nodiscard]] const std::optional<Error>& last_error() const { return last_error_; }
+  [[nodiscard]] const std::optional<Error>& last_error() const {
+    return last_error_ ? last_error_ : cuts_.error();
+  }
 
  private:
   /// The local replica's ID and its position in the peer's change feed.
@@ -90,8 +95,8 @@ class Follower {
   [[nodiscard]] Task<void> apply(const Context& context, const catalog::FeedEntry& offer,
                                  replica::KeyHistory history = replica::KeyHistory::to_fetch);
   void record_failure(const ReplicationQueue::Attempt& attempt, const Error& error, Fault fault);
+  void record_result(const catalog::FeedEntry& offer, const Result<replica::Applied>& applied);
   void begin_feed();
-  void clear();
   [[nodiscard]] Task<void> read_page(const Context& context);
   [[nodiscard]] asio::awaitable<void> free_space(Context context);
   [[nodiscard]] Task<void> apply_later_deletes(const Context& context);
@@ -99,11 +104,13 @@ class Follower {
 
   [[nodiscard]] bool is_paused() const {
     return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused ||
-           !applier_.knows_roles();
+           !applier_.knows_roles() || (member_.is_landing() && !member_.lands_with(peer_));
   }
   [[nodiscard]] bool is_feed_valid() const;
   /// Returns true if the queue and the positions show what the local replica holds.
-  [[nodiscard]] bool is_reading() const { return is_feed_valid() && !is_provisional_; }
+  [[nodiscard]] bool is_reading() const {
+    return is_feed_valid() && !is_provisional_ && !cuts_.is_active();
+  }
   [[nodiscard]] bool may_start() const;
   [[nodiscard]] bool should_read() const;
   [[nodiscard]] bool should_free_space() const;
@@ -120,6 +127,7 @@ class Follower {
   const Arbiter& arbiter_;
   ReplicationQueue queue_;
   Window window_;
+  CutFollower cuts_;
   catalog::ReplicaId feed_id_ = 0;           ///< the peer's replica ID when reading began
   std::uint64_t lost_results_ = 0;           ///< `Applier::lost_results` when reading began
   catalog::FeedPosition read_position_ = 0;  ///< how far the peer's change feed was read

@@ -107,7 +107,7 @@ Task<void> Group::add_store(const Context& context, ReplicaStore store, TargetRo
 
 Task<void> Group::replace_store(Member& member) {
   // Accept the new disk last, so that it never passes for a complete copy, even after a crash.
-  GODWIT_CO_CHECK(co_await member.replica->forget_contents());
+  GODWIT_CO_CHECK(co_await member.replica->trust().forget_contents());
   GODWIT_CO_CHECK(co_await member.catch_up->restart());
   sync_restarted_.notify_all();
   GODWIT_CO_CHECK(co_await replicas_.forget_disk(member));

@@ -68,6 +68,8 @@ struct Member {
   /// without leaving a hole.
   std::set<std::string> dead_letters = {};
   std::uint32_t voided_cuts = 0;  ///< since the last complete cut
+  /// While `is_landing`, the stores whose newer cuts this replica copies (primary/role/landing.h).
+  std::vector<const replica::Peer*> donors = {};
   MovingAverage round_trip = {};
   MovingAverage read_time = {};
   /// The first names of archived versions that await an operator's decision, and how many versions
@@ -78,6 +80,13 @@ struct Member {
   [[nodiscard]] const std::string& name() const { return replica->name(); }
   /// Returns true if replication to and from this replica is paused. It still accepts writes.
   [[nodiscard]] bool is_paused() const { return is_paused_by_group || replica->self().is_paused; }
+  /// Returns true if this primary has yet to return to its last complete cut.
+  [[nodiscard]] bool is_landing() const {
+    return !replica->is_target() && replica->self().cut.timeline;
+  }
+  [[nodiscard]] bool lands_with(const replica::Peer& peer) const {
+    return is_landing() && std::ranges::count(donors, &peer) > 0;
+  }
   /// Returns true if this target keeps failing to copy a protection, which cannot be a hole.
   [[nodiscard]] bool lacks_protection() const {
     return replica->is_target() && std::ranges::any_of(dead_letters, catalog::is_protection);

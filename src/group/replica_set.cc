@@ -101,7 +101,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
   if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
-  (*replica)->set_bandwidth(role_of(store.name).bandwidth);
+  (*replica)->applier().bandwidth().set(role_of(store.name).bandwidth);
   (*replica)->catalog().watch_records([this](const std::optional<std::string>& key) {
     key ? journal_.add(*key) : journal_.restart();
   });
@@ -153,9 +153,9 @@ Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, Target
     }
   }
   // The store may have been changed or replaced while it was outside the group.
-  GODWIT_CO_CHECK(co_await member->replica->forget_contents());
+  GODWIT_CO_CHECK(co_await member->replica->trust().forget_contents());
   // Reject a store whose `.godwit/group` names another group. Unreachable stores are checked later.
-  const auto marker = co_await member->replica->is_outdated(context);
+  const auto marker = co_await member->replica->trust().is_outdated(context);
   if (!marker && marker.error().code() == Code::precondition_failed) {
     co_return std::unexpected(marker.error());
   }
@@ -189,7 +189,7 @@ void ReplicaSet::set_role(const std::string& store, const TargetRole& role) {
   const auto member = std::ranges::find(all_members_, store, &Member::name);
   if (member == all_members_.end()) return;
   member->limits = role.limits;
-  member->replica->set_bandwidth(role.bandwidth);
+  member->replica->applier().bandwidth().set(role.bandwidth);
   for (Follower* const follower : followers_of(*member)) follower->wake();
 }
 
@@ -296,7 +296,13 @@ void ReplicaSet::set_roles(const replica::Roles& roles) {
   if (roles.epoch != roles_.epoch) journal_.restart();
   const auto former = find(roles_.primary);
   if (former && roles_.primary != roles.primary) (*former)->replica->record_demotion();
-  if (std::exchange(roles_, roles).is_known) return;
+  const replica::Roles before = std::exchange(roles_, roles);
+  if (before.epoch != roles.epoch) {
+    for (Member& member : all_members_) member.donors.clear();
+    for (Member* const member : members_) member->replica->wake();
+  } else if (before.is_known && before.cut_followers == roles.cut_followers) {
+    return;
+  }
   for (Follower* const follower : followers_) follower->wake();
 }
 

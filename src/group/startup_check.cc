@@ -8,7 +8,7 @@ namespace {
 
 asio::awaitable<void> add_if_outdated(const Context& context, Member& member,
                                       std::vector<Member*>& outdated) {
-  const auto is_outdated = co_await member.replica->is_outdated(context);
+  const auto is_outdated = co_await member.replica->trust().is_outdated(context);
   if (is_outdated.value_or(false)) outdated.push_back(&member);
 }
 

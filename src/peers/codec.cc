@@ -37,10 +37,13 @@ GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));
 GODWIT_MAP(catalog::OwnWrite, OwnWrite, (id, base));
 GODWIT_MAP(catalog::FeedEntry, FeedEntry,
-           (key, record, position, stored, own, is_undecided, is_withdrawn));
+           (key, record, position, stored, own, is_undecided, is_withdrawn, cut_followers));
 GODWIT_MAP(HistoryRequest, HistoryRequest, (key, after));
 GODWIT_MAP(FeedRequest, FeedRequest, (after, max_rows));
-GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock));
+GODWIT_MAP(catalog::Timeline, Timeline, (writes, unfinished, end, epoch));
+GODWIT_MAP(replica::CutRequest, CutRequest, (reader, from, after, max_rows, keeping));
+GODWIT_MAP(replica::LastCut, LastCut, (timeline, is_open_ended));
+GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock, timeline, cut_followers));
 GODWIT_MAP(FeedAck, FeedAck, (reader, position));
 GODWIT_MAP(replica::Vote, Vote, (record, missing));
 GODWIT_MAP(WriterRequest, WriterRequest, (replica));
@@ -63,7 +66,7 @@ GODWIT_MAP(replica::SelfReport, SelfReport,
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
-            uncommitted_writes, clock, node, duplicates, report, waited));
+            uncommitted_writes, clock, node, duplicates, report, waited, last_cut, is_torn));
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(FailbackCount, FailbackCount, (last, relapses));
@@ -208,6 +211,8 @@ GODWIT_INSTANTIATE(group::RecordChanges);
 GODWIT_INSTANTIATE(primary::FeedProgress);
 GODWIT_INSTANTIATE(primary::Heartbeat);
 GODWIT_INSTANTIATE(primary::RequestEnvelope);
+GODWIT_INSTANTIATE(replica::CutRequest);
+GODWIT_INSTANTIATE(replica::LastCut);
 GODWIT_INSTANTIATE(replica::Vote);
 GODWIT_INSTANTIATE(transfer::Uploaded);
 GODWIT_INSTANTIATE(std::vector<KeyRequest>);

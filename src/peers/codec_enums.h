@@ -74,6 +74,15 @@ constexpr int wire_number(catalog::Gap value) {
   return kNoNumber;
 }
 
+constexpr int wire_number(replica::Keeping value) {
+  switch (value) {
+    case replica::Keeping::nothing: return wire::KEEPING_NOTHING;
+    case replica::Keeping::in_memory: return wire::KEEPING_IN_MEMORY;
+    case replica::Keeping::in_store: return wire::KEEPING_IN_STORE;
+  }
+  return kNoNumber;
+}
+
 constexpr int wire_number(replica::Holding value) {
   switch (value) {
     case replica::Holding::version: return wire::HOLDING_VERSION;

@@ -188,7 +188,9 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
                        .uncommitted_writes = replica.uncommitted_writes(),
                        .clock = self.clock,
                        .node = options_.known.own,
-                       .report = served_.stores.report_of(replica.name())};
+                       .report = served_.stores.report_of(replica.name()),
+                       .is_torn = self.cut.is_torn};
+  if (const auto& cut = self.cut.timeline) report.last_cut = {.end = cut->end, .epoch = cut->epoch};
   for (const RemotePeer* const peer : options_.known.others) {
     if (peer->has_duplicate()) report.duplicates.insert(peer->name());
   }
@@ -210,6 +212,15 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments));
     const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
     co_return encoded(co_await replica.read_feed(context, request.after, max_rows));
+  }
+  if (call == "cut") {
+    GODWIT_CO_TRY(auto request, decode<replica::CutRequest>(arguments));
+    request.max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
+    co_return encoded(co_await replica.read_cut(context, request));
+  }
+  if (call == "last_cut") {
+    GODWIT_CO_TRY(const auto epoch, decode<Counter>(arguments));
+    co_return encoded(co_await replica.last_cut(context, static_cast<std::uint32_t>(epoch.value)));
   }
   if (call == "history") {
     GODWIT_CO_TRY(const auto request, decode<HistoryRequest>(arguments));

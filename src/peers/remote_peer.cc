@@ -138,6 +138,7 @@ void RemotePeer::record_report(ReplicaReport report) {
   self_.objects = report.objects;
   self_.bytes = report.bytes;
   self_.clock = report.clock;
+  self_.cut = {.timeline = report.last_cut, .is_torn = report.is_torn};
   last_report_ = std::move(report);
   changed_.notify_all();
 }
@@ -145,6 +146,15 @@ void RemotePeer::record_report(ReplicaReport report) {
 Task<catalog::FeedPage> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t max_rows) {
   return call<catalog::FeedPage>(context, "feed", encode(FeedRequest{after, max_rows}));
+}
+
+Task<catalog::FeedPage> RemotePeer::read_cut(const Context& context,
+                                             const replica::CutRequest& request) {
+  return call<catalog::FeedPage>(context, "cut", encode(request));
+}
+
+Task<replica::LastCut> RemotePeer::last_cut(const Context& context, std::uint32_t epoch) {
+  return call<replica::LastCut>(context, "last_cut", encode(Counter{epoch}));
 }
 
 Task<catalog::FeedPage> RemotePeer::read_history(const Context& context, const std::string& key,

@@ -57,6 +57,10 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
                                                   catalog::FeedPosition after,
                                                   std::size_t max_rows) override;
+  [[nodiscard]] Task<catalog::FeedPage> read_cut(const Context& context,
+                                                 const replica::CutRequest& request) override;
+  [[nodiscard]] Task<replica::LastCut> last_cut(const Context& context,
+                                                std::uint32_t epoch) override;
   [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
                                                      catalog::FeedPosition after) override;
   [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,

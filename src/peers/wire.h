@@ -71,6 +71,9 @@ struct ReplicaReport {
   std::set<std::string> duplicates = {};
   replica::SelfReport report = {};
   Duration waited{};  ///< how long the sender held the long poll; not covered by `tag`
+  std::optional<catalog::Timeline> last_cut = {};  ///< only its `end` and `epoch`
+  bool is_torn = false;
+
   bool operator==(const ReplicaReport&) const = default;
 };
 

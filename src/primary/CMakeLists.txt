@@ -1,6 +1,6 @@
 godwit_add_library(primary
   SOURCES role/members.cc role/multi_node_lease.cc role/primary_lease.cc role/primary_role.cc
-          role/saved_epoch.cc role/single_node_lease.cc role/takeover.cc
+          role/landing.cc role/saved_epoch.cc role/single_node_lease.cc role/takeover.cc
           role/write_fence.cc
           commit/bucket_guard.cc commit/commit_gate.cc commit/committer.cc commit/executor.cc
           commit/inherited_versions.cc commit/refused_writes.cc commit/rollback.cc

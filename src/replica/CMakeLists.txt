@@ -4,20 +4,21 @@ godwit_add_library(replica
           state/policy_cache.cc state/push.cc
           trust/classify.cc trust/differences.cc trust/identity.cc trust/newcomer.cc
           trust/restored.cc trust/store_trust.cc trust/survey.cc
-          copy/assembler.cc copy/body_finder.cc copy/fetcher.cc
+          copy/assembler.cc copy/body_finder.cc copy/cut_keeper.cc copy/fetcher.cc
           copy/integrity.cc copy/kept_bodies.cc
           copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
           reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc
           write/applier.cc write/history.cc write/versioned_write.cc write/withdrawals.cc
           write/writer.cc
+          cut/cut_log.cc cut/cuts.cc cut/held_changes.cc
           read/catalog_listing.cc read/checked_listing.cc read/history_listing.cc
           read/hole_reader.cc read/reader.cc
           upkeep/hole_filler.cc upkeep/scanner.cc upkeep/scrubber.cc upkeep/tombstone_collector.cc
           replica.cc
-  DEPS base world kv store clock crdt catalog coordination transfer replica_format
+  DEPS base world kv store store_layers clock crdt catalog coordination transfer replica_format
   LINK nlohmann_json::nlohmann_json
   TESTS format/stored_attributes_test.cc
         trust/classify_test.cc trust/identity_test.cc
         replica_test.cc
-  TEST_DEPS store_file store_memory store_layers)
+  TEST_DEPS store_file store_memory)

@@ -43,7 +43,8 @@ Task<void> distrust_if_replaced(const ReplicaCore& core, LastMarkers& markers) {
 
 /// Adds to an outdated catalog what the objects under their own keys do not show.
 Task<void> recover_catalog(const Context& context, Importer& importer, SafetyCopies& copies,
-                           Holes& holes) {
+                           Holes& holes, Cuts& cuts) {
+  GODWIT_CO_CHECK(co_await cuts.import_record(context));
   GODWIT_CO_CHECK(co_await importer.import_safety_copies(context, copies));
   co_return co_await holes.import_records(context);
 }
@@ -51,8 +52,10 @@ Task<void> recover_catalog(const Context& context, Importer& importer, SafetyCop
 }  // namespace
 
 Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
-                 ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
-    : LocalPeer(options.name, options.region, std::move(store), std::move(catalog)),
+                 ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog,
+                 const std::shared_ptr<KeptInMemory>& kept)
+    : LocalPeer(shared.roles, options.name, options.region,
+                with_kept_bodies(std::move(store), kept), std::move(catalog)),
       core_{world,        LocalPeer::store(), LocalPeer::catalog(), policies(),
             shared.roles, shared.clock,       shared.failures,      std::move(options)},
       trust_(
@@ -61,9 +64,10 @@ Replica::Replica(World& world, const NodeResources& shared, std::unique_ptr<Stor
             return scanner_.compare(context, remedy);
           },
           [this](const Context& context) {
-            return recover_catalog(context, importer_, safety_copies_, holes_);
+            return recover_catalog(context, importer_, safety_copies_, holes_, cuts_);
           }),
-      intents_(core_, safety_copies_, [this](const Context& context, const Held& held) {
+      keeper_(core_, fetcher_, kept),
+      intents_(core_, safety_copies_, keeper_, [this](const Context& context, const Held& held) {
         return reconciler_.reconcile(context, held);
       }) {
   // Start the clock after every recorded version. `last`, the latest change, is a timestamp.
@@ -74,8 +78,9 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
                                              std::unique_ptr<Store> store, ReplicaOptions options) {
   GODWIT_CO_TRY(auto catalog,
                 co_await catalog::Catalog::open(world, shared.engine, options.directory));
-  auto replica = std::unique_ptr<Replica>(
-      new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
+  auto replica =
+      std::unique_ptr<Replica>(new Replica(world, shared, std::move(store), std::move(options),
+                                           std::move(catalog), std::make_shared<KeptInMemory>()));
   auto loaded = co_await share_marker_numbers(replica->core_, shared.markers);
   if (loaded) loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
   if (loaded) loaded = co_await replica->trust_.load();
@@ -94,6 +99,8 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
 
 Task<void> Replica::close() {
   co_await reconciler_.stop();
+  const Context brief = Context(core_.world).with_timeout(std::chrono::seconds(1));
+  if (trust_.is_open()) core_.report("record the last cut", co_await cuts_.record(brief));
   auto closed = co_await core_.catalog.close();
   auto store_closed = co_await core_.store.close();
   co_return closed ? store_closed : closed;
@@ -104,6 +111,26 @@ Task<catalog::FeedEntry> Replica::read_resolved_key(const Context& context,
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   co_return co_await core_.catalog.read_key(context, key);
+}
+
+Task<catalog::FeedPage> Replica::read_cut(const Context& context, const CutRequest& request) {
+  const std::uint32_t epoch = core_.roles.epoch;
+  const bool has_state = !is_target() && trust_.is_known();
+  if (has_state) GODWIT_CO_CHECK(co_await intents_.resolve_unrecorded(context));
+  GODWIT_CO_TRY(catalog::FeedPage page, co_await keeper_.read(context, request));
+  if (!has_state || epoch != core_.roles.epoch) page.timeline.reset();
+  if (page.timeline) page.timeline->epoch = epoch;
+  page.cut_followers = core_.roles.cut_followers;
+  co_return page;
+}
+
+Task<LastCut> Replica::last_cut(const Context& context, std::uint32_t epoch) {
+  if (core_.roles.epoch < epoch)
+    co_return fail(Code::unavailable, name() + " has not learned of the new primary");
+  GODWIT_CO_CHECK(co_await cuts_.finish(context));
+  const catalog::CutState& cut = cuts_.state();
+  const bool is_complete = !cut.is_torn && (has_synced() || trust_.is_renewed());
+  co_return LastCut{cut.timeline, !cut.timeline && is_complete};
 }
 
 Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {
@@ -117,7 +144,11 @@ Task<void> Replica::run_maintenance(const Context& context) {
   const Result<void> collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
   // Change nothing while the catalog may be outdated, or after another process has taken over.
-  if (trust_.is_open()) GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
+  if (!trust_.is_open()) co_return collected;
+  const Context bounded = context.with_timeout(core_.options.probe_timeout);
+  core_.report("record the last cut", co_await cuts_.maintain(bounded));
+  core_.report("delete the bodies that were kept for cuts", co_await keeper_.release(bounded));
+  GODWIT_CO_CHECK(co_await intents_.resolve_all(context));
   co_return collected;
 }
 

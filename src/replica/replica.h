@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/cut/cuts.h"
 #include "replica/read/reader.h"
 #include "replica/state/local_peer.h"
 #include "replica/upkeep/hole_filler.h"
@@ -96,12 +97,8 @@ class Replica final : public LocalPeer {
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
                                                            const std::string& key);
 
-  // Making store and catalog agree, documented in StoreTrust, Scanner and Reconciler.
+  // Making store and catalog agree, documented in Scanner and Reconciler.
 
-  [[nodiscard]] Task<bool> is_outdated(const Context& context) {
-    return trust_.is_outdated(context);
-  }
-  [[nodiscard]] Task<void> forget_contents() { return trust_.forget_contents(); }
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr) {
     return scanner_.scan(context, by, watch);
@@ -133,6 +130,7 @@ class Replica final : public LocalPeer {
 
   [[nodiscard]] StoreTrust& trust() { return trust_; }
   [[nodiscard]] Applier& applier() { return applier_; }
+  [[nodiscard]] Cuts& cuts() { return cuts_; }
   [[nodiscard]] History& history() { return history_; }
   [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
   [[nodiscard]] HoleFiller& filler() { return filler_; }
@@ -142,10 +140,6 @@ class Replica final : public LocalPeer {
   [[nodiscard]] Readiness readiness() const;
   /// Errors: unavailable after a few seconds; StoreTrust::refusal.
   [[nodiscard]] Task<void> until(const Context& context, Ready state);
-  /// Limits the bytes per second that are copied to this replica as a target.
-  void set_bandwidth(transfer::BandwidthTimetable limit) {
-    fetcher_.bandwidth().set(std::move(limit));
-  }
   void record_demotion() { importer_.record_demotion(); }
   /// Collects the tombstones that no replica needs, and resolves in-doubt writes where possible.
   /// Call every few seconds.
@@ -168,12 +162,16 @@ class Replica final : public LocalPeer {
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return reader_.vote(context, key);
   }
+  [[nodiscard]] Task<catalog::FeedPage> read_cut(const Context& context,
+                                                 const CutRequest& request) override;
+  [[nodiscard]] Task<LastCut> last_cut(const Context& context, std::uint32_t epoch) override;
   void report_failure() override { trust_.report_failure(); }
   void recheck(const std::string& key) override { reconciler_.recheck(key); }
 
  private:
   Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,
-          ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog);
+          ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog,
+          const std::shared_ptr<KeptInMemory>& kept);
 
   ReplicaCore core_;
   // Each component depends only on earlier members, apart from the constructor's callbacks.
@@ -181,6 +179,7 @@ class Replica final : public LocalPeer {
   Fetcher fetcher_{core_, *this, trust_};
   VersionMerger merger_{core_, fetcher_};
   SafetyCopies safety_copies_{core_, fetcher_};
+  CutKeeper keeper_;
   IntentLog intents_;
   Importer importer_{core_, intents_, fetcher_};
   Holes holes_{core_, intents_, fetcher_};
@@ -188,6 +187,7 @@ class Replica final : public LocalPeer {
   Reconciler reconciler_{core_, trust_, intents_, fetcher_, importer_, installer_};
   History history_{core_, trust_, intents_, fetcher_, holes_};
   Applier applier_{core_, trust_, intents_, fetcher_, installer_, reconciler_, history_};
+  Cuts cuts_{core_, *this, trust_, intents_, fetcher_, holes_, applier_};
   Reader reader_{core_, trust_, intents_, fetcher_, merger_, reconciler_, applier_};
   Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, history_, holes_};
   Scanner scanner_{core_, trust_, merger_, importer_, installer_, reconciler_, reader_};

@@ -51,6 +51,13 @@ class SilentPeer final : public Peer {
                                                   const catalog::FeedEntry& put) override {
     return replica_.renounce(context, put);
   }
+  [[nodiscard]] Task<catalog::FeedPage> read_cut(const Context& context,
+                                                 const CutRequest& request) override {
+    return replica_.read_cut(context, request);
+  }
+  [[nodiscard]] Task<LastCut> last_cut(const Context& context, std::uint32_t epoch) override {
+    return replica_.last_cut(context, epoch);
+  }
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
     return replica_.state_of(context, key);
   }

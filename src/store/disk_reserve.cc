@@ -38,8 +38,10 @@ SpaceUse space_use_of(std::string_view key) {
   if (name.empty()) return SpaceUse::objects;
   if (name.starts_with("parts/")) return SpaceUse::parts;
   // The other probes count as objects, so that they show whether the store is full.
-  if (!name.contains('/') || name == "probes/idle" || name.starts_with("system/keys/"))
+  if (!name.contains('/') || name == "probes/idle" || name == "cut/record" ||
+      name.starts_with("system/keys/"))
     return SpaceUse::control;
+  if (name.starts_with("holes/") || name.starts_with("cut/held/segment-")) return SpaceUse::deletes;
   if (name.starts_with("versions/") || name.starts_with("system/")) return SpaceUse::deletes;
   return SpaceUse::objects;
 }

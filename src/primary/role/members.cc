@@ -18,11 +18,27 @@ constexpr Duration kIdleMembersInterval = std::chrono::milliseconds(500);
 constexpr Duration kMaxSilenceForLeases = std::chrono::milliseconds(750);
 /// Lower limit of `max_failover_lag`, where it limits an absence or a round of catching up.
 constexpr Duration kMinLagLimit = std::chrono::seconds(10);
+/// A store whose last round of catching up took no longer may be required for commits.
+constexpr Duration kShortRound = std::chrono::seconds(2);
 
 const char* describe_change(Standing from, Standing to) {
   if (to == Standing::joining) return "a store is joining the group";
   if (to == Standing::behind) return "a store is behind, and cannot take over automatically";
   return from == Standing::joining ? "a store has joined the group" : "a store is in sync again";
+}
+
+/// Returns the stores that may lack commits, and must therefore catch up from cut to cut. Without
+/// `degrade`, commits count on such a store at once, and cannot wait for its whole backlog.
+std::vector<std::string> cut_followers(const group::Roster& roster,
+                                       const group::GroupOptions& options) {
+  std::vector<std::string> stores;
+  if (options.mode == Mode::async) return stores;  // all targets follow cuts
+  for (const auto& [store, seat] : roster.seats) {
+    const bool is_needed =
+        seat.is_counted && options.on_insufficient_acks == OnInsufficientAcks::fail;
+    if (seat.standing != Standing::in_sync && !is_needed) stores.push_back(store);
+  }
+  return stores;
 }
 
 StoreNames without(StoreNames stores, const StoreNames& omitted) {
@@ -96,6 +112,9 @@ void Members::publish() {
     replicas_.options().log->write(
         LogLevel::info, describe_change(old->second.standing, member.standing), {{"store", store}});
   }
+  replica::Roles roles = replicas_.roles();
+  roles.cut_followers = cut_followers(roster, replicas_.options());
+  if (roles.is_known) replicas_.set_roles(roles);
 }
 
 asio::awaitable<void> Members::run(Context context) {
@@ -442,8 +461,13 @@ void Members::observe(const Member& primary) {
   for (const std::string& store : entering) {
     Goal& goal = progress_.catching_up.try_emplace(store, finished).first->second;
     // After a long round, the writes that were made meanwhile need another round.
-    const bool was_long = now - goal.since > std::max(node_.failover.max_lag, kMinLagLimit);
-    if (was_long && holds(store, goal)) goal = finished;
+    // The first commits will wait for that round, so continue for as long as the rounds get
+    // shorter.
+    const Duration round = now - goal.since;
+    const bool is_shrinking = round > kShortRound && round < goal.previous_round / 4 * 3 &&
+                              !progress_.admitted.contains(store);
+    const bool was_long = is_shrinking || round > std::max(node_.failover.max_lag, kMinLagLimit);
+    if (was_long && holds(store, goal)) goal = {finished.writes, now, round};
   }
 
   const StoreNames leaving = unwanted();

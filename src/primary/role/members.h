@@ -60,6 +60,7 @@ class Members final : public group::Roster::Keeper {
   struct Goal {
     catalog::VersionVector writes;
     MonoTime since{};
+    Duration previous_round = Duration::max();  ///< of a store that is catching up
   };
 
   struct ReadLease {

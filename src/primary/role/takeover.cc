@@ -71,6 +71,7 @@ bool Takeover::is_queried(const Source& source) const {
 
 /// Returns true if no other store can have a write that the primary lacks.
 bool Takeover::is_done() {
+  if (!landing_.is_done()) return false;
   return std::ranges::none_of(sources(), [this](const Source& source) {
     // Skip a node that has never responded (ID 0), because none of its changes are queued here.
     return is_queried(source) || (is_pending(source) && source.peer->self().id != 0);
@@ -106,6 +107,7 @@ bool Takeover::is_forced() {
 }
 
 bool Takeover::has_commits() {
+  if (role_.state().inherits_commits && !landing_.is_done()) return false;
   const auto is_awaited = [this](const Source& source) {
     return is_queried(source) && !source.is_back && !replicas_.is_unavailable(*source.peer);
   };
@@ -165,6 +167,8 @@ Task<void> Takeover::until_copied(const Context& context, const Member& primary,
 
 Task<void> Takeover::ensure_range(const Context& context, const Member& primary,
                                   const ListOptions& range) {
+  if (!landing_.is_done())
+    GODWIT_CO_CHECK(co_await landing_.ensure_range(context, primary, range.prefix));
   const Context limited = context.with_deadline(role_.since() + kMaxCatchUpTime);
   while (!is_done() && limited.check()) {
     // Poll, because nothing signals when a silent node times out and counts as unreachable.
@@ -233,6 +237,7 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
 Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
                                                          const Member& primary,
                                                          const std::string& key, Bytes max_size) {
+  if (!landing_.is_done()) GODWIT_CO_CHECK(co_await landing_.ensure_key(context, primary, key));
   std::vector<catalog::Version> skipped;
   if (is_done()) co_return skipped;
   const std::deque<Source> snapshot = sources();
@@ -310,6 +315,7 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
 
 Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
                                   group::ClientWrite& write) {
+  if (!landing_.is_done()) GODWIT_CO_CHECK(co_await landing_.ensure_write(context, primary, write));
   if (is_done()) co_return Result<void>();
   const std::string& key = write.key;
   if (replica::is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation)) {
@@ -343,6 +349,8 @@ Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
 }
 
 asio::awaitable<void> Takeover::run(Context context) {
+  TaskGroup landing(world_.executor());
+  landing.spawn(landing_.run(context));
   while (context.check()) {
     for (std::size_t i = 0; i < sources().size(); ++i) {
       // After an error, the next round retries.
@@ -353,6 +361,7 @@ asio::awaitable<void> Takeover::run(Context context) {
         std::ranges::any_of(sources(), [this](const Source& source) { return is_queried(source); });
     co_await role_.sleep(context, is_busy ? kPollInterval : kSourceTimeout);
   }
+  co_await landing.join();
 }
 
 /// Once the primary has all of the source's changes, marks the source caught up.

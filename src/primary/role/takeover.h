@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "primary/role/landing.h"
 #include "primary/role/primary_lease.h"
 
 namespace godwit::primary {
@@ -112,6 +113,7 @@ class Takeover {
   ReplicaSet& replicas_;
   PrimaryRole& role_;
   PrimaryLease& lease_;
+  Landing landing_{replicas_, role_, lease_};
   std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
   std::deque<Source> sources_;          ///< one per store ever seen; addresses are stable
   bool lacks_source_ = false;   ///< the epoch began with an in-sync store that the config omits

@@ -40,6 +40,11 @@ bool is_history_copy(const Fetcher::CopyRequest& request) {
          (kind_of(request.key).is_in_history && kind_of(request.target_key).is_user_data);
 }
 
+/// Returns true if `request` copies a version to the conflict archive, or makes a safety copy.
+bool is_side_copy(const Fetcher::CopyRequest& request) {
+  return request.target_key != request.key && !request.target_key.starts_with(kCutKeys);
+}
+
 bool may_have_history(const ReplicaCore& core, const std::string& key) {
   return core.keeps_versions_of(key) || (kind_of(key).is_user_data && !core.policies.is_empty());
 }
@@ -122,7 +127,7 @@ Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
   }
   PutOptions options{.metadata = object.metadata, .content_etag = object.md5};
   if (store.capabilities().keeps_modified) options.modified = object.modified;
-  if (key != request.key) prepare_archive_copy(request.key, options);
+  if (is_side_copy(request)) prepare_archive_copy(request.key, options);
   add_attributes(request, object.body.size(), options.metadata);
   GODWIT_CO_CHECK(co_await apply_precondition(context, store, request, options));
   ViewBody body(as_bytes(object.body));
@@ -176,7 +181,7 @@ Fetcher::Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust)
 /// Lists where a version can be read: replicas that serve the version, then their histories, then
 /// conflict archives. A copy in a history never changes, however often its key is rewritten.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& request) {
-  const bool is_for_archive = request.target_key != request.key;
+  const bool is_for_archive = is_side_copy(request);
   std::vector<Peer*> replicas = core_.peers;
   if (is_for_archive) replicas.insert(replicas.begin(), &self_);
   Sources sources;
@@ -231,6 +236,11 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     co_return fail(
         Error(Code::precondition_failed, stored.error().message()).caused_by(stored.error()));
   }
+  if (const auto lent = held_.find(request.key); lent != held_.end()) {
+    const HeldChange& change = *lent->second;
+    if (change.has_data() && core_.winner(change.offer.record.versions) == request.version)
+      co_return co_await copy_held(context, request, change);
+  }
   GetResult kept = kept_.take(request.key, request.version.dot);
   const auto pushed = core_.pushes.object_of(request.key, request.version.dot);
   if (pushed && !pushed->is_upload() && !request.stamp) {
@@ -248,10 +258,30 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
   if (first.replica != nullptr && kept.body) all.front().opened = &kept;
+  if (first.replica != nullptr && core_.catalog.self().cut.timeline && !first.is_only)
+    all.push_back(
+        {first.replica, {.key = body_key(kKeptKeys, request.version.dot)}, first.part_sizes});
   if (auto safety_copy = core_.exposed.safety_key(request.key, request.version.dot)) {
     all.push_back({&self_, {.key = *std::move(safety_copy)}});
   }
   co_return co_await copy_from_any(context, request, std::move(all), first);
+}
+
+Task<catalog::StoredObject> Fetcher::copy_held(const Context& context, const CopyRequest& request,
+                                               HeldChange change) {
+  if (change.body) {
+    const PushedObject object{.metadata = std::move(change.metadata),
+                              .md5 = to_hex(md5(as_bytes(*change.body))),
+                              .modified = change.modified,
+                              .body = *std::move(change.body)};
+    co_return co_await put_pushed(context, core_.store, request, object);
+  }
+  const catalog::StoredObject& stored = change.offer.stored;
+  const ListEntry row{.key = body_key(kHeldKeys, request.version.dot),
+                      .size = stored.size,
+                      .etag = *change.staged_etag};
+  const Source staged{&self_, row, stored.part_sizes};
+  co_return co_await copy(context, staged, request);
 }
 
 /// Tries the sources in `all`, and then, unless `first.is_only`, those that `sources` finds.
@@ -403,8 +433,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     return !is_other;
   };
   const transfer::Annotate annotate = [&](const ObjectInfo& info, PutOptions& copy) {
-    if (request.target_key != request.key && !is_history_copy(request))
-      prepare_archive_copy(request.key, copy);
+    if (is_side_copy(request) && !is_history_copy(request)) prepare_archive_copy(request.key, copy);
     if (!fits(info)) return;
     // A bucket keeps the time of another program's file as metadata, which rclone prefers to
     // Last-Modified, so both must agree. A client's object keeps exactly the client's metadata.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -60,6 +61,19 @@ class Fetcher {
       return {
           &peer, {.key = offer.key, .size = stored.size, .etag = stored.etag}, stored.part_sizes};
     }
+  };
+  /// Makes `change` the only source of its version until destruction. Both arguments must outlive
+  /// this object.
+  class Lent {
+   public:
+    Lent(Fetcher& fetcher, const HeldChange& change)
+        : fetcher_(fetcher), entry_(fetcher.held_.emplace(change.offer.key, &change)) {}
+    Lent(Lent&&) = delete;
+    ~Lent() { fetcher_.held_.erase(entry_); }
+
+   private:
+    Fetcher& fetcher_;
+    std::multimap<std::string, const HeldChange*>::iterator entry_;
   };
   /// A version to copy, and its destination.
   struct CopyRequest {
@@ -125,6 +139,9 @@ class Fetcher {
                                                           const CopyRequest& request,
                                                           std::vector<Source> all,
                                                           const Source& first);
+  [[nodiscard]] Task<catalog::StoredObject> copy_held(const Context& context,
+                                                      const CopyRequest& request,
+                                                      HeldChange change);
   [[nodiscard]] Task<catalog::StoredObject> copy_located(const Context& context,
                                                          const CopyRequest& request);
   [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& request);
@@ -147,6 +164,7 @@ class Fetcher {
   Assembler assembler_{core_};
   RewrittenKeys rewritten_;
   KeptBodies kept_;
+  std::multimap<std::string, const HeldChange*> held_;
   std::uint64_t archived_ = 0;
 };
 

@@ -58,8 +58,12 @@ Task<StoredObject> send_removal(const Context& context, Store& store, const std:
 
 }  // namespace
 
-IntentLog::IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, Reconcile reconcile)
-    : core_(core), safety_copies_(safety_copies), reconcile_(std::move(reconcile)) {
+IntentLog::IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, CutKeeper& keeper,
+                     Reconcile reconcile)
+    : core_(core),
+      safety_copies_(safety_copies),
+      keeper_(keeper),
+      reconcile_(std::move(reconcile)) {
   const bool has_late_writes = !core_.store.capabilities().no_late_writes;
   for (const auto& [key, write] : core_.catalog.pending()) {
     mark_in_doubt(key, has_late_writes ? core_.options.late_write_window : Duration::zero());
@@ -71,11 +75,13 @@ IntentLog::IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, Reconcile r
 
 Task<void> IntentLog::load() {
   const MonoTime window_end = core_.world.mono_now() + core_.options.late_write_window;
+  const Context context(core_.world);
+  const std::string table = catalog::exposure_key("");
   for (std::string after;;) {
-    GODWIT_CO_TRY(const std::vector<kv::Row> rows, co_await core_.catalog.exposures(after));
+    GODWIT_CO_TRY(const auto rows, co_await core_.catalog.raw_rows(context, table, after));
     if (rows.empty()) co_return Result<void>();
     for (const kv::Row& row : rows) {
-      GODWIT_CO_CHECK(core_.exposed.decode(row.key, row.value, window_end));
+      GODWIT_CO_CHECK(core_.exposed.decode(row.key.substr(table.size()), row.value, window_end));
     }
     after = rows.back().key;
   }
@@ -91,7 +97,11 @@ Task<IntentLog::Executed> IntentLog::execute(const Context& context, const Held&
   GODWIT_CO_TRY(Intent intent, co_await begin_write(context, held, write));
   for (int sends = 1;; ++sends) {
     GODWIT_ASSERT(is_logged(held, intent.stored_dot));
-    auto stored = co_await send(intent);
+    const bool may_keep = intent.entry && keeper_.may_need(held.key(), *intent.entry);
+    auto sending = may_keep
+                       ? keeper_.replace(context, held, *intent.entry, [&] { return send(intent); })
+                       : send(intent);
+    auto stored = co_await std::move(sending);
     stored = co_await end(context, held, std::move(stored));
     if (stored) co_return Executed{std::move(intent), *std::move(stored)};
     Error error = std::move(stored).error();
@@ -322,6 +332,18 @@ Task<void> IntentLog::confirm_pending(const Context& context) {
     if (!state.pending || !in_doubt_.contains(key)) continue;
     GODWIT_CO_CHECK(co_await finish_if_known(context, held, state));
   }
+  co_return Result<void>();
+}
+
+Task<void> IntentLog::resolve_unrecorded(const Context& context) {
+  const std::uint64_t lost = lost_results_;
+  if (resolved_results_ == lost) co_return Result<void>();
+  for (const std::string& key : std::set(uncommitted_)) {
+    if (!uncommitted_.contains(key)) continue;
+    GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+    core_.report("resolve a write before a cut", co_await resolve(context, held));
+  }
+  resolved_results_ = lost;
   co_return Result<void>();
 }
 

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "replica/copy/cut_keeper.h"
 #include "replica/reconcile/safety_copies.h"
 
 namespace godwit::replica {
@@ -37,7 +38,7 @@ class IntentLog {
   };
 
   /// Marks writes that a previous process logged but never finished as in doubt (outcome unknown).
-  IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, Reconcile reconcile);
+  IntentLog(ReplicaCore& core, SafetyCopies& safety_copies, CutKeeper& keeper, Reconcile reconcile);
   /// Loads the keys that were exposed when the previous process ended. Call before any other call.
   [[nodiscard]] Task<void> load();
 
@@ -97,6 +98,9 @@ class IntentLog {
   /// Records each in-doubt write that the store shows. An outdated catalog needs this call, because
   /// its pending writes may have been acknowledged since, and must then not be abandoned.
   [[nodiscard]] Task<void> confirm_pending(const Context& context);
+  /// Tries once to resolve each write that may have been acknowledged although the catalog has lost
+  /// its result. A cut could otherwise include later writes without that write.
+  [[nodiscard]] Task<void> resolve_unrecorded(const Context& context);
   /// Exposes a key for a whole window, under the `token` of a safety copy that the catalog has no
   /// record of. The key's abandoned writes are unknown, so they are presumed to include a delete.
   [[nodiscard]] Task<void> expose_again(const Held& held, std::uint64_t token);
@@ -148,12 +152,14 @@ class IntentLog {
 
   ReplicaCore& core_;
   SafetyCopies& safety_copies_;
+  CutKeeper& keeper_;
   Reconcile reconcile_;
   std::map<std::string, MonoTime> in_doubt_;   ///< until when the store may apply each key's write
   std::map<std::string, MonoTime> abandoned_;  ///< when each key's in-doubt write was abandoned
   std::size_t committing_ = 0;                 ///< finished writes whose result is being committed
   std::set<std::string> uncommitted_;          ///< keys whose write result could not be committed
   std::uint64_t lost_results_ = 0;
+  std::optional<std::uint64_t> resolved_results_;  ///< its value at the last `resolve_unrecorded`
 };
 
 }  // namespace godwit::replica

@@ -13,6 +13,14 @@ Task<catalog::Record> LocalPeer::record_of(const Context& context, const std::st
   co_return std::move(state.record);
 }
 
+Task<catalog::FeedPage> LocalPeer::read_feed(const Context& context, catalog::FeedPosition after,
+                                             std::size_t limit) {
+  GODWIT_CO_TRY(catalog::FeedPage page, co_await catalog_->read_feed(context, after, limit));
+  page.timeline.reset();
+  page.cut_followers = roles_.cut_followers;
+  co_return page;
+}
+
 Task<catalog::FeedPosition> LocalPeer::feed_end(const Context& context) {
   const auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
     return Result<catalog::FeedPosition>(tables.self().last);

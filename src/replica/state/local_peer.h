@@ -94,9 +94,7 @@ class LocalPeer : public Peer {
   void wake() override { catalog_->wake(); }
   [[nodiscard]] Task<catalog::FeedPage> read_feed(const Context& context,
                                                   catalog::FeedPosition after,
-                                                  std::size_t limit) override {
-    return catalog_->read_feed(context, after, limit);
-  }
+                                                  std::size_t limit) override;
   [[nodiscard]] Task<catalog::FeedPage> read_history(const Context& context, const std::string& key,
                                                      catalog::FeedPosition after) override {
     constexpr std::size_t kPageSize = 100;  // a page must fit into a push
@@ -112,15 +110,17 @@ class LocalPeer : public Peer {
   [[nodiscard]] Store& store() override { return *store_; }
 
  protected:
-  LocalPeer(std::string name, std::string region, std::unique_ptr<Store> store,
+  LocalPeer(const Roles& roles, std::string name, std::string region, std::unique_ptr<Store> store,
             std::unique_ptr<catalog::Catalog> catalog)
-      : name_(std::move(name)),
+      : roles_(roles),
+        name_(std::move(name)),
         region_(std::move(region)),
         store_(std::move(store)),
         catalog_(std::move(catalog)) {}
   [[nodiscard]] PolicyCache& policies() { return policies_; }
 
  private:
+  const Roles& roles_;
   const std::string name_;
   const std::string region_;
   const std::string no_error_ = {};  ///< a local replica is always reachable

@@ -44,6 +44,24 @@ struct SelfReport {
   bool operator==(const SelfReport&) const = default;
 };
 
+/// Where a primary keeps the bodies that it replaces while an open cut needs them.
+enum class Keeping : std::uint8_t { nothing, in_memory, in_store };
+
+/// A target's request for the next page of its cut.
+struct CutRequest {
+  catalog::ReplicaId reader = 0;
+  catalog::FeedPosition from = 0;  ///< the end of the reader's last complete cut
+  catalog::FeedPosition after = 0;
+  std::uint64_t max_rows = 0;
+  Keeping keeping = Keeping::nothing;
+};
+
+/// The state that a store can contribute to a new primary.
+struct LastCut {
+  std::optional<catalog::Timeline> timeline = {};
+  bool is_open_ended = false;  ///< the store is complete, and every row counts
+};
+
 /// The interface through which other replicas read a replica's changes and objects. The peer is
 /// either in this process or on another node (src/peers).
 ///
@@ -72,6 +90,13 @@ class Peer {
   [[nodiscard]] virtual Task<catalog::FeedPage> read_feed(const Context& context,
                                                           catalog::FeedPosition after,
                                                           std::size_t limit) = 0;
+  /// Like `read_feed`. The last page has a timeline if the peer is the primary and has landed.
+  [[nodiscard]] virtual Task<catalog::FeedPage> read_cut(const Context& context,
+                                                         const CutRequest& request) = 0;
+  /// Applies the peer's sealed cut, and returns its last complete cut.
+  /// Errors: also unavailable until the peer knows `epoch`, because it could still seal another
+  /// cut.
+  [[nodiscard]] virtual Task<LastCut> last_cut(const Context& context, std::uint32_t epoch) = 0;
   /// Like `read_feed`, for the older versions of `key`. Each row has the form of `read_key`.
   [[nodiscard]] virtual Task<catalog::FeedPage> read_history(const Context& context,
                                                              const std::string& key,

@@ -8,6 +8,7 @@
 
 #include <set>
 #include "catalog/catalog.h"
+#include "replica/format/cut_record.h"
 #include "replica/format/system_record.h"
 #include "replica/format/version_key.h"
 #include "replica/state/exposed_keys.h"
@@ -68,6 +69,14 @@ struct ReplicaCore {
 
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;
+  }
+  /// Returns true if this target may apply a peer's `change` only as part of a cut.
+  [[nodiscard]] bool defers(const catalog::FeedEntry& change) const {
+    const catalog::ReplicaState& self = catalog.self();
+    const bool is_listed =
+        options.mode == Mode::async || std::ranges::count(change.cut_followers, options.name) > 0;
+    const bool must_begin = is_listed && self.stage == SyncStage::synced && !self.cut.is_torn;
+    return is_target() && (self.cut.timeline || must_begin) && !overtakes_cuts(change);
   }
   /// Returns the epoch for a write that originates at this replica. A target's write, such as a
   /// repair, must hide no write of a primary, and under primary_wins must always lose.

@@ -51,8 +51,9 @@ struct Roles {
   bool has_primary = false;  ///< false: all stores accept writes
   std::string primary = {};  ///< empty if not known yet
   std::uint32_t epoch = catalog::kFirstEpoch;
-  bool is_known = false;         ///< `primary` and `epoch` come from the group state
-  bool may_lack_commits = true;  ///< see GroupState
+  bool is_known = false;                        ///< `primary` and `epoch` come from the group state
+  bool may_lack_commits = true;                 ///< see GroupState
+  std::vector<std::string> cut_followers = {};  ///< see catalog::FeedPage
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.

@@ -302,7 +302,10 @@ std::optional<LastComparison> after_comparison(std::optional<LastComparison> pre
 }
 
 Task<void> StoreTrust::load() {
-  GODWIT_CO_TRY(last_, co_await core_.catalog.last_comparison());
+  const Context context(core_.world);
+  GODWIT_CO_TRY(const auto row, co_await core_.catalog.raw_row(context, catalog::kComparisonKey));
+  if (!row) co_return Result<void>();
+  GODWIT_CO_TRY(last_, catalog::decode_comparison(*row));
   co_return Result<void>();
 }
 

@@ -102,6 +102,7 @@ Task<void> check_decided(const Context& context, const ReplicaCore& core, const 
                          const catalog::Version& version, const Error& refusal) {
   if (!core.options.undoes_refused_writes || !core.is_target() || !kind_of(key).is_user_data)
     co_return Result<void>();
+  if (core.catalog.self().cut.is_sealed) co_return Result<void>();  // the cut is decided
   const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
   if (primary != core.peers.end()) {
     GODWIT_CO_TRY(const catalog::FeedEntry row, co_await (*primary)->read_key(context, key));
@@ -246,6 +247,13 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
   co_return co_await apply_refused(context, held, peer, refused, applied.error());
 }
 
+Task<Applied> Applier::leave_hole(const Context& context, Peer& peer, const FeedEntry& offer,
+                                  const Error& cause) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
+  if (!trust_.is_known()) GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
+  co_return co_await apply_refused(context, held, peer, offer, cause);
+}
+
 /// Records `offer` without changing the key's object, because `cause` calls for a hole.
 Task<Applied> Applier::apply_refused(const Context& context, const Held& held, Peer& peer,
                                      const FeedEntry& offer, const Error& cause) {
@@ -309,7 +317,8 @@ Task<Applied> Applier::apply_latest(const Context& context, const Held& held, Pe
                                 : fetcher_.open_latest(context, peer, offer.key, opened);
     auto latest = co_await std::move(reading);
     if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
-    if (latest->record.versions == tried.record.versions) co_return applied;
+    if (latest->record.versions == tried.record.versions || core_.defers(*latest))
+      co_return applied;
     GODWIT_CO_TRY(const bool must_wait, co_await is_leftover(context, peer, *latest));
     if (must_wait) co_return applied;
     GODWIT_CO_CHECK(co_await fetch_history(context, peer, *latest));

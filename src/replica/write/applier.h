@@ -38,6 +38,9 @@ class Applier {
                                     const catalog::FeedEntry& offer,
                                     KeyHistory history = KeyHistory::to_fetch);
 
+  /// Records `offer` as a hole, because `cause` has kept its body from arriving.
+  [[nodiscard]] Task<Applied> leave_hole(const Context& context, Peer& peer,
+                                         const catalog::FeedEntry& offer, const Error& cause);
   /// Returns the peer's changes of the history of `key` that this replica may lack. Begins with
   /// `page` if that is set, and otherwise after the saved position in the peer's change feed.
   [[nodiscard]] Task<std::vector<catalog::FeedEntry>> missing_history(

@@ -25,6 +25,7 @@ Task<catalog::FeedEntry> Withdrawals::read_key(const Context& context, const std
   const bool was_withdrawn = is_withdrawn();
   const bool was_undecided = undecided_.contains(key);
   GODWIT_CO_TRY(catalog::FeedEntry row, co_await core_.catalog.read_key(context, key));
+  row.cut_followers = core_.roles.cut_followers;
   row.is_withdrawn = was_withdrawn || is_withdrawn();
   row.is_undecided = was_undecided || undecided_.contains(key) || core_.is_target();
   co_return row;

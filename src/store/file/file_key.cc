@@ -14,14 +14,15 @@ std::unexpected<Error> refused(std::string_view why) {
 }
 
 /// Names under `.godwit/` that replication may write: the group's membership file, the claim of the
-/// node serving the group, test objects, old versions, holes, losing writes of conflicts and upload
-/// parts.
+/// node serving the group, test objects, old versions, holes, cuts, losing writes of conflicts and
+/// upload parts.
 constexpr std::string_view kGroupMarker = "group";
 constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kProbes = "probes";
 constexpr std::string_view kParts = "parts";
 constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
+constexpr std::string_view kCut = "cut";
 constexpr std::string_view kHoles = "holes";
 constexpr std::string_view kStaged = "staged";
 constexpr std::string_view kSystem = "system";
@@ -35,7 +36,7 @@ bool is_reserved(std::string_view key) {
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
   if (rest.substr(1) == kGroupMarker || rest.substr(1) == kCandidate) return false;
   return name != kProbes && name != kVersions && name != kConflicts && name != kStaged &&
-         name != kSystem && name != kParts && name != kShards && name != kHoles;
+         name != kSystem && name != kParts && name != kShards && name != kHoles && name != kCut;
 }
 
 bool is_in_escaped_folder(std::string_view key) {

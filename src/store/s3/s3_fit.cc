@@ -29,8 +29,9 @@ constexpr std::size_t kMaxHeaderBytes = 48 * kKiB;
 constexpr std::array<std::string_view, 3> kUserDataFolders = {"versions/", "escaped/",
                                                               "conflicts/"};
 /// The prefixes below kOwnKeys whose objects have no use once deleted, even for a restore.
-constexpr std::array<std::string_view, 7> kTemporaryPrefixes = {
-    "parts/", "system/parts/", "system/uploads/", "staged/", "safety/", "probes/", "candidate"};
+constexpr std::array<std::string_view, 8> kTemporaryPrefixes = {
+    "parts/",    "system/parts/", "system/uploads/", "staged/",
+    "cut/kept/", "safety/",       "probes/",         "candidate"};
 
 bool is_own_key_below(std::string_view key, std::span<const std::string_view> prefixes) {
   const std::string_view name = internal_name(key);

@@ -82,7 +82,7 @@ TEST_P(TargetProgress, a_target_whose_writes_hang_is_dropped_and_returns) {
 }
 
 TEST_P(TargetProgress, an_upload_that_still_moves_does_not_hide_that_new_writes_hang) {
-  target().replica->set_bandwidth(transfer::BandwidthTimetable::parse("64KiB").value());
+  target().replica->applier().bandwidth().set(transfer::BandwidthTimetable::parse("64KiB").value());
   start({Verb::put, "docs", "large", "", large_});
   wait(2s);
   paces_["b"].delay = 2s;
@@ -115,7 +115,7 @@ TEST_P(TargetProgress, a_large_write_may_be_silent_at_a_working_target) {
 
 TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) {
   primary_node().stores().replicas().set_role("b", {.sync_timeout = 30s});
-  target().replica->set_bandwidth(transfer::BandwidthTimetable::parse("24KiB").value());
+  target().replica->applier().bandwidth().set(transfer::BandwidthTimetable::parse("24KiB").value());
   start({Verb::put, "docs", "k", "", large_});
   const auto has_problem = [this] { return !primary_node().group->status().primary_error.empty(); };
   EXPECT_FALSE(until(has_problem, 35s));
