@@ -109,6 +109,8 @@ struct GroupSettings {
   std::size_t read_quorum = 0;
   bool allow_weak_quorum = false;  ///< allow write + read quorum <= stores; reads may be stale
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
+  /// Only for primary_replica. The daemon's default is `review`.
+  DivergedWrites diverged_writes = DivergedWrites::replay;
   ReadPreference read_preference = ReadPreference::primary;  ///< default for reads
   /// How far this node's target may lag behind a primary on another node, and still serve reads
   /// with `ReadOptions::may_be_local` alone. 0: never. Otherwise at least one second.

@@ -22,7 +22,9 @@ enum class ReviewKind : std::uint8_t {
   dead_letter,
   /// The object was deleted externally from one store after `Detection::max_deletes_per_hour` was
   /// exceeded. The other stores still hold the object.
-  removal
+  removal,
+  /// A failover has voided a write that may have been acknowledged. The item never expires.
+  set_aside
 };
 
 /// The ways in which an operator can resolve a review item.

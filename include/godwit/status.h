@@ -204,6 +204,7 @@ struct GroupStatus {
   std::uint64_t in_doubt = 0;
   // Counts of items that await an operator's review. Dead letters are counted per target.
   std::uint64_t conflicts = 0;  ///< archived losers of conflicts; counts up to 1000 per store
+  std::uint64_t set_aside = 0;  ///< writes that a failover has voided; up to 1000 per store
   std::uint64_t removals_held = 0;
   std::uint64_t primary_holes = 0;  ///< objects that the primary lists but lacks
   /// Objects that another program is still writing to the primary. They are imported when they stop

@@ -27,6 +27,15 @@ enum class Mode : std::uint8_t {
   async       ///< when the primary holds the write; targets catch up in the background
 };
 
+/// What happens to the writes that a failover has set aside (ReviewKind::set_aside).
+enum class DivergedWrites : std::uint8_t {
+  /// They wait for an operator. Use this if objects refer to each other, as in a restic repository
+  /// or a Delta table.
+  review,
+  /// Puts are written again, unless their keys have changed since. This suits independent objects.
+  replay
+};
+
 /// What happens to a write while the mode lacks targets.
 enum class OnInsufficientAcks : std::uint8_t {
   /// The write is refused (unavailable, not applied) if too few targets are known to be reachable.

@@ -14,6 +14,7 @@ namespace godwit {
 BOOST_DESCRIBE_ENUM(Topology, primary_replica, multi_primary, leaderless)
 BOOST_DESCRIBE_ENUM(Mode, sync, semi_sync, async)
 BOOST_DESCRIBE_ENUM(OnInsufficientAcks, fail, degrade)
+BOOST_DESCRIBE_ENUM(DivergedWrites, review, replay)
 BOOST_DESCRIBE_ENUM(Standing, joining, in_sync, behind)
 BOOST_DESCRIBE_ENUM(ReadPreference, primary, secondary, nearest, any, secondary_only)
 BOOST_DESCRIBE_ENUM(Health, unknown, healthy, degraded, unhealthy)
@@ -29,7 +30,7 @@ BOOST_DESCRIBE_ENUM(MoveKind, switchover, failover)
 BOOST_DESCRIBE_ENUM(ComparedBy, sync, verify, repair, scan)
 BOOST_DESCRIBE_ENUM(FindingKind, missing, extra, different, metadata_only, unreadable)
 BOOST_DESCRIBE_ENUM(JobState, pending, in_progress, completed, failed)
-BOOST_DESCRIBE_ENUM(ReviewKind, conflict, dead_letter, removal)
+BOOST_DESCRIBE_ENUM(ReviewKind, conflict, dead_letter, removal, set_aside)
 BOOST_DESCRIBE_ENUM(ReviewAction, retry, restore, drop)
 BOOST_DESCRIBE_ENUM(EventType, target_healthy, target_degraded, target_unhealthy, lag_exceeded,
                     queue_exceeded, write_replicated, write_failed, insufficient_acks,

@@ -79,7 +79,8 @@ struct Content {
 };
 using SharedContent = std::shared_ptr<const Content>;
 
-/// A version of a key, created by one put. In Record::hidden, also a delete, whose time is 0.
+/// A version of a key, created by one put. In Record::hidden, also a delete, whose time is 0 or
+/// the result of `repeated_delete`.
 struct Version {
   Dot dot;
   HybridTime time;
@@ -94,6 +95,17 @@ struct Version {
   }
   bool operator==(const Version& other) const { return std::is_eq(*this <=> other); }
 };
+
+/// Returns the Version::time of a delete that only repeats a client's delete of `origin_epoch`, or
+/// with 0 the absence of a key.
+[[nodiscard]] inline HybridTime repeated_delete(std::uint32_t origin_epoch) {
+  return {std::uint64_t{origin_epoch} + 1};
+}
+/// Returns the epoch of the client's delete that `removal` is or repeats.
+[[nodiscard]] inline std::uint32_t origin_epoch_of(const Version& removal) {
+  const bool repeats = removal.time.value > 0 && removal.time.value <= removal.epoch;
+  return repeats ? static_cast<std::uint32_t>(removal.time.value - 1) : removal.epoch;
+}
 
 /// A replica's causal state for one key.
 struct Record {

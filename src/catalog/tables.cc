@@ -131,7 +131,7 @@ Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
                                     std::optional<HybridTime> time,
                                     std::optional<VersionVector> context, std::uint32_t epoch,
                                     StoredObject expected_object, const SharedContent& content,
-                                    Firmness firmness) {
+                                    Firmness firmness, std::optional<std::uint32_t> origin_epoch) {
   GODWIT_TRY(Entry old, find(changes, key));
   epoch = std::max(epoch, epoch_of(old.record));
   if (!context) context = seen(old.record, self_.clock);
@@ -139,6 +139,8 @@ Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
   Record change = after_write({}, dot, time, {}, epoch);
   change.context = *std::move(context);
   if (time) change.versions.front().content = content;
+  if (origin_epoch && !change.hidden.empty())
+    change.hidden.front().time = repeated_delete(*origin_epoch);
   Intent intent{.own = dot,
                 .change = std::move(change),
                 .stored_dot = time ? dot : Dot(),
@@ -210,6 +212,9 @@ Result<void> CatalogTables::finish_applied(RowBatch& changes, const Intent& inte
   Record next = after_write(old.record, *intent.own, time, intent.change.context, epoch);
   // A write never lowers the epoch of the row that `begin` has read.
   GODWIT_ASSERT(!intent.entry || !predates(next, epoch_of(old.record)));
+  const auto removal = std::ranges::find(next.hidden, *intent.own, &Version::dot);
+  if (removal != next.hidden.end() && !intent.change.hidden.empty())
+    removal->time = intent.change.hidden.front().time;
   const auto written = std::ranges::find(next.versions, *intent.own, &Version::dot);
   if (written != next.versions.end()) {
     Content content = versions.front().content ? *versions.front().content : Content();

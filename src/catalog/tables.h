@@ -60,15 +60,14 @@ class CatalogTables {
   /// Logs a local write as pending (an intent). Commit the intent before writing to the store.
   /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
   /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
-  /// writes. `content` has the attributes that are known in advance.
+  /// writes. `content` has the attributes that are known in advance. For `origin_epoch`, see
+  /// `repeated_delete`.
   /// REQUIRES: the key has no intent.
-  [[nodiscard]] Result<Intent> begin(RowBatch& changes, const std::string& key,
-                                     std::optional<HybridTime> time,
-                                     std::optional<VersionVector> context,
-                                     std::uint32_t epoch = kFirstEpoch,
-                                     StoredObject expected_object = {},
-                                     const SharedContent& content = {},
-                                     Firmness firmness = Firmness::internal);
+  [[nodiscard]] Result<Intent> begin(
+      RowBatch& changes, const std::string& key, std::optional<HybridTime> time,
+      std::optional<VersionVector> context, std::uint32_t epoch = kFirstEpoch,
+      StoredObject expected_object = {}, const SharedContent& content = {},
+      Firmness firmness = Firmness::internal, std::optional<std::uint32_t> origin_epoch = {});
   /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
   /// Sets the checksums in the Content of the key's pending local put. Only `finish` stores them.

@@ -29,6 +29,9 @@ const char* actions_help(ReviewKind kind) {
       return "conflict:     `review restore` makes this version current, `review drop` removes "
              "it\n";
     case ReviewKind::dead_letter: return "dead_letter:  fix the cause, then run `review retry`\n";
+    case ReviewKind::set_aside:
+      return "set_aside:    `review restore --prefix P` writes the objects again, `review drop` "
+             "discards them\n";
     case ReviewKind::removal:
       return "removal:      `review restore` puts the object back, `review drop` removes it from "
              "all stores\n";

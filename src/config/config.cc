@@ -703,9 +703,9 @@ std::vector<std::string> ineffective_keys(const Config& config, const GroupConfi
   std::vector<std::string> ineffective;
   const std::string path = fmt::format("groups.{}.", group.name);
   for (const char* const key :
-       {"on_insufficient_acks", "read_preference", "enable_failover", "failover_check_timeout",
-        "failover_detection_window", "failover_cooldown", "failback", "max_failovers_per_day",
-        "max_failover_lag", "max_staleness"}) {
+       {"on_insufficient_acks", "diverged_writes", "read_preference", "enable_failover",
+        "failover_check_timeout", "failover_detection_window", "failover_cooldown", "failback",
+        "max_failovers_per_day", "max_failover_lag", "max_staleness"}) {
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }
   return ineffective;

@@ -165,6 +165,10 @@ Keys<GroupDraft> make_conflict_keys() {
           key("conflict_retention", GODWIT_FIELD(config.conflict_retention),
               "how long the version that lost a conflict is kept for `godwit review`; kept forever "
               "if 0, or if `conflict_resolution` is `manual`"),
+          key("diverged_writes", GODWIT_FIELD(config.diverged_writes),
+              "what happens to the puts that a failover has [set "
+              "aside](../guides/review.md#set-aside-writes): `review` keeps them for an operator; "
+              "`replay` writes them again, which suits only independent objects"),
           key("keep_versions", GODWIT_FIELD(config.keep_versions),
               "how long overwritten and removed versions are kept for `godwit restore`, such as "
               "`30d`; 0: not kept")};

@@ -31,7 +31,11 @@ struct StoreDraft {
 
 /// A [groups.NAME] table before the names of its stores are resolved.
 struct GroupDraft {
-  GroupConfig config;
+  GroupConfig config = [] {
+    GroupConfig defaults;
+    defaults.diverged_writes = DivergedWrites::review;
+    return defaults;
+  }();
   DetectConfig detect;
   std::string event_webhook;
   std::vector<std::string> replicas;

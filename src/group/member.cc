@@ -6,7 +6,8 @@
 namespace godwit::group {
 
 asio::awaitable<void> refresh_conflicts(const Context& context, Member& member, Duration timeout) {
-  const std::uint64_t archived = member.replica->status().archived;
+  const std::uint64_t archived =
+      member.replica->status().archived + member.replica->applier().set_aside_writes().changes();
   if (member.conflicts_as_of == archived) co_return;
   const Context bounded = context.with_timeout(timeout);
   auto names = co_await replica::archived_names(bounded, member.replica->store());

@@ -85,6 +85,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .part_size = options_.part_size,
       .mode = options_.mode,
       .undoes_refused_writes = options_.undoes_refused_writes(),
+      .replays_diverged_writes = options_.diverged_writes == DivergedWrites::replay,
       .policy = options_.policy,
       .merger = options_.merger,
       .late_write_window = options_.late_write_window,

@@ -78,6 +78,7 @@ Result<group::GroupOptions> group_options_of(const GroupConfig& config, const Pl
                               .topology = config.topology,
                               .mode = config.mode,
                               .on_insufficient_acks = config.on_insufficient_acks,
+                              .diverged_writes = config.diverged_writes,
                               .min_sync_replicas = config.min_sync_replicas,
                               .policy = config.conflict_resolution,
                               .late_write_window = config.late_write_window,

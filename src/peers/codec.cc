@@ -88,9 +88,11 @@ GODWIT_MAP(ObjectLock, ObjectLock, (retention, legal_hold));
 GODWIT_MAP(replica::DeleteVersion, DeleteVersion, (version, bypasses_governance));
 GODWIT_MAP(replica::SetLock, SetLock, (version, retention, legal_hold, bypasses_governance));
 GODWIT_MAP(replica::CreateBucket, CreateBucket, (has_lock, pointer));
+GODWIT_MAP(replica::Origin, WriteOrigin, (epoch, time));
+GODWIT_MAP(replica::Replay, Replay, (origin, needs_row));
 GODWIT_MAP_PART(WriteParams, WriteOptions,
                 (metadata, expected, mode, priority, lock, attributes, bucket, incarnation,
-                 subscriptions),
+                 subscriptions, replay),
                 /*not sent:*/ (region, time, merge, receipt));
 GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
                 /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_local));

@@ -141,7 +141,10 @@ Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {
 
 Task<void> Replica::run_maintenance(const Context& context) {
   fetcher_.kept_bodies().expire(core_.world.mono_now());
-  const Result<void> collected = co_await tombstones_.collect(context);
+  Result<void> collected;
+  // An automatic replay needs the tombstones of its keys.
+  if (is_target() || !applier_.set_aside_writes().awaits_replay())
+    collected = co_await tombstones_.collect(context);
   (void)co_await trust_.begin_to_vote();  // join quorums if caught up; else `status` says why not
   // Change nothing while the catalog may be outdated, or after another process has taken over.
   if (!trust_.is_open()) co_return collected;

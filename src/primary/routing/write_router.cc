@@ -14,7 +14,8 @@ namespace {
 /// evaluate a condition a second time, or add a second version.
 asio::awaitable<bool> is_idempotent(const Context& context, const Member& primary,
                                     const group::ClientWrite& write) {
-  if (write.options.expected || !replica::is_any<replica::Put, replica::Delete>(write.operation))
+  if (write.options.expected || write.options.replay ||
+      !replica::is_any<replica::Put, replica::Delete>(write.operation))
     co_return false;
   const Result<bool> is_versioned = co_await primary.replica->is_versioned(context, write.key);
   co_return is_versioned && !*is_versioned;

@@ -94,6 +94,8 @@ std::string Label::to_text() const {
   add_number(text, "latest", is_latest);
   if (!etag.contains(',')) add_field(text, "etag", etag);
   add_field(text, "undeletes", deleted_marker);
+  add_number(text, "epoch", origin.epoch);
+  add_number(text, "replays", origin.time.value);
   add_field(text, "service", service_id);
   add_number(text, "date", service_date.time_since_epoch() / std::chrono::milliseconds(1));
   return text;
@@ -104,15 +106,17 @@ Label Label::parse(std::string_view text) {
   if (!is_version_id(found)) return {};
   constexpr std::int64_t kMaxDate = INT64_MAX / 1'000'000;  // a WallTime counts nanoseconds
   const std::string_view service_id = field_in(text, "service");
-  return {.id = std::string(found),
-          .is_null = flag_in(text, "null"),
-          .is_marker = flag_in(text, "marker"),
-          .is_latest = flag_in(text, "latest"),
-          .etag = std::string(field_in(text, "etag")),
-          .lock = parse_lock(text),
-          .service_id = std::string(is_service_id(service_id) ? service_id : ""),
-          .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate))),
-          .deleted_marker = std::string(field_in(text, "undeletes"))};
+  return {
+      .id = std::string(found),
+      .is_null = flag_in(text, "null"),
+      .is_marker = flag_in(text, "marker"),
+      .is_latest = flag_in(text, "latest"),
+      .etag = std::string(field_in(text, "etag")),
+      .lock = parse_lock(text),
+      .service_id = std::string(is_service_id(service_id) ? service_id : ""),
+      .service_date = WallTime(std::chrono::milliseconds(number_in(text, "date", kMaxDate))),
+      .deleted_marker = std::string(field_in(text, "undeletes")),
+      .origin = {number_in(text, "epoch", UINT32_MAX), {number_in(text, "replays", UINT64_MAX)}}};
 }
 
 Label Label::of(const catalog::Version& version) {

@@ -9,6 +9,7 @@
 
 #include "catalog/rules.h"
 #include "replica/format/operation.h"
+#include "replica/format/origin.h"
 
 /// The values behind S3 versioning and object lock (docs/decisions/0051-versioning.md). Their text
 /// form is `name=value,...`, which fits in object metadata. Parsers ignore unknown names, and use
@@ -36,8 +37,12 @@ struct Label {
   WallTime service_date = {};
   /// The ID of the marker whose deletion made this version current again, if any.
   std::string deleted_marker = {};
+  /// The client's write that this version repeats. A copy has only the epoch, because `id` has the
+  /// time. Read this through `origin_of_version`.
+  Origin origin = {};
 
   [[nodiscard]] HybridTime written() const;
+  [[nodiscard]] bool is_replay() const { return origin.time.value != 0; }
   [[nodiscard]] bool is_imported() const { return !service_id.empty(); }
   /// Returns the ID that clients see.
   [[nodiscard]] std::string public_id() const;

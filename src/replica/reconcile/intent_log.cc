@@ -48,7 +48,7 @@ Result<Intent> begin_local(CatalogTables& tables, RowBatch& changes, const std::
     replaced->join(write.replaced);
   }
   return tables.begin(changes, key, time, std::move(replaced), epoch, write.expected_object,
-                      write.content, write.firmness);
+                      write.content, write.firmness, write.origin_epoch);
 }
 
 Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {

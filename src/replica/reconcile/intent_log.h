@@ -21,6 +21,8 @@ struct LocalWrite {
   catalog::Firmness firmness = catalog::Firmness::internal;
   std::optional<std::uint32_t> epoch = {};  ///< default: ReplicaCore::write_epoch
   bool may_leave_hole = false;  ///< the write copies a version, and must succeed even if refused
+  /// Set for a delete that is no new change by a client. See catalog::repeated_delete.
+  std::optional<std::uint32_t> origin_epoch = {};
 };
 
 /// A write-ahead log for store writes. A `begin_` function logs an intent in the catalog before the

@@ -3,8 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
+#include "base/integer.h"
+#include "base/text.h"
 #include "replica/format/stamp.h"
 #include "store/objects.h"
 
@@ -15,6 +18,10 @@ constexpr std::string_view kFolder = ".godwit/conflicts/";
 constexpr std::string_view kResolved = "-resolved";
 constexpr std::string_view kDamaged = "-damaged-resolved";
 constexpr std::string_view kUnacknowledged = "-failed-resolved";
+constexpr std::string_view kSpare = "-spare-resolved";
+/// The names of SetAside::Kind.
+constexpr std::array<std::string_view, 5> kSetAsideKinds{"put", "manual", "superseded", "delete",
+                                                         "change"};
 /// The user metadata key that holds the full key of an entry whose name was truncated.
 constexpr const char* kKeyMetadata = "godwit-key";
 
@@ -23,6 +30,14 @@ std::string entry_key(const std::string& name) { return std::string(kFolder) + n
 bool is_truncated(const std::string& key) {
   constexpr std::size_t kMaxPrefixLength = 80;  // of the folder, the write ID and the suffix
   return kMaxPrefixLength + key.size() > kLongestKey;
+}
+
+std::string truncated_key(std::string key) {
+  std::size_t length = std::min(key.size(), kLongestKey);
+  // Do not end in the middle of a UTF-8 character.
+  while ((static_cast<unsigned char>(key[length]) & 0xC0U) == 0x80U) --length;
+  key.resize(length);
+  return key;
 }
 
 Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::string& name) {
@@ -41,6 +56,8 @@ Archived describe(const ObjectInfo& object) {
   if (version != object.metadata.user.end()) {
     entry.version = Version::parse(version->second).value_or(Version());
   }
+  if (const auto write = parse_set_aside(entry.name))
+    entry.version = {write->origin.epoch, write->origin.time, entry.version.region};
   return entry;
 }
 
@@ -76,12 +93,29 @@ bool is_unacknowledged(std::string_view name) {
 
 std::string copy_key(std::string_view folder, const catalog::Dot& dot, const std::string& key,
                      std::string_view suffix) {
-  std::string name = fmt::format("{}{}.{}{}/{}", folder, dot.replica, dot.counter, suffix, key);
-  std::size_t length = std::min(name.size(), kLongestKey);
-  // Do not end in the middle of a UTF-8 character.
-  while ((static_cast<unsigned char>(name[length]) & 0xC0U) == 0x80U) --length;
-  name.resize(length);
-  return name;
+  return truncated_key(fmt::format("{}{}.{}{}/{}", folder, dot.replica, dot.counter, suffix, key));
+}
+
+std::string spare_key(const catalog::Dot& dot, const std::string& key) {
+  return copy_key(kFolder, dot, key, kSpare);
+}
+
+std::string set_aside_key(const SetAside& write) {
+  return truncated_key(fmt::format("{}{}{:08x}.{:016x}.{}/{}", kFolder, kSetAsideNames,
+                                   write.origin.epoch, write.origin.time.value,
+                                   kSetAsideKinds.at(std::to_underlying(write.kind)), write.key));
+}
+
+std::optional<SetAside> parse_set_aside(std::string_view name) {
+  if (!name.starts_with(kSetAsideNames)) return std::nullopt;
+  name.remove_prefix(kSetAsideNames.size());
+  const auto epoch = parse_integer<std::uint32_t>(take_until(name, '.'), 16);
+  const auto time = parse_integer<std::uint64_t>(take_until(name, '.'), 16);
+  const auto* const kind = std::ranges::find(kSetAsideKinds, take_until(name, '/'));
+  if (!epoch || !time || kind == kSetAsideKinds.end()) return std::nullopt;
+  return SetAside{{*epoch, {*time}},
+                  static_cast<SetAside::Kind>(kind - kSetAsideKinds.begin()),
+                  std::string(name)};
 }
 
 void prepare_archive_copy(const std::string& key, PutOptions& copy) {
@@ -105,6 +139,13 @@ Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
     if (page.empty()) co_return found;
     for (const ListEntry& entry : page) {
       if (found.size() >= limit) co_return found;
+      const std::string name = entry.key.substr(kFolder.size());
+      if (name.substr(0, name.find('/')).ends_with(kSpare)) continue;
+      if (const auto write = parse_set_aside(name); write && !is_truncated(write->key)) {
+        found.push_back(
+            describe({.key = entry.key, .size = entry.size, .modified = entry.modified}));
+        continue;
+      }
       GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, entry.key));
       if (object) found.push_back(describe(*object));
     }
@@ -113,15 +154,22 @@ Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
 
 Task<std::vector<std::string>> archived_names(const Context& context, Store& store) {
   constexpr std::size_t kMaxNames = 1000;
-  const auto listing = store.list({.prefix = std::string(kFolder)});
+  auto listing = store.list({.prefix = std::string(kFolder)});
   std::vector<std::string> names;
+  std::size_t set_aside = 0;
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return names;
     for (const ListEntry& entry : page) {
       std::string name = entry.key.substr(kFolder.size());
-      if (!is_resolved(name)) names.push_back(std::move(name));
-      if (names.size() == kMaxNames) co_return names;
+      if (is_resolved(name)) continue;
+      if (name.starts_with(kSetAsideNames)) ++set_aside;
+      names.push_back(std::move(name));
+      if (set_aside == kMaxNames) co_return names;
+      if (set_aside == 0 && names.size() == kMaxNames) {
+        listing = store.list({.prefix = entry_key(std::string(kSetAsideNames))});
+        break;
+      }
     }
   }
 }
@@ -131,6 +179,7 @@ Task<ReadResult> open_archived(const Context& context, Store& store, const std::
   const GetOptions whole;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
   got.info.key = original_key(object, kFolder);
+  got.info.label = got.info.metadata.user[kLabelMetadata];
   got.info.metadata = without_stamp(std::move(got.info.metadata));
   got.info.metadata.user.erase(kKeyMetadata);
   co_return ReadResult{std::move(got), describe(object).version};
@@ -148,8 +197,9 @@ Task<void> drop_archived_before(const Context& context, Store& store, WallTime o
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return Result<void>();
     for (const ListEntry& entry : page) {
-      const bool awaits_review =
-          policy == ConflictPolicy::manual && !is_resolved(entry.key.substr(kFolder.size()));
+      const std::string name = entry.key.substr(kFolder.size());
+      const bool awaits_review = name.starts_with(kSetAsideNames) ||
+                                 (policy == ConflictPolicy::manual && !is_resolved(name));
       if (entry.modified < oldest && !awaits_review)
         GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
     }

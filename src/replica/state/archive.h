@@ -11,6 +11,28 @@
 /// `.godwit/conflicts/WRITE_ID/KEY` until the version is restored or dropped.
 namespace godwit::replica {
 
+/// A write that a failover has voided, and that may have been acknowledged. Its entry never
+/// expires. The name, "aside.EPOCH.TIME.KIND/KEY", is the same in all stores, and sorts by
+/// `origin`.
+struct SetAside {
+  enum class Kind : std::uint8_t {
+    put,
+    manual,      ///< a put that is never replayed automatically
+    superseded,  ///< a put whose key or bucket a client had already changed in a later epoch
+    removal,     ///< a delete or a delete marker
+    change       ///< a change of a system record, or the delete of a version; is never replayed
+  };
+
+  Origin origin;
+  Kind kind = Kind::put;
+  std::string key;
+
+  [[nodiscard]] bool is_put() const { return kind != Kind::removal && kind != Kind::change; }
+};
+
+/// The prefix of the names of all set-aside writes. Sorts after the names of all other entries.
+inline constexpr std::string_view kSetAsideNames = "aside.";
+
 /// An entry of the conflict archive.
 struct Archived {
   std::string name;  ///< "WRITE_ID/KEY"; truncated if too long
@@ -32,6 +54,13 @@ struct Archived {
 [[nodiscard]] std::string unacknowledged_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_unacknowledged(std::string_view name);
 
+/// Like `resolved_key`, for a store's own copy of a write that the primary has archived. Listings
+/// omit such entries.
+[[nodiscard]] std::string spare_key(const catalog::Dot& dot, const std::string& key);
+[[nodiscard]] std::string set_aside_key(const SetAside& write);
+/// Returns nullopt for the names of other entries. The key is truncated if the name is.
+[[nodiscard]] std::optional<SetAside> parse_set_aside(std::string_view name);
+
 /// Returns the store key "`folder`WRITE_ID`suffix`/`key`" for a copy of version `dot`, truncated to
 /// the maximum key length. Archive entries and safety copies are named in this way.
 [[nodiscard]] std::string copy_key(std::string_view folder, const catalog::Dot& dot,
@@ -42,22 +71,22 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 [[nodiscard]] std::string original_key(const ObjectInfo& copy, std::string_view folder);
 
 /// Returns up to `limit` archive entries after the name `start_after`, in name order.
-/// Cost: a listing, and a HEAD per entry.
+/// Cost: a listing, and a HEAD per entry, except for set-aside writes, which have no region.
 [[nodiscard]] Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
                                                        const std::string& start_after,
                                                        std::size_t limit);
-/// Returns the names of the first 1000 unreviewed conflicts. Cost: a listing up to the last of
-/// them.
+/// Returns the names of the first 1000 unreviewed conflicts, and of the first 1000 set-aside
+/// writes. Cost: a listing up to the last of them.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
-/// Opens the entry `name` for reading. The result has the object's original key, and the metadata
-/// that the user wrote. Errors: not_found.
+/// Opens the entry `name` for reading. The result has the object's original key and label, and the
+/// metadata that the user wrote. Errors: not_found.
 [[nodiscard]] Task<ReadResult> open_archived(const Context& context, Store& store,
                                              const std::string& name);
 /// Deletes the entry `name` permanently. Errors: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);
 /// Deletes the entries archived before `oldest`, by the store's clock. Under
-/// ConflictPolicy::manual, deletes only resolved entries. Cost: a listing.
+/// ConflictPolicy::manual, deletes only resolved entries. Keeps set-aside writes. Cost: a listing.
 [[nodiscard]] Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
                                               ConflictPolicy policy);
 

@@ -29,8 +29,9 @@ struct ReplicaOptions {
   std::string state_directory;  ///< for the progress of resumable copies
   /// Larger objects are copied in parts of this size, so that a retry can resume.
   Bytes part_size = 16 * kMiB;
-  Mode mode = Mode::async;             ///< the group's mode
-  bool undoes_refused_writes = false;  ///< see primary/commit/refused_writes.h
+  Mode mode = Mode::async;               ///< the group's mode
+  bool undoes_refused_writes = false;    ///< see primary/commit/refused_writes.h
+  bool replays_diverged_writes = false;  ///< see DivergedWrites
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
   AnnotatedMerger merger = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.

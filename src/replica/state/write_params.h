@@ -5,6 +5,7 @@
 
 #include "godwit/replicated_store.h"
 #include "replica/format/object_lock.h"
+#include "replica/format/origin.h"
 
 namespace godwit {
 
@@ -30,6 +31,8 @@ struct WriteParams {
   std::string bucket = {};
   std::string incarnation = {};
   std::string subscriptions = {};  ///< the packed group::Subscriptions to notify after the commit
+  /// Errors: precondition_failed unless Replay::may_replace holds.
+  std::optional<replica::Replay> replay = {};
 };
 
 /// Converts an application's options. The timeout and the request ID belong in the Context.

@@ -400,17 +400,22 @@ Task<std::vector<FeedEntry>> Applier::missing_history(const Context& context, Pe
 }
 
 Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
-  const auto version = core_.winner(offer.record.versions);
-  if (!version) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await archive_loser(context, offer.key, *version, offer.own));
-  co_return Result<void>();
+  return set_aside(context, offer, Acknowledged::possibly);
 }
 
-/// Archives `loser`, whose row has the mark `own`. Returns true if an operator must review it.
-Task<bool> Applier::archive_loser(const Context& context, const std::string& key,
-                                  const catalog::Version& loser,
-                                  std::optional<catalog::OwnWrite> own) {
+/// Archives `effect.loser`. Returns true if an operator must review it as a conflict.
+Task<bool> Applier::archive_loser(const Context& context, const Effect& effect, Peer& peer,
+                                  const FeedEntry& offer) {
+  const std::string& key = offer.key;
+  const catalog::Version& loser = *effect.loser;
+  const auto& own = effect.loser == effect.before ? effect.own : offer.own;
   const bool needs_review = !was_never_acknowledged(core_, loser, own);
+  const bool is_hidden = !effect.after || loser.epoch < effect.after->epoch;
+  if (needs_review && is_hidden && loser.epoch >= catalog::kFirstEpoch) {
+    GODWIT_CO_TRY(const bool is_kept,
+                  co_await set_aside_.add_hidden(context, peer, offer, loser, own));
+    if (is_kept) co_return false;
+  }
   const std::string entry =
       needs_review ? archive_key(loser.dot, key) : unacknowledged_key(loser.dot, key);
   GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, key, loser, entry));
@@ -437,9 +442,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     if (effect.loser && effect.loser != archived) {
       GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
       if (is_adopted) co_return applied;
-      const auto& own = effect.loser == effect.before ? effect.own : offer.own;
-      GODWIT_CO_TRY(const bool needs_review,
-                    co_await archive_loser(context, offer.key, *effect.loser, own));
+      GODWIT_CO_TRY(const bool needs_review, co_await archive_loser(context, effect, peer, offer));
       archived = effect.loser;
       if (needs_review && !effect.is_peer_loser && !core_.options.merger) applied.has_lost = true;
       continue;

@@ -2,6 +2,7 @@
 
 #include "replica/reconcile/reconciler.h"
 #include "replica/write/history.h"
+#include "replica/write/set_aside.h"
 #include "replica/write/withdrawals.h"
 
 namespace godwit::replica {
@@ -62,6 +63,17 @@ class Applier {
   /// Copies the version in `offer` to the conflict archive.
   [[nodiscard]] Task<void> archive(const Context& context, const catalog::FeedEntry& offer);
 
+  /// Keeps the write in `row`, which this primary is about to void, for review and replay. Does
+  /// nothing if the write is kept already, or if clients lose nothing. Looks for the body at
+  /// `first`, and then in all stores. The caller may hold the key's lock.
+  [[nodiscard]] Task<void> set_aside(const Context& context, const catalog::FeedEntry& row,
+                                     Acknowledged acknowledged,
+                                     const Fetcher::Source& first = kAnySource) {
+    return set_aside_.add(context, row, acknowledged, first);
+  }
+  [[nodiscard]] SetAsideWrites& set_aside_writes() { return set_aside_; }
+  [[nodiscard]] const SetAsideWrites& set_aside_writes() const { return set_aside_; }
+
   /// Returns true if the feed only records the state of uploads, without copying it (Gap::skipped).
   /// No write waits for such a copy, and the finished object costs fewer requests than its parts.
   /// `apply` still copies a skipped object.
@@ -106,9 +118,8 @@ class Applier {
                                           const catalog::FeedEntry& offer);
   [[nodiscard]] Task<void> fetch_history(const Context& context, Peer& peer,
                                          const catalog::FeedEntry& offer);
-  [[nodiscard]] Task<bool> archive_loser(const Context& context, const std::string& key,
-                                         const catalog::Version& loser,
-                                         std::optional<catalog::OwnWrite> own);
+  [[nodiscard]] Task<bool> archive_loser(const Context& context, const Effect& effect, Peer& peer,
+                                         const catalog::FeedEntry& offer);
   [[nodiscard]] Task<Applied> apply_latest(const Context& context, const Held& held, Peer& peer,
                                            const catalog::FeedEntry& offer,
                                            std::optional<catalog::FeedEntry>& successor);
@@ -141,6 +152,7 @@ class Applier {
   Reconciler& reconciler_;
   History& history_;
   Withdrawals withdrawals_{core_, intents_};
+  SetAsideWrites set_aside_{core_, trust_, fetcher_};
 };
 
 }  // namespace godwit::replica

@@ -35,6 +35,7 @@ std::optional<ObjectVersion> older_version(const catalog::CatalogRow& row) {
 catalog::SharedContent content_of_copy(const catalog::Version& version, Label label) {
   catalog::Content content = version.content ? *version.content : catalog::Content();
   if (label.etag.empty()) label.etag = content.etag;
+  if (label.origin.epoch == 0) label.origin.epoch = std::max(version.epoch, catalog::kFirstEpoch);
   content.label = label.to_text();
   return std::make_shared<const catalog::Content>(std::move(content));
 }

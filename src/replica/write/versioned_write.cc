@@ -19,6 +19,12 @@ bool is_written_as_null(const catalog::Version& version) {
   return !version.label().empty() && Label::of(version).is_null;
 }
 
+void set_label(LocalWrite& write, const Label& label) {
+  catalog::Content content = write.content ? *write.content : catalog::Content();
+  content.label = label.to_text();
+  write.content = std::make_shared<const catalog::Content>(std::move(content));
+}
+
 Task<catalog::StoredObject> put_value(const Context& context, const ReplicaCore& core,
                                       const std::string& key, const std::string& value,
                                       Stamp stamp) {
@@ -163,7 +169,8 @@ Task<Label> VersionedWrite::begin_version(HybridTime time) {
     suffix = core_.world.random() & kVersionSuffixMask;
   }
   const Label next{.id = version_id({.dot = {suffix}, .time = time}),
-                   .is_null = policy_.state == Versioning::suspended};
+                   .is_null = policy_.state == Versioning::suspended,
+                   .origin = request_.options.replay.value_or(Replay()).origin};
   if (const std::size_t size = version_key(key_, next.id).size(); size > kLongestKey) {
     co_return fail(
         Code::invalid_argument,
@@ -194,6 +201,10 @@ Task<Label> VersionedWrite::begin_version(HybridTime time) {
 Task<void> VersionedWrite::begin_put() {
   GODWIT_CO_CHECK(co_await load());
   if (policy_.state == Versioning::off) {
+    if (const std::optional<Replay>& replay = request_.options.replay) {
+      const std::string id = version_id({.dot = {core_.catalog.self().id}, .time = *write_.time});
+      set_label(write_, {.id = id, .is_null = true, .origin = replay->origin});
+    }
     co_return co_await replica_.history.keep_current(context_, held_, *write_.time);
   }
   GODWIT_CO_TRY(Label label, co_await begin_version(*write_.time));
@@ -201,9 +212,7 @@ Task<void> VersionedWrite::begin_put() {
   if (label.lock.retention == Retention()) {
     label.lock.retention = policy_.retention.starting_at(core_.world.wall_now());
   }
-  catalog::Content content = write_.content ? *write_.content : catalog::Content();
-  content.label = label.to_text();
-  write_.content = std::make_shared<const catalog::Content>(std::move(content));
+  set_label(write_, label);
   write_.time = label.written();
   co_return Result<void>();
 }
@@ -236,6 +245,7 @@ Task<Written> VersionedWrite::execute() {
 }
 
 Task<Written> VersionedWrite::delete_current(HybridTime time) {
+  if (request_.options.replay) write_.origin_epoch = request_.options.replay->origin.epoch;
   if (policy_.state != Versioning::off) co_return co_await add_marker(time);
   GODWIT_CO_CHECK(co_await replica_.history.keep_current(context_, held_, time));
   GODWIT_CO_TRY(Written written, co_await remove_key(time));
@@ -277,6 +287,8 @@ Result<void> VersionedWrite::check_absence_is_known() const {
 Task<void> VersionedWrite::rewrite(const std::string& id) {
   if (id.empty()) {
     if (!current_) {
+      GODWIT_CO_TRY(const catalog::Entry old, co_await core_.catalog.find_latest(context_, key_));
+      write_.origin_epoch = last_change(old.record).epoch;
       GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
       co_return Result<void>();
     }
@@ -549,7 +561,11 @@ Task<void> VersionedWrite::put_record(const Held& held, catalog::Content content
 
 Task<void> VersionedWrite::remove(std::string key) {
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context_, key));
-  const LocalWrite removal = step();
+  LocalWrite removal = step();
+  if (is_any<Rewrite>(request_.operation)) {
+    GODWIT_CO_TRY(const catalog::Entry old, co_await core_.catalog.find_latest(context_, key));
+    removal.origin_epoch = last_change(old.record).epoch;
+  }
   GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held, removal));
   co_return Result<void>();
 }

@@ -324,12 +324,18 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
                   co_await fetcher_.assembler().find_upload(context, upload->id));
     if (!record.is_open()) co_return no_such_upload();
   }
-  if (!expected && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
+  const std::optional<Replay>& replay = request.options.replay;
+  if (!expected && !replay && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   std::optional<ObjectInfo> object;
   const ReconcileOptions options{.matched = &object};
   auto reconciled = co_await reconciler_.reconcile(context, held, options);
   if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
+  if (replay) {
+    GODWIT_CO_TRY(const catalog::Entry row, co_await core_.catalog.find_latest(context, key));
+    if (!replay->may_replace(row.record, row.position))
+      co_return unmet_precondition(core_.store, key);
+  }
   if (!expected) co_return held;
   if (core_.catalog.self().holes > 0) {
     GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
