@@ -197,7 +197,7 @@ std::string recovery_text(const daemon::Recovery& recovery) {
         "tables.\n";
   } else if (inventory.last_cut) {
     text += fmt::format(
-        "Recovery point: {}, the store's last recorded cut.\n"
+        "Recovery point: {}, the store's last recorded cut, or a later state that is complete.\n"
         "The daemon sets aside any objects that arrived later, and `godwit review` lists them.\n",
         format_time(*inventory.last_cut));
   }

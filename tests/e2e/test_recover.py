@@ -177,3 +177,10 @@ def test_recover_counts_the_holes_of_the_store(godwit):
         write_file(godwit.home / "b/.godwit/holes" / name)
     assert summary(godwit, "recover", "b", "--new-secret", "--dry-run")["holes"] == 2
     assert "has 2 holes" in godwit("recover", "b", "--new-secret").stdout
+
+
+def test_recover_warns_of_a_store_whose_cut_is_unknown(godwit):
+    write_file(godwit.home / "b/.godwit/group", b'{"group": "backups", "target": "nyc3"}')
+    assert not summary(godwit, "recover", "b", "--new-secret", "--dry-run")["torn"]
+    write_file(godwit.home / "b/.godwit/cut/record", b"damaged")
+    assert "THE STORE IS TORN" in godwit("recover", "b", "--new-secret").stdout

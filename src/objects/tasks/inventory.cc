@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "group/status_reporter.h"
 #include "objects/acl.h"
 #include "objects/cors.h"
 #include "objects/encryption.h"
@@ -16,6 +17,7 @@
 #include "objects/records/key_record.h"
 #include "objects/tags.h"
 #include "replica/format/bucket_record.h"
+#include "replica/format/cut_record.h"
 #include "replica/format/hole_record.h"
 #include "replica/format/stamp.h"
 #include "replica/format/system_record.h"
@@ -62,6 +64,24 @@ Task<void> add_holes_to(const Context& context, Store& store, Inventory& invento
       if (replica::is_hole_record_key(entry.key)) ++inventory.holes;
     }
   }
+}
+
+Task<void> add_cut_to(const Context& context, Store& store, const std::string& group_name,
+                      Inventory& inventory) {
+  const GetOptions whole;
+  const Result<GetResult> got = co_await store.get(context, replica::kCutRecordKey, whole);
+  if (replica::is_not_found(got)) co_return Result<void>();
+  if (!got) co_return std::unexpected(got.error());
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, replica::kMaxCutRecordSize));
+  const auto record = replica::CutRecord::decode(text);
+  if (record && record->group != group_name) co_return Result<void>();
+  // A damaged record leaves the store between two cuts, for all that a rebuilt catalog can tell.
+  if (!record || record->is_torn) inventory.is_torn = true;
+  if (!record || !record->timeline) co_return Result<void>();
+  inventory.epoch = std::max(inventory.epoch, record->timeline->epoch);
+  if (const auto time = group::time_of_cut({.timeline = record->timeline}))
+    inventory.last_cut = std::min(*time, inventory.last_cut.value_or(*time));
+  co_return Result<void>();
 }
 
 void add_bucket_to(Inventory& inventory, const std::string& name, const std::string& record,
@@ -125,6 +145,7 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
       ++inventory.accepted;
     }
   }
+  GODWIT_CO_CHECK(co_await add_cut_to(context, store, group, inventory));
   co_return co_await add_holes_to(context, store, inventory);
 }
 

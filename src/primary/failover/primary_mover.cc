@@ -10,6 +10,7 @@
 #include "group/catch_up.h"
 #include "group/follower.h"
 #include "group/status_reporter.h"
+#include "replica/format/cut_record.h"
 
 namespace godwit::primary {
 namespace {
@@ -163,18 +164,19 @@ bool has_newer_cut(const replica::Peer& store, const replica::Peer& other) {
 /// Predicts what Landing and Takeover do after a failover.
 struct Succession {
   std::vector<replica::Peer*> suppliers;  ///< the other stores whose writes the successor copies
-  const replica::Peer* cut_holder =
-      nullptr;              ///< has the cut to land on; null: nothing is set aside
+  /// The store that has the cut to land on, or null if nothing is set aside.
+  const replica::Peer* cut_holder = nullptr;
   std::uint32_t epoch = 0;  ///< that the failover ends
 
   /// Returns true if `record`, which the primary changed at `changed`, is ahead of the cut.
-  [[nodiscard]] bool sets_aside(const catalog::Record& record, HybridTime changed) const {
+  [[nodiscard]] bool sets_aside(const std::string& key, const catalog::Record& record,
+                                HybridTime changed) const {
     if (cut_holder == nullptr) return false;
-    const catalog::ReplicaState& holder = cut_holder->self();
-    const auto& cut = holder.cut.timeline;
+    auto cut = cut_holder->self().cut.timeline;
     if (!cut || (cut->epoch == epoch && changed <= HybridTime{cut->end})) return false;
+    cut->writes.join(cut_holder->self().clock);  // another node reports only the cut's end
     return std::ranges::any_of(record.versions, [&](const catalog::Version& version) {
-      return !holder.clock.covers(version.dot);
+      return replica::is_ahead_of(*cut, key, version);
     });
   }
 };
@@ -575,7 +577,7 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
     if (!catalog::kind_of(key).is_user_data) continue;
     GODWIT_CO_TRY(const auto record,
                   co_await primary.record_of(context, key, replica::Pending::included));
-    const bool is_ahead = succession.sets_aside(record, changed);
+    const bool is_ahead = succession.sets_aside(key, record, changed);
     bool is_safe = !is_ahead && co_await has_applied(limited, to, key, record);
     if (is_safe) continue;
     ++report.lacking;
