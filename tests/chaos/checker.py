@@ -67,20 +67,22 @@ class Lifetime:
     seen: float
 
 
-def check(history, lost=()):
+def check(history, lost=(), set_aside=None):
     """Returns the violations in the history of one key, and the number of reads that `lost`
     excuses.
 
     `lost` names the data that faults have made unavailable (see docs/known-limits.md):
-      "primary"  Writes that no target had are missing until the old primary returns.
+      "primary"  Writes that no target had are missing.
       "catalog"  The data_dir was lost. A removal that some target had not received may be undone.
+
+    After a failover, `set_aside` has the archived values. Only then may the final read miss a write.
     """
-    return _Checker(history, lost).run()
+    return _Checker(history, lost, set_aside).run()
 
 
 class _Checker:
-    def __init__(self, history, lost):
-        self.lost = lost
+    def __init__(self, history, lost, set_aside):
+        self.lost, self.set_aside = lost, set_aside
         self.reads = [each for each in history if each.kind == "read"]
         changes = [each for each in history if each.kind != "read"]
         self.puts = {each.value: each for each in changes if each.kind == "put"}
@@ -180,4 +182,12 @@ class _Checker:
     def is_excused(self, missing, read):
         if "catalog" in self.lost and missing.kind == "remove" and missing.copies < TARGETS:
             return True
-        return "primary" in self.lost and missing.copies == 0 and not read.final
+        return ("primary" in self.lost and missing.copies == 0
+                and (not read.final or self.is_set_aside(missing)))
+
+    def is_set_aside(self, missing):
+        """Returns true if a failover has set `missing` aside, or a change that had replaced it."""
+        changes = (each.change for each in self.acknowledged.values())
+        return self.set_aside is not None and any(
+            each.copies == 0 and each.end > missing.begin
+            and (each.kind == "remove" or each.value in self.set_aside) for each in changes)

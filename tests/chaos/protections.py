@@ -74,6 +74,13 @@ def implied_deletes(history):
                 yield dataclasses.replace(deletion, action="delete", id=created.id)
 
 
+def voided_versions(history, set_aside):
+    """Yields a delete of unknown outcome for each version that a failover may have set aside."""
+    for created in acknowledged(history, "create"):
+        if created.value in set_aside:
+            yield dataclasses.replace(created, action="delete", outcome=Outcome.UNKNOWN)
+
+
 def check_failed_puts(history, final):
     values = dict(final.versions)
     for failed in attempted(history, "create"):
@@ -87,14 +94,17 @@ def check_failed_puts(history, final):
             yield f"G2: {failed} has overtaken a later write"
 
 
-def check_subject(history, final, is_async):
-    """Yields the violations in the Events of one client on one subject, given its final State."""
+def check_subject(history, final, is_async, set_aside=()):
+    """Yields the violations in the Events of one client on one subject, given its final State.
+
+    `set_aside` has the values in the conflict archives.
+    """
     yield from check_existence(history, final)
     created = acknowledged(history, "create")
     if not final.has_object_lock or any(each.id in (None, "null") for each in created):
         yield "object lock lost: the bucket has no object lock, or has stored a null version"
     # An async primary may delete a bucket without knowing of an acknowledged version.
-    deletes = list(implied_deletes(history)) if is_async else []
+    deletes = [*implied_deletes(history), *voided_versions(history, set_aside)] if is_async else []
     yield from check_versions([*history, *deletes], dict(final.versions))
     yield from check_failed_puts(history, final)
     newest = tuple(value for _, value in final.versions[:1])
@@ -270,7 +280,7 @@ class ProtectionsRound(GuaranteesRound):
 
     def check_final_values(self):
         """Makes each region the primary in turn, so that its own catalog is checked."""
-        states = {}
+        states, self.archived = {}, self.read_archives()
         for name in sorted(self.cluster.names, key=lambda name: name != self.cluster.primary):
             eventually(lambda name=name: self.promote(name), timeout=self.options.recovery,
                        interval=0.2)
@@ -281,6 +291,15 @@ class ProtectionsRound(GuaranteesRound):
             if self.cluster.violations:
                 return
 
+    def read_archives(self):
+        """Returns the set-aside values of each bucket."""
+        values = {}
+        for store in self.cluster.stores.values():
+            for name, body in store.read_prefix(".godwit/conflicts/").items():
+                if name.startswith("aside."):
+                    values.setdefault(name.split("/")[1], set()).add(etag_of(body) if body else MARKER)
+        return values
+
     def check(self, client, subject, expected, deadline):
         """Returns the subject's State, which must equal any `expected` State of another region."""
         is_async = self.cluster.daemons[0].mode == "async"
@@ -290,7 +309,8 @@ class ProtectionsRound(GuaranteesRound):
         while True:
             [state] = eventually(lambda: [client.observe()], interval=0.2,
                                  timeout=self.options.recovery)
-            violations = list(check_subject(self.load.history[subject], state, is_async))
+            violations = list(check_subject(self.load.history[subject], state, is_async,
+                                            self.archived.get(subject, ())))
             if expected and state != expected:
                 violations.append(f"diverged: another region has {expected}")
             if not violations or self.cluster.now() > deadline:

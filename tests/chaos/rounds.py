@@ -212,8 +212,9 @@ class Round:
 
     def check_history(self):
         lost = self.lost | ({"catalog"} if self.restored > -math.inf else set())
+        set_aside = self.set_aside() if "primary" in lost and self.may_have_conflicts() else None
         for key, history in self.load.history.items():
-            violations, excused = check(history, lost)
+            violations, excused = check(history, lost, set_aside)
             if excused:
                 self.load.counts["reads excused by a loss"] += excused
             violations = [each for each in violations
@@ -239,6 +240,12 @@ class Round:
         """Returns (key, value) of all conflict losers, stored as .godwit/conflicts/WRITE/KEY."""
         return {(name.partition("/")[2], name_of(body)) for store in NAMES
                 for name, body in self.cluster.read_prefix(store, ".godwit/conflicts/").items()}
+
+    def set_aside(self):
+        """Returns the archived values, and those whose archive a fault may have destroyed."""
+        return {value for _, value in self.losers()} | {
+            each.value for history in self.load.history.values() for each in history
+            if each.kind == "put" and each.begin < self.emptied}
 
     def snapshot(self, values, losers=frozenset()):
         """Returns a Snapshot of the older versions, stored as .godwit/versions/KEY/~ID."""

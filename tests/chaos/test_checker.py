@@ -88,7 +88,7 @@ def test_weak_read_shows_acknowledged_writes_but_may_lag_behind_other_reads():
     expect([put("x", 0, 1), put("y", 2, 9), read("y", 3, 4), weak("x", 5, 6)])
 
 
-def test_lost_primary_excuses_only_unreplicated_writes_until_it_returns():
+def test_lost_primary_excuses_only_unreplicated_writes():
     alone = put("y", 2, 3, copies=0)
     history = [put("x", 0, 1), alone, read("x", 4, 5)]
     expect(history, "stale")
@@ -98,6 +98,18 @@ def test_lost_primary_excuses_only_unreplicated_writes_until_it_returns():
     expect([put("x", 0, 1), put("y", 2, 3), read("x", 4, 5)], "stale", lost={"primary"})
     expect([alone, read(None, 4, 5)], lost={"primary"}, excused=1)
     expect([put("x", 0, 1), alone, read(None, 4, 5)], "lost", lost={"primary"})
+
+
+def test_a_put_that_a_failover_has_lost_must_be_set_aside_unless_it_was_replaced():
+    def is_legal(*changes, set_aside):
+        history = [put("x", 0, 1), *changes, read("x", 8, 9, final=True)]
+        return not check(history, {"primary"}, set(set_aside))[0]
+
+    first, second = put("y", 2, 3, copies=0), put("z", 4, 5, copies=0)
+    assert is_legal(first, second, set_aside="z")
+    assert not is_legal(first, second, set_aside="y")
+    assert is_legal(first, remove(4, 5, copies=0), set_aside="")
+    assert not is_legal(put("y", 2, 3), set_aside="y")
 
 
 def test_put_on_a_lost_primary_survives_neither_a_later_removal_nor_a_later_put():

@@ -47,3 +47,13 @@ def history_of(text):
 def test_check_subject(requests, final, is_async, label):
     violations = check_subject(list(history_of(requests)), final, is_async)
     assert [each.partition(":")[0] for each in violations] == [label] * bool(label)
+
+
+def test_only_an_async_failover_may_set_a_version_aside_and_never_a_locked_one():
+    def labels(requests, is_async, set_aside):
+        violations = check_subject(list(history_of(requests)), EMPTY, is_async, set_aside)
+        return [each.partition(":")[0] for each in violations]
+
+    assert labels(PUT, True, {"a"}) == []
+    assert labels(PUT, True, {"b"}) == labels(PUT, False, {"a"}) == ["version lost"]
+    assert labels(f"{PUT}, lock 1", True, {"a"}) == ["locked version removed"]
