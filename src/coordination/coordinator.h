@@ -38,7 +38,8 @@ struct MemberState {
   bool is_leaving = false;  ///< the primary's config no longer lists the store
   bool is_paused = false;   ///< by an operator, through another node than the store's own
   bool is_former = false;   ///< the primary that the last failover replaced, until it is in sync
-  bool is_deposed = false;  ///< a primary that any failover replaced, until it is in sync
+  /// The store may have held commits at a failover, and no primary has read all its changes since.
+  bool is_unmerged = false;
   /// A primary that failed or stopped, until it is promoted again or an operator switches over.
   bool is_displaced = false;
 
@@ -63,8 +64,8 @@ struct GroupState {
   bool is_forced = false;
   /// Set from a failover until the in-sync targets hold the writes of earlier epochs.
   bool inherits_commits = false;
-  /// The last failover did not need the former primary for the commits of epochs before this one.
-  std::uint32_t settled_epoch = 0;
+  /// A forced failover has given up the writes of earlier epochs that no in-sync store holds.
+  std::uint32_t forced_epoch = 0;
   /// Set from a failover until the primary is known to hold every write that a target has
   /// acknowledged. Afterwards, a tentative write that only a former primary holds has failed.
   bool may_lack_commits = false;
@@ -75,6 +76,10 @@ struct GroupState {
   [[nodiscard]] const MemberState& member(const std::string& store) const;
   /// Returns the member `store`, which is added if it is not listed. Invalidates other references.
   [[nodiscard]] MemberState& edit(const std::string& store);
+  /// Returns true if `store` may hold writes of an earlier epoch that the primary will roll back.
+  [[nodiscard]] bool may_diverge(const std::string& store) const;
+  /// Records that the failover that has just begun this epoch may have lost acknowledged writes.
+  void record_force();
   /// Begins the next epoch, with the primary `store` and without a lease.
   /// REQUIRES: `store` is not the primary.
   void promote(const std::string& store, MoveKind kind);

@@ -24,9 +24,9 @@ Json to_json(const GroupState& state) {
   Json members = Json::object();
   for (const MemberState& member : state.members) {
     members[member.name] = {
-        {"standing", member.standing},     {"is_leaving", member.is_leaving},
-        {"is_paused", member.is_paused},   {"is_former", member.is_former},
-        {"is_deposed", member.is_deposed}, {"is_displaced", member.is_displaced}};
+        {"standing", member.standing},       {"is_leaving", member.is_leaving},
+        {"is_paused", member.is_paused},     {"is_former", member.is_former},
+        {"is_unmerged", member.is_unmerged}, {"is_displaced", member.is_displaced}};
   }
   return {{"epoch", state.epoch},
           {"primary", state.primary},
@@ -43,7 +43,7 @@ Json to_json(const GroupState& state) {
 
           {"successor", state.successor},
           {"inherits_commits", state.inherits_commits},
-          {"settled_epoch", state.settled_epoch},
+          {"forced_epoch", state.forced_epoch},
           {"may_lack_commits", state.may_lack_commits},
           {"is_forced", state.is_forced}};
 }
@@ -58,7 +58,7 @@ GroupState to_state(const Json& json) {
     fields.at("is_leaving").get_to(member.is_leaving);
     fields.at("is_paused").get_to(member.is_paused);
     fields.at("is_former").get_to(member.is_former);
-    fields.at("is_deposed").get_to(member.is_deposed);
+    fields.at("is_unmerged").get_to(member.is_unmerged);
     fields.at("is_displaced").get_to(member.is_displaced);
   }
   const Json& failovers = json.at("failovers");
@@ -74,7 +74,7 @@ GroupState to_state(const Json& json) {
 
   json.at("successor").get_to(state.successor);
   json.at("inherits_commits").get_to(state.inherits_commits);
-  json.at("settled_epoch").get_to(state.settled_epoch);
+  json.at("forced_epoch").get_to(state.forced_epoch);
   json.at("may_lack_commits").get_to(state.may_lack_commits);
   json.at("is_forced").get_to(state.is_forced);
   return state;

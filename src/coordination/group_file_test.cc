@@ -15,7 +15,7 @@ GroupRecord full_record() {
       .primary = "sgp1",
       .members =
           {{.name = "ams3", .standing = Standing::behind, .is_paused = true, .is_former = true},
-           {.name = "nyc3", .is_leaving = true, .is_deposed = true, .is_displaced = true},
+           {.name = "nyc3", .is_leaving = true, .is_unmerged = true, .is_displaced = true},
            {.name = "sgp1", .standing = Standing::in_sync}},
       .failovers = {.last = WallTime(123ns), .day = WallTime(-24h), .that_day = 2},
       .failover_is_paused = true,
@@ -24,7 +24,7 @@ GroupRecord full_record() {
       .successor = "fra1",
       .is_forced = true,
       .inherits_commits = true,
-      .settled_epoch = 3,
+      .forced_epoch = 3,
       .may_lack_commits = true,
       .failbacks = {.last = WallTime(456ns), .relapses = 2}};
   return record;

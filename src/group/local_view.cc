@@ -163,10 +163,9 @@ Result<void> LocalView::check_complete() const {
     if (member->replica->is_target() || (!member->lacks_keys && knows_records(member))) continue;
     return fail(Code::unavailable, "store '" + member->name() + "' is still syncing");
   }
-  for (const replica::Peer* const peer : replicas_.peers()) {
-    if (!replicas_.roster().of(peer->name()).is_deposed) continue;
-    return fail(Code::unavailable, "the former primary '" + peer->name() + "' has not rejoined");
-  }
+  const bool is_landing = is_writer() && replicas_.home().replica->self().cut.timeline;
+  if (is_landing || replicas_.roster().is_taking_over)
+    return fail(Code::unavailable, "the new primary may still lack writes of other stores");
   return {};
 }
 

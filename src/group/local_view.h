@@ -62,7 +62,7 @@ class LocalView {
   /// Returns true if this node has the primary, or if the group has no primary.
   [[nodiscard]] bool is_writer() const;
   /// Checks that the stores that accept this node's writes know all keys. Errors: unavailable
-  /// during their initial sync, and while a former primary may hold writes that they lack.
+  /// during their initial sync, and until the takeover of a new primary is complete.
   [[nodiscard]] Result<void> check_complete() const;
 
  private:

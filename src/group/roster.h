@@ -14,8 +14,7 @@ using StoreNames = std::set<std::string>;
 struct Seat {
   Standing standing = Standing::in_sync;
   bool is_leaving = false;
-  bool is_former = false;   ///< see MemberState
-  bool is_deposed = false;  ///< see MemberState
+  bool is_former = false;  ///< see MemberState
   /// Commits in the group's mode count on the store. Differs from `standing` during a change.
   bool is_counted = true;
 };
@@ -49,6 +48,8 @@ struct Roster {
   Seats seats;  ///< can list stores that are missing from this node's config
   /// Commits need every counted store, because the recorded in-sync set is not known.
   bool requires_all = false;
+  /// The primary may yet receive committed writes of an earlier epoch from another store.
+  bool is_taking_over = false;
   Keeper* keeper = nullptr;  ///< null without a primary
 };
 

@@ -102,8 +102,8 @@ Task<std::string> promote_successor(const Context& context, Coordinator& coordin
             .with_hint("mount the disks, or start a new service with another --data-dir"));
   }
   GroupSnapshot next = saved;
-  next.state.is_forced = true;
   next.state.promote(lineup.successor, MoveKind::failover);
+  next.state.record_force();
   ++next.state.changes;
   GODWIT_CO_CHECK(co_await coordinator.compare_and_swap(context, lineup.group, next));
   co_return former;

@@ -71,10 +71,10 @@ GODWIT_MAP(ReplicaReport, ReplicaReport,
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(FailbackCount, FailbackCount, (last, relapses));
 GODWIT_MAP(MemberState, MemberState,
-           (name, standing, is_leaving, is_paused, is_former, is_deposed, is_displaced));
+           (name, standing, is_leaving, is_paused, is_former, is_unmerged, is_displaced));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits, settled_epoch, may_lack_commits, failbacks));
+            is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,

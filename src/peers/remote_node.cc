@@ -73,8 +73,7 @@ Task<void> RemoteNode::probe_candidate(const Context& context) {
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
                                               ClockReading deadline, group::ClientWrite& write) {
   // Name every member, so that a new member cannot be forgotten. The primary sets the others.
-  const auto& [key, operation, options, replaced, guard, keeps_replaced, may_miss_versions,
-               overwrite] = write;
+  const auto& [key, operation, options, replaced, guard, keeps_replaced, overwrite] = write;
   Forwarded call{.state = state,
                  .key = key,
                  .write = options,

@@ -149,7 +149,6 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
       Context(world).with_cancel(opened->stopped_.token()).with_request_id("watch");
   opened->tasks_.spawn(opened->lease_->run(background));
   opened->tasks_.spawn(opened->takeover_.run(background));
-  opened->tasks_.spawn(opened->rollback_.run(background));
   opened->tasks_.spawn(opened->executor_.refused_writes().run(background));
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));

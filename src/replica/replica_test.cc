@@ -386,19 +386,6 @@ TEST_F(ReplicaTest, a_peer_s_outdated_change_leaves_an_overwritten_key_at_its_fe
   EXPECT_EQ(run(a_.replica->read_key(context_, "k"))->position, current.position);
 }
 
-TEST_F(ReplicaTest, only_a_later_epoch_keeps_a_former_primary_s_version_out_of_the_history) {
-  for (const std::uint32_t epoch : {1U, 2U}) {
-    const std::string key = "k" + std::to_string(epoch);
-    put(a_, key, "acknowledged");
-    const catalog::FeedEntry offer = run(a_.replica->read_key(context_, key)).value();
-    const std::string older = version_key(key, version_id(offer.record.versions.at(0)));
-    const catalog::FeedEntry tombstone{older, catalog::after_write({}, {7, epoch}, {}, {}, epoch)};
-    ASSERT_TRUE(run(b_.replica->applier().apply(context_, *a_.peer, tombstone)));
-    ASSERT_TRUE(run(b_.replica->history().join(context_, *a_.peer, offer)));
-    EXPECT_EQ(read(b_, older), epoch == 1 ? "acknowledged" : "not_found");
-  }
-}
-
 TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
   put_everywhere("k", "1");
   put(a_, "k", "2");

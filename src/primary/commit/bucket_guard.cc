@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include <algorithm>
 #include "primary/role/write_fence.h"
 #include "replica/format/bucket_record.h"
 
@@ -60,6 +59,20 @@ std::unexpected<Error> with_outcome(Result<T> failed, Outcome outcome) {
 }
 
 }  // namespace
+
+Task<bool> protects_objects(const Context& context, const Member& primary, const std::string& key) {
+  std::string folder;
+  for (const std::string& records : {replica::bucket_key(""), replica::policy_key("/")}) {
+    if (key.starts_with(records)) folder = key.substr(records.size()) + '/';
+  }
+  if (folder.empty()) co_return false;
+  const std::vector<std::string> prefixes{folder, std::string(catalog::kVersionKeys) + folder};
+  for (const std::string& prefix : prefixes) {
+    GODWIT_CO_TRY(const std::string entry, co_await first_entry(context, primary, prefix, folder));
+    if (!entry.empty()) co_return true;
+  }
+  co_return false;
+}
 
 /// Returns a bucket's record or a versioning policy, once the outcome of its last write is known.
 Task<BucketGuard::Row> BucketGuard::find(const Context& context, const Member& primary,
@@ -202,9 +215,8 @@ Task<Receipt> BucketGuard::create(const Context& context, Member& primary,
     policy = replica::VersioningPolicy{.state = replica::Versioning::enabled, .has_lock = true}
                  .to_text();
   }
-  // The tombstone defeats the policy of an earlier creation that only a former primary holds.
-  const bool may_return = std::ranges::any_of(node_.role.state().members, &MemberState::is_deposed);
-  if (policy || old_policy.exists || may_return) {
+  // The tombstone defeats the policy of an earlier creation that the takeover has yet to copy.
+  if (policy || old_policy.exists || node_.group.replicas().roster().is_taking_over) {
     auto written = co_await step(context, primary, write, policy_key, policy);
     if (!written) co_return with_outcome(std::move(written), Outcome::not_applied);
   }
@@ -231,12 +243,6 @@ Task<Receipt> BucketGuard::remove(const Context& context, Member& primary,
   if (std::get<replica::DeleteBucket>(write.operation).must_lack_settings)
     GODWIT_CO_CHECK(co_await check_no_settings(context, primary, name));
   GODWIT_CO_CHECK(co_await check_empty(context, primary, write.key));
-  const std::string any_key = write.key + '*';
-  GODWIT_CO_TRY(const auto versioning,
-                co_await node_.group.local_view().versioning(context, any_key));
-  if (versioning.has_lock && write.may_miss_versions) {
-    co_return fail(Code::unavailable, "a former primary may hold locked versions of the bucket");
-  }
 
   GODWIT_CO_TRY(const Row record, co_await find(context, primary, key));
   GODWIT_CO_TRY(const Row policy, co_await find(context, primary, policy_key));

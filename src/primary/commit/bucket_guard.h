@@ -90,4 +90,9 @@ class BucketGuard {
   std::uint32_t epoch_ = 0;
 };
 
+/// Returns true if `key` is the record or the versioning policy of a bucket that is not empty.
+/// Errors: those of the catalog.
+[[nodiscard]] Task<bool> protects_objects(const Context& context, const Member& primary,
+                                          const std::string& key);
+
 }  // namespace godwit::primary

@@ -59,8 +59,8 @@ Task<Receipt> Executor::change_history(const Context& context, Member& primary,
   co_return receipt;
 }
 
-/// Deletes the rows that the committed `write` has made invisible, including null versions that
-/// only a former primary holds. After an error, the key's next write repeats the deletes.
+/// Deletes the rows that the committed `write` has made invisible. After an error, the key's next
+/// write repeats the deletes.
 Task<void> Executor::tidy(const Context& context, Member& primary, const group::ClientWrite& write,
                           const Receipt& receipt) {
   const replica::Label label = replica::Label::parse(receipt.label);
@@ -70,8 +70,7 @@ Task<void> Executor::tidy(const Context& context, Member& primary, const group::
   const group::ClientWrite deletes{.key = write.key,
                                    .operation = replica::Tidy{has_deleted ? label.id : ""},
                                    .options = options,
-                                   .guard = later_step(write.guard),
-                                   .may_miss_versions = write.may_miss_versions && !has_deleted};
+                                   .guard = later_step(write.guard)};
   const replica::Replication replication{.firmness = catalog::Firmness::firm};
   GODWIT_CO_CHECK(co_await primary.replica->apply(context, deletes, replication));
   // After a forced failover, a later write can replace the label that hides the marker.

@@ -24,8 +24,7 @@ bool is_refused(const Result<T>& result) {
 /// Returns false if `write` may replace a version that only other stores hold. An undo would then
 /// restore an outdated row, and thereby destroy that version.
 bool knows_previous(const Member& primary, const group::ClientWrite& write) {
-  return !primary.lacks_keys && !write.may_miss_versions &&
-         primary.replica->self().clock.covers(write.replaced);
+  return !primary.lacks_keys && primary.replica->self().clock.covers(write.replaced);
 }
 
 /// Has every other store renounce `put`, and returns the writes of its key that any of them has.

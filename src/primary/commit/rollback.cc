@@ -1,410 +1,270 @@
 #include "primary/commit/rollback.h"
 
 #include <algorithm>
-
 #include <utility>
 
-#include <fmt/format.h>
 #include "primary/role/write_fence.h"
-#include "replica/format/bucket_record.h"
+#include "replica/format/cut_record.h"
+#include "replica/format/origin.h"
 #include "replica/format/version_attributes.h"
 
 namespace godwit::primary {
 namespace {
 
 constexpr Duration kWitnessTimeout = std::chrono::seconds(2);
-constexpr Duration kRetryInterval = std::chrono::seconds(1);
 
 std::uint32_t epoch_of_write(const catalog::FeedEntry& row) {
   return std::max(epoch_of(row.record), catalog::kFirstEpoch);
 }
 
-bool is_bucket_setting(const std::string& key) {
-  return key.starts_with(replica::bucket_key("")) || key.starts_with(replica::policy_key("/"));
+/// Returns the primary's row of `key`, whose context covers all writes that the primary has seen.
+Task<catalog::Entry> row_at_primary(const Context& context, const Member& primary,
+                                    const std::string& key) {
+  const catalog::VersionVector clock = primary.replica->self().clock;
+  GODWIT_CO_TRY(catalog::Entry own, co_await primary.replica->entry_of(context, key));
+  own.record.context.join(clock);
+  co_return own;
 }
 
-/// Returns true if the primary's row has been written in a later epoch than `row`, and so prevails.
-Task<bool> has_changed_since(const Context& context, const Member& primary,
-                             const catalog::FeedEntry& row) {
-  GODWIT_CO_TRY(const catalog::Entry own, co_await primary.replica->entry_of(context, row.key));
-  co_return epoch_of(own.record) > epoch_of_write(row);
+/// Returns true if `row` has a put or a delete that `own` has not seen.
+bool has_unseen_write(const catalog::FeedEntry& row, const catalog::Record& own) {
+  const auto is_unseen = [&own](const catalog::Dot& write) { return !own.context.covers(write); };
+  return is_news(row.record, own) || (row.own && is_unseen(row.own->id)) ||
+         std::ranges::any_of(row.record.versions, is_unseen, &catalog::Version::dot);
 }
 
-/// Returns true if `row` adds a marker or deletes a version, and a later epoch has written the key.
-/// That write began from the committed history, which would have included `row`.
-Task<bool> is_overtaken_delete(const Context& context, const Member& primary,
-                               const catalog::FeedEntry& row) {
-  const auto older = replica::parse_version_key(row.key);
-  const catalog::Version* const version = labelled(row.record);
-  if (!older || (version != nullptr && !replica::Label::of(*version).is_marker)) co_return false;
-  GODWIT_CO_TRY(const catalog::Entry current,
-                co_await primary.replica->entry_of(context, older->key));
-  co_return epoch_of(current.record) > epoch_of_write(row);
+/// Returns true if a store has made the change in `row` without a client, by importing an external
+/// change, repairing a key or keeping a replaced version. A target gives such a write the first
+/// epoch at any time.
+bool is_work_of_a_store(const LocalNode& node, const replica::Peer& peer,
+                        const catalog::FeedEntry& row, const catalog::Record& own) {
+  if (row.own) return false;
+  const bool is_object = catalog::kind_of(row.key).is_user_data;
+  if (is_object && replica::overtakes_cuts(row)) return true;  // an external put
+  const auto& versions = row.record.versions;
+  const auto is_author = [&](const replica::Peer* store) {
+    const catalog::ReplicaId id = store->self().id;
+    if (versions.empty()) return row.record.context.of(id) > own.context.of(id);
+    return std::ranges::any_of(versions, [id](const auto& put) { return put.dot.replica == id; });
+  };
+  // A store marks its clients' writes, but a delete does not name its author for certain.
+  const bool imports_deletes = is_object && node.group.options().detection.propagate_deletes;
+  if ((!versions.empty() || imports_deletes) && is_author(&peer)) return true;
+  // The primary has seen all writes that a settled target once made for clients.
+  const GroupState& state = node.role.state();
+  return std::ranges::any_of(node.group.replicas().peers(), [&](const replica::Peer* store) {
+    const MemberState& member = state.member(store->name());
+    return member.name != state.primary && member.is_in_sync() && !member.is_unmerged &&
+           is_author(store);
+  });
 }
 
-/// Returns true if `row` holds a null version, and a later epoch has replaced or deleted the key's
-/// null version.
-Task<bool> is_replaced_null(const Context& context, const Member& primary,
-                            const catalog::FeedEntry& row) {
-  if (row.record.versions.empty()) co_return false;
-  const catalog::Version& version = row.record.versions.back();
-  const bool is_seen = catalog::kind_of(row.key).is_user_data || !version.label().empty();
-  if (!is_seen || !replica::Label::of(version).is_null) co_return false;
-  // Without versioning, that epoch's row of the key decides. If the row has not arrived yet, a
-  // rollback would defeat it too, although it may hold an acknowledged put.
-  const std::string client_key(catalog::client_key_of(row.key));
-  GODWIT_CO_TRY(const bool is_versioned,
-                co_await primary.replica->is_versioned(context, client_key));
-  if (!is_versioned) co_return false;
-  const std::string key = replica::version_key(client_key, replica::kAnyNullVersion);
-  GODWIT_CO_TRY(const catalog::Entry tombstone, co_await primary.replica->entry_of(context, key));
-  co_return epoch_of(tombstone.record) > epoch_of_write(row);
-}
-
-/// Returns true if a later primary has written `theirs` without having accepted the write in `row`,
-/// as a rollback does. `own` is the current primary's state of the row.
-bool was_passed_over(const catalog::FeedEntry& row, const catalog::FeedEntry& theirs,
-                     const catalog::Record& own) {
-  if (!theirs.own || epoch_of(theirs.record) <= epoch_of_write(row)) return false;
-  return holds(theirs.record.hidden, row.own->id) || holds(own.versions, theirs.own->base);
-}
-
-/// Returns the changes of `former` that belong together with `offer`, in the order of their steps.
+/// Returns the changes of `peer` that belong together with `offer`, in the order of their steps.
 Task<std::vector<catalog::FeedEntry>> related_rows(const Context& context, const Member& primary,
-                                                   replica::Peer& former,
+                                                   replica::Peer& peer,
                                                    const catalog::FeedEntry& offer) {
   const std::string key(catalog::client_key_of(offer.key));
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
   if (!is_versioned && key == offer.key && labelled(offer.record) == nullptr)
     co_return std::vector{offer};
   // Read the key first, so that the history has every row that the key depends on.
-  GODWIT_CO_TRY(catalog::FeedEntry current, co_await former.read_key(context, key));
-  GODWIT_CO_TRY(auto rows,
-                co_await primary.replica->applier().missing_history(context, former, key));
+  GODWIT_CO_TRY(catalog::FeedEntry current, co_await peer.read_key(context, key));
+  GODWIT_CO_TRY(auto rows, co_await primary.replica->applier().missing_history(context, peer, key));
   if (key != offer.key && std::ranges::count(rows, offer.key, &catalog::FeedEntry::key) == 0)
     rows.push_back(offer);
-  if (current.position != 0) rows.push_back(std::move(current));
+  rows.push_back(std::move(current));
+  std::erase_if(rows, [](const catalog::FeedEntry& row) { return row.position == 0; });
   co_return rows;
-}
-
-/// Returns true if `row` would bring back a version that a later epoch has deleted, or delete a
-/// version that a later epoch has locked.
-Task<bool> defies_later_epoch(const Context& context, const Member& primary,
-                              const catalog::FeedEntry& row) {
-  const auto older = replica::parse_version_key(row.key);
-  std::string key;
-  if (older && row.record.versions.empty()) {
-    key = attribute_key(replica::Attribute::lock, older->key, older->written);
-  } else if (const catalog::Version* const version = labelled(row.record);
-             version != nullptr && !older) {
-    key = replica::version_key(row.key, replica::version_id(*version));
-  } else {
-    co_return false;
-  }
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await primary.replica->entry_of(context, key));
-  const bool is_contrary = entry.record.versions.empty() != row.record.versions.empty();
-  co_return is_contrary&& epoch_of(entry.record) > epoch_of_write(row);
-}
-
-/// Returns true if a target's `row` would make a version current that a later epoch has deleted.
-Task<bool> revives_version(const Context& context, const Member& primary,
-                           const catalog::FeedEntry& row) {
-  GODWIT_CO_TRY(const bool is_defiant, co_await defies_later_epoch(context, primary, row));
-  if (!is_defiant) co_return false;
-  GODWIT_CO_TRY(const auto own,
-                co_await primary.replica->record_of(context, row.key, replica::Pending::left_out));
-  co_return is_news(row.record, own);
-}
-
-/// Returns true if the newest entry in the history of `key` is not the current one.
-Task<bool> hides_newest_version(const Context& context, const Member& primary,
-                                const std::string& key) {
-  const std::string prefix = std::string(replica::kHistoryKeys) + catalog::history_name(key, "");
-  const auto listing = primary.replica->list({.prefix = prefix, .page_size = 1});
-  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-  co_return !page.empty() && !replica::Label::parse(page.front().label).is_latest;
 }
 
 }  // namespace
 
-Task<replica::Applied> Rollback::judge(const Context& context, Member& primary,
-                                       replica::Peer& former, const catalog::FeedEntry& offer) {
-  replica::Applier& applier = primary.replica->applier();
+Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, replica::Peer& peer,
+                                       const catalog::FeedEntry& offer) {
   if (epoch_of(offer.record) > node_.role.epoch()) {
     // This primary has been replaced. The new state tells whether its leftovers need a review.
-    co_await lease_.refresh(context, former.name());
-    co_return co_await applier.apply(context, former, offer);
+    co_await lease_.refresh(context, peer.name());
+    co_return co_await primary.replica->applier().apply(context, peer, offer);
   }
-  // A primary that is still being filled, or has lost its catalog, has no state to return to.
-  if (primary.lacks_keys || primary.replica->readiness().is_rebuilding) {
-    GODWIT_CO_TRY(auto rows, co_await related_rows(context, primary, former, offer));
-    co_return co_await apply_all(context, primary, former, std::move(rows));
-  }
-  if (!offer.own) {
-    // A target can finish its copy of a failed write long after the takeover. The older
-    // versions that a target keeps by itself have the first epoch, whatever the age of their
-    // bucket.
-    if (catalog::kind_of(offer.key).is_user_data) {
-      GODWIT_CO_TRY(const bool is_homeless, co_await lost_its_bucket(context, primary, offer));
-      GODWIT_CO_TRY(const bool is_revival, co_await revives_version(context, primary, offer));
-      if (is_homeless || is_revival) GODWIT_CO_CHECK(co_await undo(context, primary, offer));
-    }
-    co_return co_await applier.apply(context, former, offer);
-  }
-  GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(context, former, offer));
+  GODWIT_CO_TRY(Rows rows, co_await related_rows(context, primary, peer, offer));
+  GODWIT_CO_TRY(Rows leftovers, co_await leftovers_in(context, primary, peer, rows));
+  GODWIT_CO_TRY(leftovers, co_await unwanted(context, primary, peer, leftovers));
+  if (leftovers.empty()) co_return co_await apply_all(context, primary, peer, rows);
+
   const std::string key(catalog::client_key_of(offer.key));
-  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
-  // An earlier call may have failed after it adopted the write, and before it settled the key.
-  bool may_be_unsettled = is_versioned && !offer.own->is_tentative() && takeover_.may_miss_writes();
-  if (is_versioned && !is_leftover && !may_be_unsettled) {
-    GODWIT_CO_TRY(may_be_unsettled, co_await hides_newest_version(context, primary, key));
-  }
-  if (!is_leftover && !may_be_unsettled) co_return co_await applier.apply(context, former, offer);
-
   const std::string bucket = key.substr(0, key.find('/'));
   GODWIT_CO_TRY(const auto bucket_lock, co_await executor_.buckets().share(context, bucket));
   GODWIT_CO_TRY(const auto key_lock, co_await executor_.lock_history(context, key));
-  GODWIT_CO_TRY(auto rows, co_await related_rows(context, primary, former, offer));
-  GODWIT_CO_TRY(const std::vector<Verdict> verdicts,
-                co_await verdicts_on(context, primary, former, rows));
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    if (verdicts[i] == Verdict::discard || verdicts[i] == Verdict::roll_back) {
-      GODWIT_CO_CHECK(co_await undo(context, primary, rows[i]));
-    } else if (verdicts[i] == Verdict::adopt && rows[i].key == key) {
-      GODWIT_CO_TRY(const bool loses, co_await has_changed_since(context, primary, rows[i]));
-      if (loses && is_versioned) {
-        unsettled_.insert(key);
-        GODWIT_CO_CHECK(co_await primary.replica->history().join(context, former, rows[i]));
-      }
-      // Replicas archive no system record, but an operator must learn of a lost revocation or lock.
-      if (loses && catalog::is_protection(key) && takeover_.is_forced())
-        GODWIT_CO_CHECK(co_await applier.archive(context, rows[i]));
-    }
+  GODWIT_CO_TRY(const bool has_commits, co_await fetch_commits(context, primary, peer, offer.key));
+  GODWIT_CO_TRY(leftovers, co_await leftovers_in(context, primary, peer, leftovers));
+  bool stands_in = false;
+  if (!has_commits && !leftovers.empty()) {
+    GODWIT_CO_TRY(stands_in, co_await may_stand_in(context, primary, leftovers));
   }
-  GODWIT_CO_TRY(const replica::Applied applied,
-                co_await apply_all(context, primary, former, std::move(rows)));
-  if (applied.has_changed_store) takeover_.record_return(former);
-  if (is_versioned && (!is_leftover || std::ranges::count(verdicts, Verdict::adopt) > 0)) {
-    node_.world.mark("a former primary's versions join the history");
-    unsettled_.insert(key);
-    GODWIT_CO_CHECK(
-        co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
-    unsettled_.erase(key);
+  if (stands_in) {
+    node_.world.mark("a returning store stands in for a lost target");
+  } else {
+    GODWIT_CO_CHECK(co_await roll_back(context, primary, peer, leftovers));
   }
-  co_return applied;
+  co_return co_await apply_all(context, primary, peer, rows);
 }
 
-asio::awaitable<void> Rollback::run(Context context) {
-  std::uint32_t settled_epoch = 0;
-  // The previous process may have ended during `judge`.
-  bool is_due = lease_.locate_primary().local != nullptr &&
-                (takeover_.may_miss_writes() ||
-                 std::ranges::any_of(node_.role.state().members, &MemberState::is_deposed));
-  while (context.check()) {
-    const std::uint32_t epoch = node_.role.epoch();
-    is_due = is_due || (epoch != settled_epoch && may_inherit_unsettled_keys());
-    Member* const primary = lease_.locate_primary().local;
-    if (primary == nullptr) {
-      unsettled_.clear();
-    } else if (!node_.role.blocks_writes() && takeover_.has_commits()) {
-      const auto report = [this](const Result<void>& result) {
-        node_.group.replicas().failures().report({"make the newest versions current", ""}, result);
-      };
-      report(co_await settle_interrupted(context, *primary));
-      if (is_due) {
-        const Result<void> settled = co_await settle_all(context, *primary);
-        report(settled);
-        is_due = !settled;
-        if (settled) settled_epoch = epoch;
-      }
-    }
-    co_await node_.role.sleep(context, kRetryInterval);
-  }
-}
-
-/// Returns true if this epoch's predecessor may have failed while it judged a former primary. Both
-/// stores are then behind, unless an operator has promoted the former primary.
-bool Rollback::may_inherit_unsettled_keys() {
-  const GroupState& state = node_.role.state();
-  return state.epoch > catalog::kFirstEpoch + 1 && takeover_.may_miss_writes() &&
-         (state.is_forced || std::ranges::count_if(state.members, &MemberState::is_behind) > 1);
-}
-
-/// Makes the newest version of `key` current.
-Task<void> Rollback::settle(const Context& context, Member& primary, std::string key) {
-  const std::string bucket = key.substr(0, key.find('/'));
-  GODWIT_CO_TRY(const auto bucket_lock, co_await executor_.buckets().share(context, bucket));
-  GODWIT_CO_TRY(const auto key_lock, co_await executor_.lock_history(context, key));
-  GODWIT_CO_CHECK(
-      co_await write(context, primary, key, replica::Settle(), catalog::Firmness::firm));
-  unsettled_.erase(key);
-  co_return Result<void>();
-}
-
-Task<void> Rollback::settle_interrupted(const Context& context, Member& primary) {
-  const std::set<std::string> keys = unsettled_;
-  Result<void> result;
-  for (const std::string& key : keys) {
-    if (!unsettled_.contains(key)) continue;
-    Result<void> settled = co_await settle(context, primary, key);
-    if (result) result = std::move(settled);
-  }
-  co_return result;
-}
-
-/// Settles each key whose newest version is not current. A key that fails delays no other key.
-Task<void> Rollback::settle_all(const Context& context, Member& primary) {
-  const auto listing = primary.replica->list({.prefix = std::string(replica::kHistoryKeys)});
-  std::string key;
-  Result<void> result;
-  while (true) {
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    if (page.empty()) co_return result;
-    for (const ListEntry& entry : page) {
-      const std::string_view name = std::string_view(entry.key).substr(0, entry.key.find('\0'));
-      if (name.substr(replica::kHistoryKeys.size()) == key) continue;  // an older version
-      key = name.substr(replica::kHistoryKeys.size());
-      if (replica::Label::parse(entry.label).is_latest) continue;
-      node_.world.mark("a new primary settles a key for its predecessor");
-      Result<void> settled = co_await settle(context, primary, key);
-      if (result) result = std::move(settled);
-    }
-  }
-}
-
-/// Applies `rows`, about which the primary has decided, and returns the result of the last row.
-Task<replica::Applied> Rollback::apply_all(const Context& context, Member& primary,
-                                           replica::Peer& former,
-                                           std::vector<catalog::FeedEntry> rows) {
-  replica::Applied applied;
+/// Returns the leftovers of clients among the `rows` of `peer`.
+Task<Rollback::Rows> Rollback::leftovers_in(const Context& context, const Member& primary,
+                                            const replica::Peer& peer, const Rows& rows) const {
+  Rows leftovers;
+  if (has_no_state(primary)) co_return leftovers;
   for (const catalog::FeedEntry& row : rows) {
-    if (primary.replica->is_target() || node_.role.blocks_writes())
-      co_return fail(primary_changed());
-    GODWIT_CO_TRY(applied, co_await primary.replica->applier().apply(context, former, row,
-                                                                     replica::KeyHistory::judged));
+    if (!predates(row.record, node_.role.epoch())) continue;
+    // No reader finds a part without the record that names it.
+    if (catalog::is_add_only(row.key) || catalog::kind_of(row.key).has_draft) continue;
+    GODWIT_CO_TRY(const catalog::Entry own, co_await row_at_primary(context, primary, row.key));
+    // An object that another program has removed cannot be written again.
+    if (own.stored.is_removed() || !has_unseen_write(row, own.record)) continue;
+    if (!is_work_of_a_store(node_, peer, row, own.record)) leftovers.push_back(row);
   }
-  co_return applied;
+  co_return leftovers;
 }
 
-/// Returns true if `row` writes to a bucket that has been deleted or created in a later epoch.
-Task<bool> Rollback::lost_its_bucket(const Context& context, const Member& primary,
-                                     const catalog::FeedEntry& row) {
-  if (row.record.versions.empty() || epoch_of(row.record) == 0) co_return false;
-  const std::string key(catalog::client_key_of(row.key));
-  GODWIT_CO_TRY(const bool has_changed, co_await executor_.buckets().has_changed_since(
-                                            context, primary, key, epoch_of_write(row)));
-  if (!has_changed) co_return false;
-  GODWIT_CO_TRY(const auto own,
-                co_await primary.replica->record_of(context, row.key, replica::Pending::left_out));
-  if (!is_news(row.record, own)) co_return row.own.has_value();
-  // Replicas do not archive an older version that loses to a delete.
-  const catalog::Version* const version = labelled(row.record);
-  if (key != row.key && version != nullptr && !replica::Label::of(*version).is_marker) {
-    GODWIT_CO_CHECK(co_await primary.replica->applier().archive(context, row));
+/// Returns the `leftovers` of `peer` that the takeover does not take.
+Task<Rollback::Rows> Rollback::unwanted(const Context& context, const Member& primary,
+                                        const replica::Peer& peer, const Rows& leftovers) {
+  Rows rest;
+  for (const catalog::FeedEntry& row : leftovers) {
+    GODWIT_CO_TRY(const catalog::Entry own, co_await row_at_primary(context, primary, row.key));
+    if (takeover_.takes(peer, row, own.record.context)) {
+      GODWIT_CO_TRY(const bool is_too_late, co_await is_contradicted(context, primary, row));
+      if (!is_too_late) continue;
+    }
+    rest.push_back(row);
+  }
+  co_return rest;
+}
+
+/// Copies what the takeover has yet to take of `key` and its history, because a rollback would
+/// defeat those writes too. Returns false if a lost store may have committed a write of `peer`.
+Task<bool> Rollback::fetch_commits(const Context& context, Member& primary,
+                                   const replica::Peer& peer, const std::string& key) {
+  bool has_commits = !takeover_.is_forced();
+  const std::vector<replica::Peer*> sources = takeover_.sources_of(key);
+  for (replica::Peer* const source : sources) {
+    const bool is_needed = source != &peer && node_.role.state().member(source->name()).is_unmerged;
+    const NodeView node = lease_.node_of(source->name());
+    if (!node.is_reachable) {
+      has_commits = has_commits && !is_needed;
+      continue;
+    }
+    if (!node.knows_epoch)
+      co_return fail(Code::unavailable, source->name() + " has not learned of the new primary");
+    const Context limited = context.with_timeout(kWitnessTimeout);
+    GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await source->read_key(limited, key));
+    GODWIT_CO_TRY(Rows rows, co_await related_rows(context, primary, *source, theirs));
+    GODWIT_CO_TRY(const Rows leftovers, co_await leftovers_in(context, primary, *source, rows));
+    GODWIT_CO_TRY(const Rows rest, co_await unwanted(context, primary, *source, leftovers));
+    // The catalog of a lost store still tells whether the store had anything to give.
+    if (node_.group.replicas().is_unavailable(*source)) {
+      has_commits = has_commits && rest.size() == leftovers.size();
+      continue;
+    }
+    std::erase_if(rows, [&rest](const catalog::FeedEntry& row) {
+      return row.position == 0 || std::ranges::count(rest, row.key, &catalog::FeedEntry::key) > 0;
+    });
+    GODWIT_CO_CHECK(co_await apply_all(context, primary, *source, rows));
+  }
+  co_return has_commits;
+}
+
+/// Returns true if the `leftovers` of one key replace the copies of a lost target. They may also be
+/// the steps of a failed request, and so take effect together, and only if nothing has followed.
+Task<bool> Rollback::may_stand_in(const Context& context, const Member& primary,
+                                  const Rows& leftovers) {
+  const std::string key(catalog::client_key_of(leftovers.front().key));
+  GODWIT_CO_TRY(const catalog::Entry current, co_await primary.replica->entry_of(context, key));
+  for (const catalog::FeedEntry& row : leftovers) {
+    if (!takeover_.may_be_committed(row)) co_return false;
+    GODWIT_CO_TRY(const catalog::Entry own, co_await primary.replica->entry_of(context, row.key));
+    if (std::max(epoch_of(own.record), epoch_of(current.record)) > epoch_of_write(row))
+      co_return false;
+    GODWIT_CO_TRY(const bool is_too_late, co_await is_contradicted(context, primary, row));
+    if (is_too_late) co_return false;
+    if (!row.record.versions.empty()) continue;
+    GODWIT_CO_TRY(const bool is_needed, co_await protects_objects(context, primary, row.key));
+    if (is_needed) co_return false;
   }
   co_return true;
 }
 
-/// Decides about all `rows` before any is changed, because that would affect the other verdicts.
-Task<std::vector<Rollback::Verdict>> Rollback::verdicts_on(
-    const Context& context, Member& primary, const replica::Peer& former,
-    const std::vector<catalog::FeedEntry>& rows) {
-  std::vector<Verdict> verdicts;
-  bool adopts_operation = false;
-  for (const catalog::FeedEntry& row : rows) {
-    verdicts.push_back(Verdict::merge);
-    GODWIT_CO_TRY(const bool is_leftover,
-                  co_await primary.replica->applier().is_leftover(context, former, row));
-    if (!is_leftover) continue;
-    GODWIT_CO_TRY(verdicts.back(), co_await verdict_on(context, primary, former, row));
-    if (verdicts.back() == Verdict::adopt && row.own->is_tentative()) adopts_operation = true;
-  }
-  // The tentative rows are the steps of one operation, which is adopted as a whole.
-  if (adopts_operation) {
-    node_.world.mark("a write of unknown outcome is adopted");
-    std::ranges::replace(verdicts, Verdict::roll_back, Verdict::adopt);
-  }
-  co_return verdicts;
-}
-
-Task<Rollback::Verdict> Rollback::verdict_on(const Context& context, Member& primary,
-                                             const replica::Peer& former,
-                                             const catalog::FeedEntry& row) {
-  GODWIT_CO_TRY(const bool is_homeless, co_await lost_its_bucket(context, primary, row));
-  if (is_homeless) co_return Verdict::discard;
-  GODWIT_CO_TRY(const bool is_defiant, co_await defies_later_epoch(context, primary, row));
-  GODWIT_CO_TRY(const bool is_replaced, co_await is_replaced_null(context, primary, row));
-  if (is_defiant || is_replaced) co_return Verdict::discard;
-  if (!row.own->is_tentative() || takeover_.is_forced()) co_return Verdict::adopt;
-
-  GODWIT_CO_TRY(const Verdict verdict, co_await ask_others(context, primary, former, row));
-  if (verdict == Verdict::adopt) {
-    GODWIT_CO_TRY(const bool is_overtaken, co_await is_overtaken_delete(context, primary, row));
-    if (is_overtaken) co_return Verdict::discard;
-  }
-  if (verdict != Verdict::roll_back) co_return verdict;
-  GODWIT_CO_TRY(const catalog::Entry own, co_await primary.replica->entry_of(context, row.key));
-  // A rollback would also undo an acknowledged write that the leftover has overwritten.
-  const bool has_base = seen(own.record, primary.replica->self().clock).covers(row.own->base);
-  co_return has_base&& own.stored.gap == catalog::Gap::none ? Verdict::roll_back : Verdict::adopt;
-}
-
-/// Returns roll_back if the stores that the primary has not caught up with all lack the write in
-/// `row`. Copies their versions of the row, which the rollback must not hide.
-Task<Rollback::Verdict> Rollback::ask_others(const Context& context, Member& primary,
-                                             const replica::Peer& former,
-                                             const catalog::FeedEntry& row) {
-  ReplicaSet& replicas = node_.group.replicas();
-  replica::Applier& applier = primary.replica->applier();
-  const std::vector<replica::Peer*> others = takeover_.unmerged();
-  for (replica::Peer* const other : others) {
-    if (other == &former || group::is_awaited(replicas, *other)) continue;
-    const NodeView node = lease_.node_of(other->name());
-    const GroupState& state = node_.role.state();
-    const bool is_needless =
-        state.member(other->name()).is_former && epoch_of_write(row) < state.settled_epoch;
-    if (!node.is_reachable && is_needless) continue;
-    if (!node.is_reachable && is_bucket_setting(row.key)) {
-      // A wrong guess in either direction could leave a bucket without its protections.
-      co_return fail(
-          Error(Code::unavailable,
-                fmt::format("only '{}' can tell whether a change of a bucket was committed",
-                            other->name()))
-              .with_hint("restore that store, or remove it from the group"));
-    }
-    if (!node.is_reachable) co_return Verdict::adopt;
-    if (!node.knows_epoch)
-      co_return fail(Code::unavailable, other->name() + " has not learned of the new primary");
-    const Context limited = context.with_timeout(kWitnessTimeout);
-    GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await other->read_key(limited, row.key));
-    GODWIT_CO_TRY(const auto own, co_await primary.replica->record_of(context, row.key,
-                                                                      replica::Pending::left_out));
-    if (theirs.record.context.covers(row.own->id)) {
-      if (!was_passed_over(row, theirs, own)) co_return Verdict::merge;
-      node_.world.mark("a new primary repeats the rollback of its predecessor");
-      continue;
-    }
-    const bool has_base =
-        theirs.record.context.covers(row.own->base) && !own.context.covers(row.own->base);
-    if (!has_base && !is_news(theirs.record, own)) continue;
-    GODWIT_CO_TRY(const bool is_leftover, co_await applier.is_leftover(context, *other, theirs));
-    if (is_leftover || replicas.is_unavailable(*other)) co_return Verdict::adopt;
-    GODWIT_CO_CHECK(co_await applier.apply(context, *other, theirs));
-  }
-  co_return Verdict::roll_back;
-}
-
-/// Makes the primary's state of the row prevail over the leftover `row`.
-Task<void> Rollback::undo(const Context& context, Member& primary, const catalog::FeedEntry& row) {
-  node_.world.mark("a former primary's write is rolled back");
-  GODWIT_CO_TRY(const bool loses, co_await has_changed_since(context, primary, row));
-  if (loses) co_return Result<void>();
+/// Returns true if a later epoch, which did not wait for `row`, has deleted or created the row's
+/// bucket, has deleted the version that `row` makes current, or has locked the one that it deletes.
+Task<bool> Rollback::is_contradicted(const Context& context, const Member& primary,
+                                     const catalog::FeedEntry& row) {
+  const std::uint32_t epoch = epoch_of_write(row);
+  const std::string key(catalog::client_key_of(row.key));
   const auto older = replica::parse_version_key(row.key);
-  replica::Rewrite rewrite{older ? older->id : ""};
-  // The primary of an epoch in between may hold an acknowledged put, which must not lose too.
-  if (takeover_.may_miss_writes()) rewrite.tombstone_epoch = epoch_of_write(row) + 1;
-  co_return co_await write(context, primary, older ? older->key : row.key, rewrite,
-                           catalog::Firmness::tentative);
+  // A version that a target has kept has the first epoch, whatever the age of its bucket.
+  if (older && !row.own) co_return false;
+  if (row.record.versions.empty()) {
+    if (!older) co_return false;
+    const std::string name = attribute_key(replica::Attribute::lock, key, older->written);
+    GODWIT_CO_TRY(const catalog::Entry lock, co_await primary.replica->entry_of(context, name));
+    co_return !lock.record.versions.empty() && epoch_of(lock.record) > epoch;
+  }
+  GODWIT_CO_TRY(const bool is_versioned, co_await primary.replica->is_versioned(context, key));
+  const catalog::Version* const version = labelled(row.record);
+  if (is_versioned && !older && version != nullptr) {
+    const std::string name = replica::version_key(key, replica::version_id(*version));
+    GODWIT_CO_TRY(const catalog::Entry copy, co_await primary.replica->entry_of(context, name));
+    if (copy.record.versions.empty() && epoch_of(copy.record) > epoch) co_return true;
+  }
+  co_return co_await executor_.buckets().has_changed_since(context, primary, key, epoch);
+}
+
+/// Returns false if `row` needed a target, and the primary has all that any target acknowledged.
+bool Rollback::may_be_acknowledged(const catalog::FeedEntry& row) const {
+  return node_.group.options().mode == Mode::async || node_.role.state().may_lack_commits ||
+         !row.own || !row.own->is_tentative();
+}
+
+/// Sets the `leftovers` of `peer` aside, and makes the primary's state of their rows prevail.
+Task<void> Rollback::roll_back(const Context& context, Member& primary, replica::Peer& peer,
+                               const Rows& leftovers) {
+  for (const catalog::FeedEntry& row : leftovers) {
+    node_.world.mark("a former primary's write is rolled back");
+    GODWIT_CO_TRY(const catalog::Entry own, co_await row_at_primary(context, primary, row.key));
+    const bool has_lost =
+        epoch_of(own.record) > epoch_of_write(row) && !is_news(row.record, own.record);
+    const auto older = replica::parse_version_key(row.key);
+    // A client has since deleted this very version.
+    if (has_lost && older && own.record.versions.empty() &&
+        replica::last_change(own.record).epoch > epoch_of_write(row))
+      continue;
+    const auto acknowledged =
+        may_be_acknowledged(row) ? replica::Acknowledged::possibly : replica::Acknowledged::never;
+    const auto source = replica::Fetcher::Source::of(peer, row);
+    const Result<void> kept =
+        co_await primary.replica->applier().set_aside(context, row, acknowledged, source);
+    // The refused body of a failed request must not keep its store from rejoining.
+    if (!kept && (may_be_acknowledged(row) || !replica::is_refusal(kept.error()))) co_return kept;
+    node_.group.replicas().failures().report({"archive a failed write", primary.name()}, kept);
+    if (has_lost) continue;
+    const std::string key(catalog::client_key_of(row.key));
+    const replica::Rewrite rewrite{older ? older->id : ""};
+    GODWIT_CO_CHECK(co_await write(context, primary, key, rewrite, catalog::Firmness::tentative));
+  }
+  co_return Result<void>();
+}
+
+/// Applies `rows`, about which the primary has decided, and returns the result of the last row.
+Task<replica::Applied> Rollback::apply_all(const Context& context, Member& primary,
+                                           replica::Peer& peer, const Rows& rows) {
+  replica::Applied applied;
+  for (const catalog::FeedEntry& row : rows) {
+    if (primary.replica->is_target() || (row.own && node_.role.blocks_writes()))
+      co_return fail(primary_changed());
+    GODWIT_CO_TRY(applied, co_await primary.replica->applier().apply(context, peer, row,
+                                                                     replica::KeyHistory::judged));
+  }
+  co_return applied;
 }
 
 /// Writes to the primary without a commit. If the primary fails first, its successor decides again.

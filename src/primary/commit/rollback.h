@@ -1,6 +1,5 @@
 #pragma once
 
-#include <set>
 #include <string>
 #include <vector>
 
@@ -8,21 +7,15 @@
 
 namespace godwit::primary {
 
-/// Decides about the leftovers of a former primary: the writes that no other store had copied when
-/// its epoch ended. Targets wait for this decision (Applier::is_leftover). A leftover is void if
+/// Keeps a returning store from changing the group's state. A leftover is a change of an earlier
+/// epoch that the primary has not seen. Unless the takeover needs that change (Takeover::takes), or
+/// no client has made it, the leftover is void. The primary sets the leftover aside for review, and
+/// writes its own state of the row again. That state has the later epoch, and so prevails at every
+/// replica. For example:
 ///
-/// - it is tentative, and no other store has it, so that no client was told that it succeeded;
-/// - it writes to a bucket that has been deleted or created since;
-/// - it brings back a version that has been deleted since, or deletes one that has been locked.
-///
-/// The primary rolls back a void write by writing its own state of the row again. That state then
-/// has the later epoch, so every replica archives the leftover. Any other leftover may have been
-/// acknowledged. It takes effect unless its row has changed in a later epoch, and its versions join
-/// the key's history. For example:
-///
-///   epoch 1  A deletes the version v2, so v1 becomes current. A is cut off, and the request fails.
-///   epoch 2  B is the primary, and still has v2. A returns.
-///            B finds that no target has the delete, and writes v2 again. A copies v2.
+///   epoch 1  A deletes `pack-1` and writes `pack-2`. A is cut off before B has either change.
+///   epoch 2  B is the primary, and a new backup refers to `pack-1`. A returns.
+///            B archives `pack-2`, deletes that absent key, and writes `pack-1` again. A follows.
 ///
 /// See docs/decisions/0062-rollback.md. Thread safety: engine executor only.
 class Rollback {
@@ -31,44 +24,29 @@ class Rollback {
   Rollback(const LocalNode& node, PrimaryLease& lease, Takeover& takeover, Executor& executor)
       : node_(node), lease_(lease), takeover_(takeover), executor_(executor) {}
 
-  /// Implements group::Arbiter. Decides about a key and its history together.
+  /// Implements group::Arbiter. Decides about a key and its history together. Is idempotent.
   /// Errors: those of the stores; unavailable while the primary does not serve.
   [[nodiscard]] Task<replica::Applied> judge(const Context& context, Member& primary,
-                                             replica::Peer& former,
-                                             const catalog::FeedEntry& offer);
-  /// Finishes each interrupted `judge`, until `context` ends. That call may have added a version to
-  /// a history without making the version current, and the former primary may not offer it again.
-  /// Cost: a walk of the catalog after a failover or a restart, if a failover was still incomplete.
-  [[nodiscard]] asio::awaitable<void> run(Context context);
+                                             replica::Peer& peer, const catalog::FeedEntry& offer);
 
  private:
-  enum class Verdict : std::uint8_t {
-    discard,    ///< a later epoch contradicts the write
-    roll_back,  ///< the write cannot have been acknowledged
-    merge,      ///< another store has the write too
-    adopt       ///< the write may have been acknowledged
-  };
+  using Rows = std::vector<catalog::FeedEntry>;
 
-  [[nodiscard]] Task<std::vector<Verdict>> verdicts_on(const Context& context, Member& primary,
-                                                       const replica::Peer& former,
-                                                       const std::vector<catalog::FeedEntry>& rows);
-  [[nodiscard]] Task<Verdict> verdict_on(const Context& context, Member& primary,
-                                         const replica::Peer& former,
-                                         const catalog::FeedEntry& row);
-  [[nodiscard]] Task<Verdict> ask_others(const Context& context, Member& primary,
-                                         const replica::Peer& former,
-                                         const catalog::FeedEntry& row);
-  [[nodiscard]] Task<bool> lost_its_bucket(const Context& context, const Member& primary,
+  [[nodiscard]] Task<bool> fetch_commits(const Context& context, Member& primary,
+                                         const replica::Peer& peer, const std::string& key);
+  [[nodiscard]] Task<Rows> leftovers_in(const Context& context, const Member& primary,
+                                        const replica::Peer& peer, const Rows& rows) const;
+  [[nodiscard]] Task<Rows> unwanted(const Context& context, const Member& primary,
+                                    const replica::Peer& peer, const Rows& leftovers);
+  [[nodiscard]] Task<bool> may_stand_in(const Context& context, const Member& primary,
+                                        const Rows& leftovers);
+  [[nodiscard]] Task<bool> is_contradicted(const Context& context, const Member& primary,
                                            const catalog::FeedEntry& row);
+  [[nodiscard]] bool may_be_acknowledged(const catalog::FeedEntry& row) const;
+  [[nodiscard]] Task<void> roll_back(const Context& context, Member& primary, replica::Peer& peer,
+                                     const Rows& leftovers);
   [[nodiscard]] Task<replica::Applied> apply_all(const Context& context, Member& primary,
-                                                 replica::Peer& former,
-                                                 std::vector<catalog::FeedEntry> rows);
-  [[nodiscard]] bool may_inherit_unsettled_keys();
-  [[nodiscard]] Task<void> settle(const Context& context, Member& primary, std::string key);
-  [[nodiscard]] Task<void> settle_interrupted(const Context& context, Member& primary);
-  [[nodiscard]] Task<void> settle_all(const Context& context, Member& primary);
-  [[nodiscard]] Task<void> undo(const Context& context, Member& primary,
-                                const catalog::FeedEntry& row);
+                                                 replica::Peer& peer, const Rows& rows);
   [[nodiscard]] Task<void> write(const Context& context, Member& primary, std::string key,
                                  replica::Operation operation, catalog::Firmness firmness);
 
@@ -76,7 +54,6 @@ class Rollback {
   PrimaryLease& lease_;
   Takeover& takeover_;
   Executor& executor_;
-  std::set<std::string> unsettled_;  ///< the keys whose history has gained a version in `judge`
 };
 
 }  // namespace godwit::primary

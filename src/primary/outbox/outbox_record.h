@@ -16,8 +16,6 @@ struct SeenVersion {
   Bytes size = 0;
   std::string etag = {};
 
-  /// Returns a stand-in for a version that only a former primary may hold. `id` may be "null".
-  [[nodiscard]] static SeenVersion unseen(std::string_view id);
   [[nodiscard]] std::string id() const { return replica::Label::parse(label).id; }
 };
 
@@ -26,8 +24,6 @@ struct Observation {
   std::optional<SeenVersion> version = {};
   std::uint32_t epoch = 0;       ///< of that primary
   std::uint32_t changed_in = 0;  ///< the epoch of the last put or delete; 0 if none is known
-  /// The writes that the primary had, if a former primary may have acknowledged further writes.
-  std::optional<catalog::VersionVector> horizon = {};
 
   [[nodiscard]] std::string id() const { return version ? version->id() : ""; }
 };
@@ -39,16 +35,11 @@ struct OutboxRecord {
   WallTime time{};
   Observation before = {};
   std::optional<SeenVersion> doomed = {};  ///< the version that a DeleteVersion names
-  bool is_unseen = false;                  ///< only a former primary may hold `doomed`
-  catalog::Version own = {};               ///< the write of the record itself; set by a read
 
   [[nodiscard]] std::uint32_t epoch() const { return before.epoch; }
   /// Returns the change that `after` proves, if any. `after` is a later observation of `doomed`, or
   /// else the next observation of the key.
   [[nodiscard]] std::optional<group::Notice> notice(const Observation& after) const;
-  [[nodiscard]] group::Notice creation_of(const SeenVersion& version) const;
-  /// Returns true if the record's write, or a later write at the same store, can have chosen `id`.
-  [[nodiscard]] bool may_have_created(const std::string& id) const;
 };
 
 }  // namespace godwit::primary

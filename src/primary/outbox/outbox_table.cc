@@ -1,20 +1,17 @@
 #include "primary/outbox/outbox_table.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/described.h"
-#include "catalog/packed_clock.h"
 #include "primary/role/write_fence.h"
 #include "replica/format/envelope.h"
-#include "replica/write/versioned_write.h"
 
 namespace godwit::primary {
 
 BOOST_DESCRIBE_STRUCT(SeenVersion, (), (label, size, etag))
-BOOST_DESCRIBE_STRUCT(Observation, (), (version, epoch, changed_in, horizon))
-BOOST_DESCRIBE_STRUCT(OutboxRecord, (), (key, subscription, time, before, doomed, is_unseen))
+BOOST_DESCRIBE_STRUCT(Observation, (), (version, epoch, changed_in))
+BOOST_DESCRIBE_STRUCT(OutboxRecord, (), (key, subscription, time, before, doomed))
 
 namespace {
 
@@ -55,7 +52,6 @@ Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
                                        const std::string& key, std::string id) const {
   Observation seen{.epoch = node.role.epoch()};
   const std::uint64_t undos = gate.undos().count();
-  if (may_miss_writes()) seen.horizon = primary.replica->self().clock;
   GODWIT_CO_CHECK(co_await takeover.ensure_key(context, primary, key));
   GODWIT_CO_CHECK(co_await inherited.secure(context, primary, key));
   GODWIT_CO_TRY(const auto entry, co_await resolved_entry(context, *primary.replica, key));
@@ -63,12 +59,6 @@ Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
   const catalog::Version* const current =
       chosen(node.group.options().policy, entry.record.versions);
   seen.changed_in = epoch_of(entry.record);
-  if (seen.horizon && is_versioned && replica::is_version_id(id)) {
-    const std::string row = replica::version_key(key, id);
-    GODWIT_CO_TRY(const auto older, co_await primary.replica->entry_of(context, row));
-    seen.changed_in = epoch_of(older.record);
-  }
-  if (id == replica::kAnyNullVersion) id = replica::kNullVersion;
   if (id.empty() && current != nullptr) {
     ListEntry listed{.size = entry.stored.size, .etag = entry.stored.etag};
     replica::set_listed_attributes(listed, *current);
@@ -83,47 +73,13 @@ Task<Observation> OutboxTable::observe(const Context& context, Member& primary,
   co_return seen;
 }
 
-Task<std::optional<SeenVersion>> OutboxTable::find_creation(const Context& context, Member& primary,
-                                                            const OutboxRecord& record) const {
-  const auto listing = primary.replica->list(
-      {.prefix = std::string(replica::kHistoryKeys) + catalog::history_name(record.key, "")});
-  std::string oldest;
-  for (bool has_newer = true; has_newer;) {
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    has_newer = false;
-    for (const ListEntry& entry : page) {
-      const replica::Label label = replica::Label::parse(entry.label);
-      if (record.may_have_created(label.id)) oldest = label.id;
-      has_newer = label.written() > record.own.time;
-    }
-  }
-  if (oldest.empty()) co_return std::nullopt;
-  GODWIT_CO_TRY(Observation committed, co_await observe(context, primary, record.key, oldest));
-  co_return std::move(committed.version);
-}
-
-bool OutboxTable::may_adopt_writes() const {
-  // A target can hold such writes after their primary has left the group.
-  const auto is_behind = [this](const replica::Peer* peer) {
-    return node.role.state().member(peer->name()).is_behind();
-  };
-  const GroupState& state = node.role.state();
-  const bool has_failed_over = state.failovers.last != WallTime() || state.is_forced;
-  return !node.group.local_view().check_complete() ||
-         (has_failed_over && std::ranges::any_of(takeover.unmerged(), is_behind));
-}
-
-bool OutboxTable::may_miss_writes() const {
-  return (takeover.may_miss_writes() || takeover.is_forced()) && may_adopt_writes();
-}
-
 Task<std::optional<OutboxRecord>> OutboxTable::read(const Context& context, Member& primary,
                                                     const std::string& name) const {
   GODWIT_CO_TRY(const auto entry, co_await resolved_entry(context, *primary.replica, name));
   const catalog::Version* const version =
       chosen(node.group.options().policy, entry.record.versions);
   if (version == nullptr) co_return std::nullopt;
-  OutboxRecord record{.own = *version};
+  OutboxRecord record;
   if (version->content && unpack(version->content->value, record)) co_return record;
   node.group.replicas().failures().report(
       {"read an event", primary.name()}, Result<void>(fail(Code::corrupted, name + " is damaged")));

@@ -23,14 +23,6 @@ struct OutboxTable {
   /// decides the outcome of a write in doubt.
   [[nodiscard]] Task<Observation> observe(const Context& context, Member& primary,
                                           const std::string& key, std::string id = {}) const;
-  /// Returns the oldest committed version that the write of `record` may have created.
-  [[nodiscard]] Task<std::optional<SeenVersion>> find_creation(const Context& context,
-                                                               Member& primary,
-                                                               const OutboxRecord& record) const;
-  /// Returns true if a former primary may still return with writes that then take effect.
-  [[nodiscard]] bool may_adopt_writes() const;
-  /// Returns true if such writes may have been acknowledged, and their records may be missing too.
-  [[nodiscard]] bool may_miss_writes() const;
   /// Returns the record at `name`, unless that record is absent or damaged.
   [[nodiscard]] Task<std::optional<OutboxRecord>> read(const Context& context, Member& primary,
                                                        const std::string& name) const;

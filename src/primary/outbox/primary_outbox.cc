@@ -78,9 +78,7 @@ Task<OutboxRecord> PrimaryOutbox::prepare(const Context& context, Member& primar
     const std::string& id = removal->version;
     GODWIT_CO_TRY(const Observation named,
                   co_await records_.observe(context, primary, write.key, id));
-    const bool is_known_form = id == replica::kNullVersion || replica::is_version_id(id);
-    record.is_unseen = !named.version && named.horizon && is_known_form;
-    record.doomed = record.is_unseen ? SeenVersion::unseen(id) : named.version;
+    record.doomed = named.version;
   }
   co_return record;
 }
@@ -269,42 +267,16 @@ Task<void> PrimaryOutbox::deliver_key(const Context& context, Member& primary, Q
   co_return Result<void>();
 }
 
-/// Returns the key's next record after `name`, if any, and advances `name` to that record.
+/// Returns the key's next record after `name`, if any.
 Task<std::optional<OutboxRecord>> PrimaryOutbox::next_record(const Context& context,
                                                              Member& primary, const Queue& queue,
-                                                             std::string& name) const {
+                                                             std::string name) const {
   while (true) {
     name = next_name(queue.names, stem_of(name), name);
     if (name.empty()) co_return std::nullopt;
     GODWIT_CO_TRY(auto record, co_await records_.read(context, primary, name));
     if (record) co_return record;
   }
-}
-
-/// Describes the effect of a record's write. Searches the key's history if another primary's write
-/// may hide the record's version in `after`.
-Task<std::optional<group::Notice>> PrimaryOutbox::notice_of(const Context& context, Member& primary,
-                                                            const Queue& queue, std::string name,
-                                                            const OutboxRecord& record,
-                                                            const Observation& after) const {
-  const std::optional<group::Notice> notice = record.notice(after);
-  const bool is_unchanged = after.epoch == record.epoch() && after.id() == record.before.id();
-  const bool shows_own = record.may_have_created(after.id());
-  const bool is_own_delete = after.epoch == record.epoch() && !after.version;
-  if (record.doomed || is_unchanged || is_own_delete || (shows_own && notice)) co_return notice;
-  std::optional<SeenVersion> created = after.version;
-  if (!shows_own) {
-    GODWIT_CO_TRY(created, co_await records_.find_creation(context, primary, record));
-  }
-  while (created) {
-    GODWIT_CO_TRY(const auto later, co_await next_record(context, primary, queue, name));
-    if (!later) {
-      node_.world.mark("an event is found behind another primary's write");
-      co_return record.creation_of(*created);
-    }
-    if (later->may_have_created(created->id())) break;
-  }
-  co_return notice;
 }
 
 /// Delivers a key's first record.
@@ -315,8 +287,7 @@ Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& context, Member&
   GODWIT_CO_TRY(const auto record, co_await records_.read(context, primary, name));
   GODWIT_CO_CHECK(records_.check_serving(primary, epoch));
   if (!record) co_return Turn::finished;
-  std::string later = name;
-  GODWIT_CO_TRY(const auto next, co_await next_record(context, primary, queue, later));
+  GODWIT_CO_TRY(const auto next, co_await next_record(context, primary, queue, name));
 
   Observation after = next ? next->before : Observation();
   const std::string id = record->doomed ? record->doomed->id() : "";
@@ -324,12 +295,10 @@ Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& context, Member&
     if (writing_.held(record->key)) co_return Turn::postponed;
     GODWIT_CO_TRY(const KeyLocks::Held held, co_await writing_.acquire(context, record->key));
     GODWIT_CO_TRY(after, co_await records_.observe(context, primary, record->key, id));
-  } else if (record->doomed || (after.horizon && after.epoch > record->epoch())) {
-    // A successor may have observed the key before the record's write arrived.
-    GODWIT_CO_TRY(Observation now, co_await records_.observe(context, primary, record->key, id));
-    if (record->doomed || now.changed_in <= record->epoch()) after = std::move(now);
+  } else if (record->doomed) {
+    GODWIT_CO_TRY(after, co_await records_.observe(context, primary, record->key, id));
   }
-  GODWIT_CO_TRY(auto notice, co_await notice_of(context, primary, queue, name, *record, after));
+  std::optional<group::Notice> notice = record->notice(after);
   GODWIT_CO_CHECK(records_.check_serving(primary, epoch));
 
   if (notice && !queue.refused.contains(name)) {
@@ -340,11 +309,9 @@ Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& context, Member&
   }
   if (record->epoch() < epoch) {
     if (term != term_of(primary)) co_return Turn::postponed;
-    // Even if no acknowledged write is missing, a write of unknown outcome can be adopted.
     const bool is_proven =
         after.epoch == record->epoch() || (notice && after.changed_in <= record->epoch());
-    const bool is_open = !is_proven && records_.may_adopt_writes();
-    if (is_open || records_.may_miss_writes()) co_return Turn::kept;
+    if (!is_proven && !node_.group.local_view().check_complete()) co_return Turn::kept;
   }
   GODWIT_CO_CHECK(co_await records_.write(context, primary, name, nullptr));
   co_return Turn::finished;

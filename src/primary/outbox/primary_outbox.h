@@ -24,8 +24,8 @@ namespace godwit::primary {
 ///   record 3: v1       delete commits    notice: v1 is removed
 ///   the key:  absent
 ///
-/// While a former primary may return with writes, the records of its epoch are kept, and delay no
-/// later record. They are delivered again when that store has rejoined or has been removed.
+/// While a takeover is incomplete, the records of earlier epochs whose writes are missing are kept,
+/// and delay no later record. They are delivered again when the takeover has advanced.
 ///
 /// A record is named `events/DESTINATION/HASH_OF_KEY-SEQUENCE`, and is deleted after its delivery.
 /// See docs/decisions/0072-event-notifications.md. Thread safety: engine executor only.
@@ -63,7 +63,7 @@ class PrimaryOutbox final : public group::Outbox {
 
   enum class Turn : std::uint8_t {
     finished,  ///< the record is deleted
-    kept,      ///< a former primary may return with the record's write
+    kept,      ///< the takeover may still deliver the record's write
     postponed  ///< the key is being written, or the Term has changed
   };
 
@@ -84,12 +84,7 @@ class PrimaryOutbox final : public group::Outbox {
                                    std::string name);
   [[nodiscard]] Task<std::optional<OutboxRecord>> next_record(const Context& context,
                                                               Member& primary, const Queue& queue,
-                                                              std::string& name) const;
-  [[nodiscard]] Task<std::optional<group::Notice>> notice_of(const Context& context,
-                                                             Member& primary, const Queue& queue,
-                                                             std::string name,
-                                                             const OutboxRecord& record,
-                                                             const Observation& after) const;
+                                                              std::string name) const;
   void report(const Queue& queue, Result<void> result) const;
 
   const OutboxTable records_;

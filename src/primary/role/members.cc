@@ -56,6 +56,11 @@ std::optional<WallTime> oldest_unread(const catalog::ReplicaState& primary,
   return std::nullopt;
 }
 
+/// Returns true if the last failover has given up the writes that no in-sync store holds.
+bool accepts_loss(const GroupState& state, Mode mode) {
+  return mode == Mode::async || state.forced_epoch == state.epoch;
+}
+
 }  // namespace
 
 bool is_lost(const ReplicaSet& replicas, const PrimaryLease& lease, const replica::Peer& target) {
@@ -93,6 +98,8 @@ void Members::publish() {
 
   group::Roster& roster = replicas_.roster();
   roster.requires_all = !node_.role.is_verified() && local_primary() != nullptr;
+  roster.is_taking_over = std::ranges::any_of(state_.members, &MemberState::is_unmerged) ||
+                          (state_.is_forced && !accepts_loss(state_, replicas_.options().mode));
   const group::Roster::Seats before = std::exchange(roster.seats, {});
   StoreNames stores = desired_;
   for (const MemberState& member : state_.members) stores.insert(member.name);
@@ -104,7 +111,6 @@ void Members::publish() {
     roster.seats[store] = {.standing = member.standing,
                            .is_leaving = member.is_leaving || !desired_.contains(store),
                            .is_former = member.is_former,
-                           .is_deposed = member.is_deposed,
                            .is_counted = is_counted};
     const auto old = before.find(store);
     if (old == before.end() || old->second.standing == member.standing || !state_.has(store))
@@ -122,8 +128,8 @@ asio::awaitable<void> Members::run(Context context) {
     const Result<void> advanced = co_await advance(context);
     if (context.check())
       replicas_.failures().record({"record a change of the members", ""}, advanced);
-    const bool is_busy =
-        !progress_.catching_up.empty() || !progress_.retiring.empty() || progress_.inherited;
+    const bool has_candidates = local_primary() != nullptr && !candidates().empty();
+    const bool is_busy = has_candidates || !progress_.retiring.empty() || progress_.inherited;
     co_await node_.role.sleep(context,
                               is_busy && advanced ? kBusyMembersInterval : kIdleMembersInterval);
   }
@@ -355,16 +361,16 @@ bool Members::is_merged(const std::string& store) const {
 /// Returns the next value of GroupState::may_lack_commits.
 bool Members::may_lack_commits() const {
   const auto is_expected_back = [this](const MemberState& member) {
-    return member.is_deposed && desired_.contains(member.name);
+    return (member.is_former || member.is_unmerged) && desired_.contains(member.name);
   };
   // The removal of a former primary proves nothing about its writes.
   if (std::ranges::none_of(state_.members, is_expected_back)) return state_.may_lack_commits;
   const Member* const primary = local_primary();
   if (primary == nullptr || primary->lacks_keys || takeover_.is_forced()) return true;
-  const auto is_former = [this](const replica::Peer* peer) {
-    return state_.member(peer->name()).is_former;
+  const auto is_awaited = [this](const MemberState& member) {
+    return member.is_unmerged && !is_merged(member.name);
   };
-  return state_.may_lack_commits && !std::ranges::all_of(takeover_.unmerged(), is_former);
+  return state_.may_lack_commits && std::ranges::any_of(state_.members, is_awaited);
 }
 
 /// Returns true if `store` is complete and lags little, and all in-sync nodes know the store.
@@ -459,6 +465,8 @@ void Members::observe(const Member& primary) {
   // An upload that is still running must not delay the admission.
   const Goal finished{primary.replica->self().clock, now};
   for (const std::string& store : entering) {
+    // The goal must include the rollbacks, because a takeover trusts every row of an in-sync store.
+    if (state_.may_diverge(store) && !is_merged(store)) continue;
     Goal& goal = progress_.catching_up.try_emplace(store, finished).first->second;
     // After a long round, the writes that were made meanwhile need another round.
     // The first commits will wait for that round, so continue for as long as the rounds get
@@ -518,6 +526,8 @@ GroupState Members::next_state() const {
   for (const std::string& store : desired_) std::ignore = state.edit(store);
   for (MemberState& member : state.members) {
     member.is_leaving = !desired_.contains(member.name) && member.name != state.primary;
+    const bool is_given_up = member.is_behind() && accepts_loss(state, replicas_.options().mode);
+    if (is_given_up || is_merged(member.name)) member.is_unmerged = false;
   }
 
   // Stores enter and leave in separate changes, because each rule assumes the recorded set.
@@ -557,7 +567,6 @@ void Members::add_entries(GroupState& state) const {
     MemberState& member = state.edit(store);
     member.standing = Standing::in_sync;
     member.is_former = false;
-    member.is_deposed = false;
   }
 }
 

@@ -169,11 +169,11 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     if (is_failback && (state.failover_is_paused || !state.member(to).is_displaced))
       return fail(Code::precondition_failed, "an operator has stopped the failback");
     track_failback(state, options, world_.wall_now());
+    state.promote(to, options.kind);
     if (options.kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
-      state.is_forced = state.is_forced || options_.may_hide_changes;
+      if (options_.may_hide_changes) state.record_force();
     }
-    state.promote(to, options.kind);
     return {};
   };
   co_return co_await change(context, move);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "replica/format/bucket_record.h"
+#include "replica/format/cut_record.h"
 #include "replica/format/upload_state.h"
 
 namespace godwit::primary {
@@ -17,7 +18,15 @@ constexpr Duration kSourceTimeout = std::chrono::seconds(1);
 /// Minimum interval between polls of a store that the new primary has yet to catch up with.
 constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 
+bool may_hold_commits(const MemberState& member) {
+  return member.is_in_sync() || member.is_unmerged;
+}
+
 }  // namespace
+
+bool has_no_state(const Member& primary) {
+  return primary.lacks_keys || primary.replica->readiness().is_rebuilding;
+}
 
 /// Returns the stores that the primary must catch up with (sources), reset in each new epoch. A
 /// store added during an epoch is not a source, because it has acknowledged no earlier write.
@@ -25,7 +34,7 @@ std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
   fetched_settings_.clear();
   lacks_source_ = std::ranges::any_of(role_.state().members, [this](const MemberState& member) {
-    return member.is_in_sync() && replicas_.peer(member.name) == nullptr;
+    return may_hold_commits(member) && replicas_.peer(member.name) == nullptr;
   });
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
   for (replica::Peer* const peer : replicas_.peers()) add_source(peer);
@@ -33,7 +42,7 @@ std::deque<Takeover::Source>& Takeover::sources() {
     const bool is_caught_up = is_primary_remote || source.peer->name() == role_.primary();
     source = {.peer = source.peer, .member = source.member, .is_caught_up = is_caught_up};
     source.is_required =
-        !is_removed(source) && role_.state().member(source.peer->name()).is_in_sync();
+        !is_removed(source) && may_hold_commits(role_.state().member(source.peer->name()));
     // Version IDs sort by time, so this epoch's writes must be later than the former primary's. A
     // clock that is ahead by more than max_clock_drift is ignored.
     if (!is_primary_remote && role_.state().member(source.peer->name()).is_former) {
@@ -57,7 +66,7 @@ bool Takeover::is_removed(const Source& source) const {
 /// Returns true if the store `source` may hold an acknowledged write missing from the primary.
 bool Takeover::is_pending(const Source& source) const {
   return !source.is_caught_up && !is_removed(source) &&
-         (source.is_back || !role_.state().member(source.peer->name()).is_former);
+         !role_.state().member(source.peer->name()).is_former;
 }
 
 /// Returns true if a former primary may have acknowledged writes without a target that is in sync.
@@ -109,7 +118,7 @@ bool Takeover::is_forced() {
 bool Takeover::has_commits() {
   if (role_.state().inherits_commits && !landing_.is_done()) return false;
   const auto is_awaited = [this](const Source& source) {
-    return is_queried(source) && !source.is_back && !replicas_.is_unavailable(*source.peer);
+    return is_queried(source) && !replicas_.is_unavailable(*source.peer);
   };
   return !role_.state().inherits_commits || std::ranges::none_of(sources(), is_awaited);
 }
@@ -118,21 +127,46 @@ bool Takeover::has_store_behind() const {
   return std::ranges::any_of(role_.state().members, &MemberState::is_behind);
 }
 
-bool Takeover::may_miss_writes() {
-  if (!has_store_behind() || !acknowledges_alone()) return false;
-  const auto is_former = [this](const replica::Peer* peer) {
-    return role_.state().member(peer->name()).is_behind();
-  };
-  return role_.epoch() > catalog::kFirstEpoch && std::ranges::any_of(unmerged(), is_former);
+/// Returns true if the group's state includes what `peer` has of `key` from earlier epochs.
+bool Takeover::supplies(const replica::Peer& peer, const std::string& key) const {
+  const GroupState& state = role_.state();
+  const MemberState& member = state.member(peer.name());
+  if (replicas_.options().mode != Mode::async)
+    return member.is_in_sync() || (member.is_unmerged && state.forced_epoch != state.epoch);
+  // After a failover, only Landing takes from a target that follows cuts.
+  const catalog::CutState& cut = peer.self().cut;
+  const bool is_whole = peer.has_synced() && !cut.timeline && !cut.is_torn;
+  return member.is_in_sync() &&
+         (!member.is_unmerged || is_whole || replica::overtakes_cuts({.key = key}));
 }
 
-void Takeover::record_return(const replica::Peer& former) {
-  constexpr Duration kHealthCheckDelay = std::chrono::seconds(5);
-  for (Source& source : sources()) {
-    if (source.peer != &former || !acknowledges_alone()) continue;
-    source.is_back = role_.state().member(former.name()).is_former;
-    source.works_until = world_.mono_now() + kHealthCheckDelay;
-  }
+/// Returns true if `entry` is from an earlier epoch, and `source` does not supply such changes.
+bool Takeover::is_leftover(const Member& primary, const Source& source,
+                           const catalog::FeedEntry& entry) const {
+  return predates(entry.record, role_.epoch()) && !has_no_state(primary) &&
+         !supplies(*source.peer, entry.key);
+}
+
+std::vector<replica::Peer*> Takeover::sources_of(const std::string& key) {
+  std::vector<replica::Peer*> peers = unmerged();
+  std::erase_if(peers, [&](const replica::Peer* peer) { return !supplies(*peer, key); });
+  return peers;
+}
+
+bool Takeover::takes(const replica::Peer& peer, const catalog::FeedEntry& row,
+                     const catalog::VersionVector& seen) {
+  if (!supplies(peer, row.key)) return false;
+  // A target of the other modes may still finish a copy, or find commits in a scan of its store.
+  if (std::ranges::count(unmerged(), &peer) == 0) return !row.own && may_be_committed(row);
+  // A former primary supplies the commits that it had inherited. Its own commits are at a target.
+  const bool is_own = row.own && role_.state().member(peer.name()).is_former &&
+                      !predates(row.record, role_.epoch() - 1);
+  return !is_own || !seen.covers(row.own->base);
+}
+
+bool Takeover::may_be_committed(const catalog::FeedEntry& row) const {
+  return replicas_.options().mode != Mode::async &&
+         !predates(row.record, role_.state().forced_epoch);
 }
 
 /// Waits a few seconds until the primary has tried to copy the sources' changes below `prefix`.
@@ -142,8 +176,7 @@ Task<void> Takeover::until_copied(const Context& context, const Member& primary,
     if (source.member == &primary) return false;  // `primary` was replaced during the call
     if (!is_queried(source) || source.peer->self().is_paused) return false;
     // Without G1, the writes in a failed store stay hidden like those of a former primary.
-    if (acknowledges_alone() && !source.is_back && replicas_.is_unavailable(*source.peer))
-      return false;
+    if (acknowledges_alone() && replicas_.is_unavailable(*source.peer)) return false;
     // A new store has only what the group's first primary has sent, and its scan can take hours.
     const bool is_new =
         source.member != nullptr && source.member->replica->readiness().is_in_first_scan;
@@ -212,7 +245,8 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
                                                         const Member& primary, const Source& source,
                                                         const std::string& key) const {
   if (source.member == &primary) co_return std::nullopt;  // `primary` was replaced during the call
-  GODWIT_CO_CHECK(co_await reconcile_if_renewed(context, primary, source, key));
+  Result<void> reconciled = co_await reconcile_if_renewed(context, primary, source, key);
+  if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
   while (is_queried(source)) {
     const MonoTime begun = world_.mono_now();
     const Context limited = context.with_timeout(kSourceTimeout);
@@ -220,12 +254,12 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
     Result<catalog::FeedEntry> entry =
         fail(Error(Code::unavailable, source.peer->name() + " has not learned of the new primary")
                  .with(Retry::later));
-    if (source.is_back || lease_.node_of(source.peer->name()).knows_epoch) {
+    if (lease_.node_of(source.peer->name()).knows_epoch) {
       entry = co_await source.peer->read_key(limited, key);
     }
     if (entry) co_return *std::move(entry);
     std::ignore = co_await world_.sleep_until(begun + kPollInterval, context.cancel());
-    if (entry.error().retry() == Retry::later && !source.is_back && context.check()) continue;
+    if (entry.error().retry() == Retry::later && context.check()) continue;
     co_return fail(std::move(entry).error().with(Outcome::not_applied));
   }
   const catalog::FeedEntry* const queued =
@@ -241,22 +275,14 @@ Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
   std::vector<catalog::Version> skipped;
   if (is_done()) co_return skipped;
   const std::deque<Source> snapshot = sources();
-  for (std::size_t i = 0; i < snapshot.size(); ++i) {
-    const Source& source = snapshot[i];
-    const auto entry = co_await query(context, primary, source, key);
-    if (entry && !*entry) continue;
-    Result<void> fetched;
-    if (!entry) fetched = std::unexpected(entry.error());
-    if (entry) fetched = co_await fetch_from(context, primary, source, **entry, max_size, skipped);
-    if (fetched) continue;
-    // A new primary never depends on a former primary that has failed again.
-    bool has_failed = source.is_back && context.check();
-    if (has_failed && entry) {
-      const Context limited = context.with_timeout(kSourceTimeout);
-      has_failed = !co_await is_working(limited, *source.peer);
-    }
-    if (!has_failed) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
-    sources_[i].is_back = false;
+  for (const Source& source : snapshot) {
+    GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
+    if (!entry) continue;
+    // A read does not wait for the rollback of a change that is certainly void.
+    const bool may_stand_in = may_be_committed(*entry) && replicas_.roster().is_taking_over;
+    if (is_leftover(primary, source, *entry) && !may_stand_in) continue;
+    auto fetched = co_await fetch_from(context, primary, source, *entry, max_size, skipped);
+    if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
   co_return skipped;
 }
@@ -304,7 +330,7 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
   if (!is_versioned && !needs_history(write.operation)) co_return Result<void>();
   GODWIT_CO_CHECK(co_await ensure_key(context, primary, key));
   const auto is_awaited = [this](const Source& source) {
-    return is_queried(source) && !source.is_back && !source.peer->self().is_paused;
+    return is_queried(source) && !source.peer->self().is_paused;
   };
   while (is_versioned && needs_history(write.operation) &&
          std::ranges::any_of(sources(), is_awaited)) {
@@ -336,10 +362,9 @@ Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
   }
   const std::deque<Source> snapshot = sources();
   for (const Source& source : snapshot) {
-    // The epoch suffices against a former primary, whose write is then archived.
-    if (source.is_back) continue;
     GODWIT_CO_TRY(const auto entry, co_await query(context, primary, source, key));
-    if (!entry) continue;
+    // The epoch suffices against a leftover, which must still be set aside.
+    if (!entry || is_leftover(primary, source, *entry)) continue;
     write.replaced.join(entry->record.context);
     for (const catalog::Version& version : entry->record.versions) {
       std::ignore = replicas_.clock().observe(version.time, world_.wall_now());
@@ -386,18 +411,13 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
         .feed = feed, .end = end.end, .clock = end.clock, .is_partial = !peer.has_synced()};
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
-  const bool has_all = replicas_.follower(*primary, peer).has_all_up_to(source.goal.end);
+  if (!replicas_.follower(*primary, peer).has_all_up_to(source.goal.end)) co_return Result<void>();
   // `sync` writes will wait for a former primary, and its catalog can outlive the store.
   const bool is_former = role_.state().member(peer.name()).is_former;
-  if (world_.mono_now() >= source.works_until && replicas_.is_unavailable(peer))
-    source.is_back = false;
-  const bool may_ask = is_former && !source.is_back && acknowledges_alone();
-  if (!has_all && !may_ask) co_return Result<void>();
   if (is_former && !co_await is_working(limited, peer)) co_return Result<void>();
   if (epoch != role_.epoch()) co_return Result<void>();
   if (is_former && !source.begun) source.begun = peer.self().counter;
-  source.is_caught_up = has_all && source.has_finished();
-  source.is_back = !source.is_caught_up && (may_ask || source.is_back);
+  source.is_caught_up = source.has_finished();
   co_return Result<void>();
 }
 

@@ -12,6 +12,10 @@
 
 namespace godwit::primary {
 
+/// Returns true if `primary` is still being filled, or has lost its catalog. Such a primary has no
+/// state to defend, and takes the writes of every store.
+[[nodiscard]] bool has_no_state(const Member& primary);
+
 /// Keeps a newly promoted primary from serving stale data. The new primary may lack acknowledged
 /// writes that other stores hold. Until it has copied all of those writes, the primary asks the
 /// other stores for newer versions of each key that a client reads or writes. For example:
@@ -22,8 +26,9 @@ namespace godwit::primary {
 ///
 /// A restarted primary does the same, because its machine may have been restored from a snapshot.
 /// For an unreachable node, only the changes already received are used. A former primary that has
-/// not rejoined (MemberState::is_former) is asked only while it works and may hold acknowledged
-/// writes. The `ensure` calls precede those of group::CatchUp, which covers the initial sync.
+/// not rejoined (MemberState::is_former) is never asked. Of the changes of earlier epochs, the
+/// takeover takes only those that commits can depend on, and Rollback voids all others.
+/// The `ensure` calls precede those of group::CatchUp, which covers the initial sync.
 /// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
@@ -46,11 +51,14 @@ class Takeover {
   /// GroupState::is_forced.
   [[nodiscard]] bool is_forced();
 
-  /// Returns true if only a former primary may hold some acknowledged writes.
-  [[nodiscard]] bool may_miss_writes();
-
-  /// Records that an object has just been copied from `former`, which therefore works again.
-  void record_return(const replica::Peer& former);
+  /// Returns the stores from which the primary may yet take a change of `key`.
+  [[nodiscard]] std::vector<replica::Peer*> sources_of(const std::string& key);
+  /// Returns true if `row`, which `peer` holds from an earlier epoch, belongs to the group's state.
+  /// `seen` covers the writes of the row that the primary has seen.
+  [[nodiscard]] bool takes(const replica::Peer& peer, const catalog::FeedEntry& row,
+                           const catalog::VersionVector& seen);
+  /// Returns false if the mode or a forced failover has given up the writes of the epoch of `row`.
+  [[nodiscard]] bool may_be_committed(const catalog::FeedEntry& row) const;
 
   /// Before a listing of `range`, waits a few seconds for a new primary to copy its missing writes.
   /// Additional errors: unavailable if the primary is still copying objects then, or has not caught
@@ -78,9 +86,7 @@ class Takeover {
     /// writes can still become leftovers. Absent until that store works.
     std::optional<std::uint64_t> begun = {};
     bool is_caught_up = false;
-    bool is_required = false;  ///< the store was in the group and not behind when the epoch began
-    bool is_back = false;      ///< a former primary that is asked
-    MonoTime works_until{};    ///< until when a copy from the store outweighs its health checks
+    bool is_required = false;  ///< the store could hold commits when the epoch began
 
     [[nodiscard]] bool has_finished() const {
       return goal.clock.of(goal.feed) >= begun.value_or(0);
@@ -94,6 +100,9 @@ class Takeover {
   [[nodiscard]] Task<void> until_copied(const Context& context, const Member& primary,
                                         const std::string& prefix);
   [[nodiscard]] bool acknowledges_alone() const;
+  [[nodiscard]] bool supplies(const replica::Peer& peer, const std::string& key) const;
+  [[nodiscard]] bool is_leftover(const Member& primary, const Source& source,
+                                 const catalog::FeedEntry& entry) const;
   [[nodiscard]] Task<void> fetch_history(const Context& context, const Member& primary,
                                          const group::ClientWrite& write);
   [[nodiscard]] Task<void> reconcile_if_renewed(const Context& context, const Member& primary,

@@ -101,12 +101,12 @@ Member* LocalReads::working_store() const {
 /// Returns the position in the store's own feed up to which all rows are committed.
 catalog::FeedPosition LocalReads::committed_position() const {
   // Whatever the store holds is committed if the primary commits alone, or has no other target,
-  // except for the leftovers of a former primary.
+  // except for the leftovers of an earlier epoch.
   const GroupState& state = node_.role.state();
   const bool is_held_enough =
       node_.group.options().mode == Mode::async || node_.group.replicas().size() == 2;
   const bool is_settled = applied_ && applied_->primary.epoch == state.epoch &&
-                          std::ranges::none_of(state.members, &MemberState::is_deposed);
+                          !state.may_diverge(node_.group.replicas().home().name());
   return is_held_enough && is_settled ? catalog::kEndOfFeed : committed_;
 }
 

@@ -438,9 +438,9 @@ class ReadRouter::RoutedListing final : public Listing {
     co_return page;
   }
 
-  /// Returns true if `store` is a former primary with writes that `primary` may yet roll back.
+  /// Returns true if `store` may have writes that `primary` may yet roll back.
   [[nodiscard]] bool may_have_leftovers(const Member& store, const Member& primary) const {
-    if (!router_.node_.role.state().member(store.name()).is_deposed) return false;
+    if (!router_.node_.role.state().may_diverge(store.name())) return false;
     return !store.replica->status().pending.empty() ||
            !router_.node_.group.replicas().follower(primary, *store.replica).has_all();
   }

@@ -165,7 +165,6 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
   GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));
-  write.may_miss_versions = takeover_.may_miss_writes();
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();
   auto executing = write.options.subscriptions.empty() ? executor_.execute(context, primary, write)

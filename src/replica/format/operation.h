@@ -66,17 +66,12 @@ struct DeleteBucket {
 /// change.
 struct Rewrite {
   std::string version = {};  ///< empty: the key itself
-  /// The epoch of the tombstone, if the key itself is rewritten and absent. Default: this epoch.
-  std::optional<std::uint32_t> tombstone_epoch = {};
 };
 
 /// Deletes the rows that a committed operation has made invisible (versioned_write.h).
 struct Tidy {
   std::string deleted = {};  ///< the ID of the version that the operation deleted, if any
 };
-
-/// Makes the newest version or marker current, after a former primary has added to the history.
-struct Settle {};
 
 /// Takes back the put `write`, which too few stores have accepted, by writing the key's `previous`
 /// state again. Errors: precondition_failed if the put has been replaced; Reason::hole if no
@@ -95,7 +90,7 @@ struct TightenLock {
 };
 
 using Operation = std::variant<Put, Delete, DeleteVersion, SetLock, CreateBucket, DeleteBucket,
-                               Rewrite, Tidy, Settle, Undo, TightenLock>;
+                               Rewrite, Tidy, Undo, TightenLock>;
 
 /// Returns true if `operation` is one of `Kinds`.
 template <class... Kinds>

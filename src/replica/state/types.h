@@ -119,8 +119,6 @@ struct ClientWrite {
   catalog::VersionVector replaced = {};
   WriteGuard guard = {};
   bool keeps_replaced = false;  ///< move the object that a put replaces to the conflict archive
-  /// A former primary may hold acknowledged versions that the primary lacks. Set by the primary.
-  bool may_miss_versions = false;
   std::optional<Overwrite>* overwrite = nullptr;  ///< if not null, set once a put is in the store
 
   /// Returns true if the write must reach a second store in every mode

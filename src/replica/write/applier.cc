@@ -200,11 +200,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       // The delete of an unknown key must also remove an unmanaged object from the store.
       const bool needs_store =
           effect.before != effect.after || effect.loser || (old.position == 0 && has_unmanaged);
-      // The primary may have crashed after it applied an older version, and before it settled it.
-      const bool may_be_unsettled = is_primary && kind_of(offer.key).is_in_history;
-      const bool may_be_leftover =
-          offer.own && predates(offer.record, epoch) &&
-          (may_be_unsettled || !seen(old.record, tables.self().clock).covers(offer.own->id));
+      const bool may_be_leftover = offer.own && predates(offer.record, epoch) &&
+                                   !seen(old.record, tables.self().clock).covers(offer.own->id);
       const bool is_settled = !may_be_leftover && !tables.intents().contains(offer.key);
       if (is_settled && skippable.contains(offer.key) && !expects_object(old)) {
         GODWIT_CHECK(take_skipped(tables, changes, offer));
@@ -397,10 +394,6 @@ Task<std::vector<FeedEntry>> Applier::missing_history(const Context& context, Pe
     if (page->is_last) co_return missing;
     GODWIT_CO_TRY(page, co_await peer.read_history(context, key, page->end));
   }
-}
-
-Task<void> Applier::archive(const Context& context, const FeedEntry& offer) {
-  return set_aside(context, offer, Acknowledged::possibly);
 }
 
 /// Archives `effect.loser`. Returns true if an operator must review it as a conflict.
@@ -638,6 +631,10 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   const catalog::Version& version = *effect.before;
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(context, offer.key));
   const bool has_successor_label = effect.after && !effect.after->label().empty();
+  const bool is_external = is_versioned && effect.after && !has_successor_label;
+  // A hidden version goes to the archive, and not into the key's history, unless it was current at
+  // the primary when another program replaced it.
+  if (effect.hides_before && (core_.is_target() || !is_external)) co_return Result<void>();
   // Between two objects without labels, the write may predate the bucket's versioning.
   bool is_plain =
       version.label().empty() && !has_successor_label && (effect.after || !is_versioned);
@@ -650,9 +647,7 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
     is_plain = !is_locked;
   }
   if (is_plain) {
-    // A hidden version was never current at the primary that replaced it. It goes to the conflict
-    // archive, and not into the key's history.
-    if (!core_.keeps_versions_of(offer.key) || effect.hides_before) co_return Result<void>();
+    if (!core_.keeps_versions_of(offer.key)) co_return Result<void>();
     co_return co_await retain_replaced(context, held, effect, peer, offer);
   }
   const std::string copy_key = version_key(offer.key, version_id(version));
@@ -664,33 +659,17 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
     GODWIT_CO_TRY(const Held older, co_await core_.locks.acquire(context, copy_key));
     if (is_last) co_return co_await installer_.holes().stash(context, older);
   }
-  // A tombstone from the version's own epoch is the step of an operation that never changed the
-  // key.
-  const bool is_stray = effect.own && effect.hides_before && own_copy.own &&
-                        own_copy.record.versions.empty() &&
-                        epoch_of(own_copy.record) <= version.epoch;
-  if (own_copy.position != 0 && !is_stray) co_return Result<void>();
+  if (own_copy.position != 0) co_return Result<void>();
 
-  // The primary has saved or deleted the version, unless the primary never saw the version, or
-  // another program overwrote the object there.
-  // A tentative version that committed is kept by a third store. A group of two may instead have
-  // committed it by degrading, which only the primary can tell.
-  const bool is_tentative = effect.own && effect.own->is_tentative();
-  const bool awaits_verdict =
-      core_.peers.size() == 1 && effect.hides_before && !offer.record.context.covers(version.dot);
+  // The primary has saved or deleted the version, unless another program overwrote the object
+  // there, or a restored primary never saw the version.
   const bool may_be_acknowledged =
-      is_tentative ? awaits_verdict : effect.own || !version.label().empty();
+      effect.own ? !effect.own->is_tentative() : !version.label().empty();
   const bool is_replaced_null =
       is_null(effect.before) && (!is_versioned || (effect.after && is_null(effect.after)));
   const bool was_unseen = effect.loser == effect.before && may_be_acknowledged && !is_replaced_null;
-  const bool is_external = is_versioned && effect.after && !has_successor_label;
   if (!was_unseen && !is_external) co_return Result<void>();
-  LocalWrite write{.time = HybridTime{offer.position}, .may_leave_hole = true};
-  if (was_unseen && effect.hides_before) {
-    // The primary decides about the copy as it would have about the version.
-    write.firmness = is_tentative ? catalog::Firmness::tentative : catalog::Firmness::firm;
-    write.epoch = version.epoch;
-  }
+  const LocalWrite write{.time = HybridTime{offer.position}, .may_leave_hole = true};
   auto kept =
       co_await history_.keep(context, held, version, effect.stored, write, Audience::tenants);
   co_return is_not_found(kept) ? Result<void>() : kept;
@@ -706,9 +685,8 @@ Task<void> Applier::retain_replaced(const Context& context, const Held& held, co
   HybridTime replaced{offer.position};
   bool may_copy_later = false;
   if (!core_.is_target() && predates(offer.record, core_.roles.epoch)) {
-    // A former primary's write becomes current only when it reaches another store, so the former
-    // primary's copy is dated too early. The copy made below has a later epoch, and hides that
-    // copy.
+    // An external change of a former primary becomes current only when it reaches another store.
+    // The copy made below has a later epoch, and hides any copy that is dated too early.
     const bool is_from_writer = !effect.after || effect.after->dot.replica == peer.self().id;
     if (is_from_writer) replaced = core_.clock.tick(core_.world.wall_now());
   } else {

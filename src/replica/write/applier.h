@@ -60,9 +60,6 @@ class Applier {
     return !core_.is_target() && (predates(offer.record, epoch) || epoch_of(offer.record) > epoch);
   }
 
-  /// Copies the version in `offer` to the conflict archive.
-  [[nodiscard]] Task<void> archive(const Context& context, const catalog::FeedEntry& offer);
-
   /// Keeps the write in `row`, which this primary is about to void, for review and replay. Does
   /// nothing if the write is kept already, or if clients lose nothing. Looks for the body at
   /// `first`, and then in all stores. The caller may hold the key's lock.

@@ -64,7 +64,9 @@ Task<void> History::keep_current(const Context& context, const Held& held, Hybri
                 co_await core_.catalog.find_latest(context, held.key()));
   const auto current = core_.winner(entry.record.versions);
   if (!current || entry.stored.gap != catalog::Gap::none) co_return Result<void>();
-  const LocalWrite write{.time = time};
+  LocalWrite write{.time = time};
+  // The mark lets a later primary roll back the copy together with the write.
+  if (core_.roles.has_primary) write.firmness = catalog::Firmness::firm;
   auto retained = co_await keep(context, held, *current, entry.stored, write, Audience::operators);
   if (retained) co_return retained;
   Error error = std::move(retained).error().with_context("keep_versions");
@@ -79,9 +81,7 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
                          const ObjectInfo* known) {
   catalog::Version named = version;
   GODWIT_CO_CHECK(co_await add_imported_label(context, core_, held.key(), named));
-  if (audience == Audience::tenants && write.epoch) {
-    write.content = content_of_copy(named, Label::of(named));  // the primary settles the history
-  } else if (audience == Audience::tenants) {
+  if (audience == Audience::tenants) {
     GODWIT_CO_TRY(write.content, co_await labelled_content(context, held.key(), named));
   } else if (version.content) {
     write.content =
@@ -108,39 +108,6 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
   }
   GODWIT_CO_CHECK(kept);
   core_.world.mark("what is replaced is kept as an older version");
-  co_return Result<void>();
-}
-
-Task<void> History::join(const Context& context, Peer& former, const catalog::FeedEntry& offer) {
-  const auto version = core_.winner(offer.record.versions);
-  if (!version) co_return Result<void>();
-  const std::string copy_key = version_key(offer.key, version_id(*version));
-  GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));
-  GODWIT_CO_TRY(const catalog::Entry known, co_await core_.catalog.find_latest(context, copy_key));
-  // A tombstone from the version's own epoch is the step of an operation that never changed the
-  // key.
-  if (!known.record.versions.empty() || epoch_of(known.record) > version->epoch)
-    co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, offer.key));
-  const auto current = core_.winner(own.record.versions);
-  // A null version replaces the previous null version.
-  if (current && Label::of(*current).is_null && Label::of(*version).is_null)
-    co_return Result<void>();
-
-  const LocalWrite write{.time = core_.clock.tick(core_.world.wall_now()),
-                         .content = content_of_copy(*version, Label::of(*version)),
-                         .firmness = catalog::Firmness::firm,
-                         .may_leave_hole = true};
-  Fetcher::CopyRequest request{offer.key, *version, copy_key, {}};
-  const Fetcher::Source source = Fetcher::Source::of(former, offer);
-  const IntentLog::Send send = [&](const catalog::Intent& intent) {
-    request.stamp = intents_.stamp(intent);
-    return fetcher_.fetch(context, request, source);
-  };
-  const Result<void> joined =
-      co_await holes_.copy(context, copy, write, send, offer.stored.size, &former);
-  // A former primary that has replaced the object has copied it to the history itself.
-  if (!joined && !is_not_found(joined)) co_return std::unexpected(joined.error());
   co_return Result<void>();
 }
 

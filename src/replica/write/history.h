@@ -42,10 +42,6 @@ class History {
                                 const catalog::Version& version,
                                 const catalog::StoredObject& stored, LocalWrite write,
                                 Audience audience, const ObjectInfo* known = nullptr);
-  /// Adds the version in `offer`, which a former primary has acknowledged, to the history. Does
-  /// nothing if the history has, or has had, that version.
-  [[nodiscard]] Task<void> join(const Context& context, Peer& former,
-                                const catalog::FeedEntry& offer);
 
   /// With `keep_versions`, keeps the key's current version before a write at `time` replaces it.
   [[nodiscard]] Task<void> keep_current(const Context& context, const Held& held, HybridTime time);

@@ -67,7 +67,8 @@ Task<void> VersionedWrite::load() {
   GODWIT_CO_CHECK(co_await find_current());
   if (policy_.state == Versioning::off || !is_any<Put, Delete, DeleteVersion>(request_.operation))
     co_return Result<void>();
-  auto recovered = co_await recover();
+  // This write could make the rows of an interrupted operation visible.
+  auto recovered = co_await tidy("");
   if (!recovered) co_return fail(std::move(recovered).error().with(Outcome::not_applied));
   co_return recovered;
 }
@@ -90,15 +91,6 @@ Task<void> VersionedWrite::find_current() {
     GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, record));
   }
   co_return co_await add_imported_label(context_, core_, key_, *current_);
-}
-
-/// Finishes or undoes an interrupted operation, whose rows this write could make visible.
-Task<void> VersionedWrite::recover() {
-  // A former primary may have acknowledged an operation of which only the history has arrived.
-  if (request_.may_miss_versions && current_ && current_->epoch < core_.roles.epoch) {
-    GODWIT_CO_CHECK(co_await settle(core_.clock.tick(core_.world.wall_now())));
-  }
-  co_return co_await tidy("");
 }
 
 /// Makes the catalog agree with the store on the key, and ends in-doubt writes of its versions.
@@ -229,15 +221,11 @@ Task<Written> VersionedWrite::execute() {
     co_return co_await tighten_lock(*replay, time);
   if (is_any<Delete>(operation)) co_return co_await delete_current(time);
   if (const auto* const again = std::get_if<Rewrite>(&operation)) {
-    write_.epoch = again->tombstone_epoch;
     GODWIT_CO_CHECK(co_await rewrite(again->version));
   } else if (const auto* const after = std::get_if<Tidy>(&operation)) {
     GODWIT_CO_CHECK(co_await tidy(after->deleted));
-    GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   } else if (const auto* const refused = std::get_if<Undo>(&operation)) {
     GODWIT_CO_CHECK(co_await undo(*refused));
-  } else if (is_any<Settle>(operation)) {
-    GODWIT_CO_CHECK(co_await settle(time));
   } else {
     co_return fail(Code::unsupported, "the operation needs a group with a primary");
   }
@@ -248,10 +236,7 @@ Task<Written> VersionedWrite::delete_current(HybridTime time) {
   if (request_.options.replay) write_.origin_epoch = request_.options.replay->origin.epoch;
   if (policy_.state != Versioning::off) co_return co_await add_marker(time);
   GODWIT_CO_CHECK(co_await replica_.history.keep_current(context_, held_, time));
-  GODWIT_CO_TRY(Written written, co_await remove_key(time));
-  // The bucket may have versioning by the time that a former primary returns with an object.
-  if (!request_.options.bucket.empty()) GODWIT_CO_CHECK(co_await remove_unseen_nulls());
-  co_return written;
+  co_return co_await remove_key(time);
 }
 
 Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, HybridTime time) {
@@ -260,28 +245,15 @@ Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, Hybri
     co_return co_await delete_current(time);
   if (version) {
     GODWIT_CO_CHECK(co_await remove_version(*version, request));
-  } else {
-    GODWIT_CO_CHECK(check_absence_is_known());
-    // The tombstone defeats the version if a former primary returns with it.
-    const bool may_return = core_.roles.epoch > catalog::kFirstEpoch;
-    if (may_return && policy_.state == Versioning::off) {
+  } else if (core_.roles.epoch > catalog::kFirstEpoch && !policy_.has_lock) {
+    // The tombstone defeats the version if a target that was unreachable still delivers it.
+    if (policy_.state == Versioning::off) {
       if (!current_ && request.version == kNullVersion) GODWIT_CO_CHECK(co_await remove_key(time));
-    } else if (may_return && is_version_id(request.version)) {
+    } else if (is_version_id(request.version)) {
       GODWIT_CO_CHECK(co_await remove(version_key(key_, request.version)));
-    } else if (request_.may_miss_versions && request.version != kNullVersion) {
-      // The tombstone of an imported version needs the ID in its label.
-      co_return fail(Code::unavailable, "only a former primary may hold the imported version");
     }
   }
-  if (request.version == kNullVersion && policy_.state != Versioning::off)
-    GODWIT_CO_CHECK(co_await remove_unseen_nulls());
   co_return unchanged_key(time, version);
-}
-
-/// Fails if a version that this store lacks may exist elsewhere, and may be locked there.
-Result<void> VersionedWrite::check_absence_is_known() const {
-  if (!request_.may_miss_versions || !policy_.has_lock) return {};
-  return fail(Code::unavailable, "only a former primary may hold the version, which may be locked");
 }
 
 Task<void> VersionedWrite::rewrite(const std::string& id) {
@@ -300,7 +272,8 @@ Task<void> VersionedWrite::rewrite(const std::string& id) {
   const std::string key = version_key(key_, id);
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context_, key));
   if (entry.record.versions.empty()) {
-    if (!current_ || version_id(*current_) != id) co_return co_await remove(key);
+    if (!current_ || version_id(*current_) != id || policy_.state == Versioning::off)
+      co_return co_await remove(key);
     const Result<void> kept = co_await keep_current(current_->time);
     if (kept || kept.error().reason() != Reason::key_rejected) co_return kept;
     // No store can give the data. The version stays current, so its copy may be a hole.
@@ -360,18 +333,6 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
   co_return co_await remove(attribute_key(Attribute::lock, key_, version.written()));
 }
 
-/// Defeats the null versions that only a former primary holds. They may have been acknowledged, so
-/// call this only after the operation that replaces them has taken effect.
-Task<void> VersionedWrite::remove_unseen_nulls() {
-  // A null version in a bucket with object lock may be locked.
-  if (!request_.may_miss_versions || policy_.has_lock) co_return Result<void>();
-  std::string tombstone = version_key(key_, kAnyNullVersion);
-  if (tombstone.size() > kLongestKey) co_return Result<void>();  // the key can have no history
-  Result<void> removed = co_await remove(std::move(tombstone));
-  if (!removed) co_return fail(std::move(removed).error().with(Outcome::unknown));
-  co_return removed;
-}
-
 /// Deletes the null versions and markers that the null version or marker `id` has replaced.
 Task<void> VersionedWrite::remove_nulls_below(const std::string& id) {
   const Filter is_replaced = [&id](const Label& label) { return label.is_null && label.id < id; };
@@ -380,31 +341,6 @@ Task<void> VersionedWrite::remove_nulls_below(const std::string& id) {
     if (!replaced) co_return Result<void>();
     GODWIT_CO_CHECK(co_await remove(version_key(key_, replaced->id)));
   }
-}
-
-Task<void> VersionedWrite::settle(HybridTime time) {
-  // The ID of another program's object comes from that program's clock, and proves no order.
-  if (current_ && current_->label().empty()) co_return Result<void>();
-  // Any other marker above the current version may be an acknowledged delete.
-  const std::string deleted = current_ ? Label::of(*current_).deleted_marker : "";
-  const Filter counts = [&deleted](const Label& label) { return label.id != deleted; };
-  GODWIT_CO_TRY(const std::optional<Label> newest, co_await newest_older(counts));
-  const bool is_replaced = current_ && newest && newest->id > version_id(*current_);
-  if (is_replaced && is_version_id(deleted))
-    GODWIT_CO_CHECK(co_await remove(version_key(key_, deleted)));
-  if (is_replaced) GODWIT_CO_CHECK(co_await keep_current(time));
-  if (newest && !newest->is_marker && (is_replaced || !current_)) {
-    GODWIT_CO_CHECK(co_await promote(*newest));
-  } else if (is_replaced) {
-    const LocalWrite removal = step();
-    GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, removal));
-  }
-  GODWIT_CO_CHECK(co_await find_current());
-  if (current_ && is_written_as_null(*current_))
-    co_return co_await remove_nulls_below(version_id(*current_));
-  GODWIT_CO_TRY(const std::optional<Label> null, co_await newest_older(&Label::is_null));
-  if (null) co_return co_await remove_nulls_below(null->id);
-  co_return Result<void>();
 }
 
 /// Returns the result of an operation on `version` . The result has no write ID, so the caller
@@ -458,21 +394,16 @@ Task<void> VersionedWrite::remove_version(const Label& version, const DeleteVers
     replaced = fail(std::move(removed).error());
   }
   const bool is_inherited = std::max(current_->epoch, catalog::kFirstEpoch) < core_.roles.epoch;
-  if (replaced || !is_inherited) co_return replaced;
-  // If a former primary returns with a newer version, the tombstone alone completes the delete.
+  if (replaced || !is_inherited || !core_.roles.may_lack_commits) co_return replaced;
+  // If the takeover still delivers a newer version, the tombstone alone completes the delete.
   Error error = std::move(replaced).error();
-  if (is_refusal(error)) {
-    // The store's own code would tell the client that its request was rejected.
-    error = Error(Code::unavailable, error.to_string()).caused_by(error);
-  } else if (!request_.may_miss_versions) {
-    co_return fail(std::move(error));  // the next primary may repeat the request
-  }
+  // The store's own code would tell the client that its request was rejected.
+  if (is_refusal(error)) error = Error(Code::unavailable, error.to_string()).caused_by(error);
   co_return fail(std::move(error).with(Outcome::unknown));
 }
 
 Task<Written> VersionedWrite::set_lock(const SetLock& request, HybridTime time) {
   GODWIT_CO_TRY(const std::optional<Label> found, co_await find_version(request.version));
-  if (!found) GODWIT_CO_CHECK(check_absence_is_known());
   if (!found || found->is_marker) {
     co_return fail(Code::not_found, "the version to lock does not exist");
   }

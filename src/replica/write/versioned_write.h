@@ -5,10 +5,6 @@
 
 namespace godwit::replica {
 
-/// The ID of a tombstone in a key's history, which stands for the null versions of earlier epochs
-/// that only a former primary holds.
-inline constexpr std::string_view kAnyNullVersion = "0000000000000000-000000000000";
-
 /// Executes the steps of one client write that change the key's History. No other code deletes a
 /// version that has a Label, so this class alone enforces object locks.
 ///
@@ -60,7 +56,6 @@ class VersionedWrite {
 
   [[nodiscard]] Task<void> load();
   [[nodiscard]] Task<void> find_current();
-  [[nodiscard]] Task<void> recover();
   [[nodiscard]] Task<void> resolve_in_doubt();
   [[nodiscard]] Task<std::optional<Label>> newest_older(Filter filter) const;
   [[nodiscard]] Task<std::optional<Label>> find_version(const std::string& id) const;
@@ -74,10 +69,7 @@ class VersionedWrite {
   [[nodiscard]] Task<void> rewrite(const std::string& id);
   [[nodiscard]] Task<void> undo(const Undo& request);
   [[nodiscard]] Task<void> tidy(const std::string& deleted);
-  [[nodiscard]] Task<void> settle(HybridTime time);
-  [[nodiscard]] Task<void> remove_unseen_nulls();
   [[nodiscard]] Task<void> remove_nulls_below(const std::string& id);
-  [[nodiscard]] Result<void> check_absence_is_known() const;
   [[nodiscard]] Written unchanged_key(HybridTime time, const std::optional<Label>& version) const;
   [[nodiscard]] Task<Written> remove_key(HybridTime time);
   [[nodiscard]] Task<Written> add_marker(HybridTime time);
@@ -91,11 +83,11 @@ class VersionedWrite {
   [[nodiscard]] Task<void> put_lock(const Label& version, ObjectLock lock);
   [[nodiscard]] Task<void> remove(std::string key);
   [[nodiscard]] LocalWrite step(std::optional<HybridTime> time = {}) const {
-    // A former primary cannot rejoin until these operations have succeeded.
+    // A returning store cannot rejoin until a Rewrite has succeeded.
     return {.time = time,
             .guard = write_.guard,
             .firmness = write_.firmness,
-            .may_leave_hole = is_any<Rewrite, Settle>(request_.operation)};
+            .may_leave_hole = is_any<Rewrite>(request_.operation)};
   }
 
   [[nodiscard]] bool is_current(const Label& version) const {
