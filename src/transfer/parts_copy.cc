@@ -50,6 +50,13 @@ class PartOfBody final : public Body {
   Bytes left_;
 };
 
+/// Returns true if a later attempt can still complete an upload that has failed with `error`.
+bool can_resume_after(const Error& error) {
+  // An upload is bound to the name that its key had at the start. Only a new upload gets another.
+  if (error.reason() == Reason::path_conflict) return false;
+  return error.retry() == Retry::later || error.code() == Code::cancelled;
+}
+
 /// One attempt to copy an object in parts, with the part sizes given by a `Plan`.
 class PartsCopy {
  public:
@@ -80,8 +87,7 @@ class PartsCopy {
     }
     // The target is unchanged until `complete` is called.
     if (!done && !completes_) done = fail(std::move(done).error().with(Outcome::not_applied));
-    const bool keep =
-        !done && (done.error().retry() == Retry::later || done.error().code() == Code::cancelled);
+    const bool keep = !done && can_resume_after(done.error());
     const bool resumable = whole_ == nullptr && !params_.options.state_directory.empty();
     if ((!done && (!keep || !resumable)) || (done && !*done)) co_await abort_upload();
     co_return done;

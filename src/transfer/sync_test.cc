@@ -661,6 +661,29 @@ TEST_F(SyncTest, a_copy_restarts_an_aborted_upload_in_the_same_run) {
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }
 
+TEST_F(SyncTest, a_copy_restarts_an_upload_whose_path_another_key_has_taken) {
+  const std::string key = "a/b";
+  put_in_parts(*source, key);
+  class FirstUploadCollides final : public ForwardingStore {
+   public:
+    using ForwardingStore::ForwardingStore;
+    Task<PutResult> complete(const Context& context, const UploadId& upload,
+                             std::span<const PartInfo> parts, const PutOptions& options) override {
+      if (first_.empty()) first_ = upload.id;
+      if (upload.id == first_)
+        co_return fail(Error(Code::unavailable, "the path is taken").with(Reason::path_conflict));
+      co_return co_await ForwardingStore::complete(context, upload, parts, options);
+    }
+
+   private:
+    std::string first_;
+  };
+  target = std::make_unique<FirstUploadCollides>(std::move(target));
+  EXPECT_EQ(sync_now().progress.replicated, 1);
+  EXPECT_TRUE(get(*target, key) == get(*source, key));
+  EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
+}
+
 TEST_F(SyncTest, a_source_deleted_during_the_upload_starts_no_new_upload) {
   const std::string key = "big";
   put_in_parts(*source, key);

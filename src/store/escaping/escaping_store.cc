@@ -148,6 +148,7 @@ class EscapingStore final : public ForwardingStore {
     if (place.name != named.key) {
       co_return fail(
           Error(Code::unavailable, "a key with a colliding path changed during the upload")
+              .with(Reason::path_conflict)
               .with_hint("upload the object again")
               .at(location_of(*this, "complete upload", upload.key)));
     }

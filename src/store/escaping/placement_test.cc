@@ -116,7 +116,9 @@ TEST_F(TwoNames, an_upload_does_not_complete_into_a_new_collision) {
     const UploadId upload = run(uploads.create(context_, "a/b", {})).value();
     const std::vector parts{run(test::put_part(context_, *store_, upload, {1, 0}, "y")).value()};
     ASSERT_TRUE(run(test::put_object(context_, *store_, "a", "x")));
-    EXPECT_EQ(run(uploads.complete(context_, upload, parts, {})).has_value(), is_retry);
+    const Result<PutResult> stored = run(uploads.complete(context_, upload, parts, {}));
+    EXPECT_EQ(stored.has_value(), is_retry);
+    EXPECT_TRUE(stored || stored.error().reason() == Reason::path_conflict);
   }
   EXPECT_EQ(contents(), (Contents{{"a", "x"}, {"a/b", "y"}}));
 }
