@@ -6,6 +6,7 @@
 #include "primary/role/write_fence.h"
 #include "replica/format/cut_record.h"
 #include "replica/format/origin.h"
+#include "replica/format/protection_record.h"
 #include "replica/format/version_attributes.h"
 
 namespace godwit::primary {
@@ -77,6 +78,26 @@ Task<std::vector<catalog::FeedEntry>> related_rows(const Context& context, const
   co_return rows;
 }
 
+/// Sets aside a version that is locked at `peer`, if the primary has deleted it. The primary's
+/// delete has seen the version, and so would remove the last copy without a conflict.
+Task<void> keep_locked_version(const Context& context, const Member& primary, replica::Peer& peer,
+                               const replica::LockSubject& locked) {
+  const std::string older = replica::version_key(locked.key, locked.version);
+  GODWIT_CO_TRY(const catalog::Entry own, co_await primary.replica->entry_of(context, older));
+  if (own.position == 0 || !own.record.versions.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(catalog::FeedEntry row, co_await peer.read_key(context, older));
+  if (row.record.versions.empty()) {
+    GODWIT_CO_TRY(row, co_await peer.read_key(context, locked.key));
+    const auto is_locked = [&](const catalog::Version& version) {
+      return replica::version_id(version) == locked.version;
+    };
+    if (std::ranges::none_of(row.record.versions, is_locked)) co_return Result<void>();
+  }
+  const auto source = replica::Fetcher::Source::of(peer, row);
+  co_return co_await primary.replica->applier().set_aside(context, row,
+                                                          replica::Acknowledged::possibly, source);
+}
+
 }  // namespace
 
 Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, replica::Peer& peer,
@@ -104,6 +125,10 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, 
   if (stands_in) {
     node_.world.mark("a returning store stands in for a lost target");
   } else {
+    for (const catalog::FeedEntry& row : leftovers) {
+      if (!has_commits || may_be_lost_protection(row))
+        GODWIT_CO_CHECK(co_await replay_lock(context, primary, peer, row));
+    }
     GODWIT_CO_CHECK(co_await roll_back(context, primary, peer, leftovers));
   }
   co_return co_await apply_all(context, primary, peer, rows);
@@ -223,6 +248,36 @@ Task<bool> Rollback::is_contradicted(const Context& context, const Member& prima
 bool Rollback::may_be_acknowledged(const catalog::FeedEntry& row) const {
   return node_.group.options().mode == Mode::async || node_.role.state().may_lack_commits ||
          !row.own || !row.own->is_tentative();
+}
+
+/// Returns true if the protection in `row` may have been acknowledged although the takeover has not
+/// found it. Unlike other writes, a protection needs a target in `async` mode too.
+bool Rollback::may_be_lost_protection(const catalog::FeedEntry& row) const {
+  if (row.own && !row.own->is_tentative()) return true;
+  return node_.role.state().may_lack_commits && !takeover_.may_be_committed(row);
+}
+
+/// Tightens a version's lock if `row` is a lock record that protects the version. The write is
+/// firm, so that the next primary replays it in turn.
+Task<void> Rollback::replay_lock(const Context& context, Member& primary, replica::Peer& peer,
+                                 const catalog::FeedEntry& row) {
+  const catalog::Version* const record = chosen(node_.group.options().policy, row.record.versions);
+  if (!catalog::is_protection(row.key) || record == nullptr || !record->content)
+    co_return Result<void>();
+  const auto subject = replica::parse_lock_subject(record->content->value);
+  if (!subject) co_return Result<void>();
+  GODWIT_CO_TRY(const ObjectLock lock, replica::parse_lock_record(record->content->value));
+  if (replica::check_removable(lock, {}, node_.world.wall_now())) co_return Result<void>();
+
+  GODWIT_CO_CHECK(co_await fetch_commits(context, primary, peer, subject->key));
+  const replica::TightenLock tighten{subject->version, lock};
+  const Result<void> written =
+      co_await write(context, primary, subject->key, tighten, catalog::Firmness::firm);
+  if (replica::is_not_found(written))
+    co_return co_await keep_locked_version(context, primary, peer, *subject);
+  // A damaged record already forbids every delete, and `roll_back` lists the lock for review.
+  if (!written && written.error().code() == Code::precondition_failed) co_return Result<void>();
+  co_return written;
 }
 
 /// Sets the `leftovers` of `peer` aside, and makes the primary's state of their rows prevail.

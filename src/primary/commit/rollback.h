@@ -17,6 +17,9 @@ namespace godwit::primary {
 ///   epoch 2  B is the primary, and a new backup refers to `pack-1`. A returns.
 ///            B archives `pack-2`, deletes that absent key, and writes `pack-1` again. A follows.
 ///
+/// Revocations and data keys are never void (catalog::is_add_only), and a void lock that may have
+/// been acknowledged is replayed as a new write.
+///
 /// See docs/decisions/0062-rollback.md. Thread safety: engine executor only.
 class Rollback {
  public:
@@ -43,6 +46,9 @@ class Rollback {
   [[nodiscard]] Task<bool> is_contradicted(const Context& context, const Member& primary,
                                            const catalog::FeedEntry& row);
   [[nodiscard]] bool may_be_acknowledged(const catalog::FeedEntry& row) const;
+  [[nodiscard]] bool may_be_lost_protection(const catalog::FeedEntry& row) const;
+  [[nodiscard]] Task<void> replay_lock(const Context& context, Member& primary, replica::Peer& peer,
+                                       const catalog::FeedEntry& row);
   [[nodiscard]] Task<void> roll_back(const Context& context, Member& primary, replica::Peer& peer,
                                      const Rows& leftovers);
   [[nodiscard]] Task<replica::Applied> apply_all(const Context& context, Member& primary,

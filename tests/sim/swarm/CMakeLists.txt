@@ -17,8 +17,8 @@ godwit_add_test(scripted_test SHARDS 4
   DEPS swarm_client)
 godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc records_test.cc
                 script_fixture.cc DEPS swarm_client)
-godwit_add_test(after_failover_test SOURCES after_failover_test.cc script_fixture.cc
-                DEPS swarm_client)
+godwit_add_test(after_failover_test SOURCES after_failover_test.cc protections_test.cc
+                script_fixture.cc DEPS swarm_client)
 godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS swarm_client)
 godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc DEPS swarm_client)
 

@@ -1,0 +1,213 @@
+// Revocations, locks and data keys that only a returning store holds take effect.
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "objects/records/data_keys.h"
+#include "repair/review.h"
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+using objects::Right;
+
+/// A forced failover hides acknowledged requests for a while, so the judge sees none of them.
+class HiddenProtection : public ScriptedTest {
+ protected:
+  objects::AccessKeys& keys_at(const std::string& store) {
+    return cluster_.node_of(store).gateway->registry().keys();
+  }
+  void create_key(const std::string& store, const std::string& id) {
+    ASSERT_TRUE(result_of(keys_at(store).create(id, "")));
+    ASSERT_TRUE(result_of(keys_at(store).allow(id, {"docs", {Right::read, Right::write}})));
+  }
+  std::set<std::string> keys_with(Right right, const std::string& store) {
+    std::set<std::string> ids;
+    for (const objects::AccessKey& key : keys_at(store).usable()) {
+      if (!keys_at(store).is_configured(key.id) && key.may(right, "docs", "")) ids.insert(key.id);
+    }
+    return ids;
+  }
+
+  void create_vault() {
+    test::S3Request create{"PUT", "/vault"};
+    create.headers.push_back({"x-amz-bucket-object-lock-enabled", "true"});
+    ASSERT_EQ(send_unjudged(create).summary(), "200");
+  }
+  /// Writes an object, and returns the path of the new version.
+  std::string add_version(const std::string& key) {
+    const test::S3Response response = send_unjudged({"PUT", "/vault/" + key, "evidence"});
+    EXPECT_EQ(response.summary(), "200");
+    return fmt::format("/vault/{}?versionId={}", key, response.header("x-amz-version-id"));
+  }
+  test::S3Response send_hold(const std::string& version, const std::string& status) {
+    const std::string body = fmt::format("<LegalHold><Status>{}</Status></LegalHold>", status);
+    return send_unjudged({"PUT", version + "&legal-hold", body});
+  }
+  void hold(const std::string& version, const std::string& status = "ON") {
+    ASSERT_EQ(send_hold(version, status).summary(), "200");
+  }
+  void retain(const std::string& version, int year) {
+    const std::string body = fmt::format(
+        "<Retention><Mode>COMPLIANCE</Mode>"
+        "<RetainUntilDate>{}-01-01T00:00:00Z</RetainUntilDate></Retention>",
+        year);
+    ASSERT_EQ(send_unjudged({"PUT", version + "&retention", body}).summary(), "200");
+  }
+  /// Returns "HOLD/YEAR".
+  std::string lock_of(const std::string& version) {
+    const test::S3Response head = send_unjudged({"HEAD", version});
+    return fmt::format("{}/{:.4}", head.header("x-amz-object-lock-legal-hold"),
+                       head.header("x-amz-object-lock-retain-until-date"));
+  }
+  std::vector<std::string> keys_for_review() {
+    const auto page = result_of(repair::review(context_, primary_node().stores(), {}));
+    std::vector<std::string> keys;
+    for (const ReviewItem& item : page.value().items) keys.push_back(item.key);
+    return keys;
+  }
+
+  void lose_targets() {
+    settle();
+    isolate_targets();
+    wait(10s);
+  }
+  void promote_b() {
+    isolate_only_a();
+    force_failover("b");
+  }
+};
+INSTANTIATE_TEST_SUITE_P(
+    , HiddenProtection,
+    testing::Values(Variant{.mode = Mode::async},
+                    Variant{.stores = 2, .degrades = true, .coordination = Coordination::none}),
+    testing::PrintToStringParamName());
+
+TEST_P(HiddenProtection, a_revocation_beats_the_edits_that_had_not_seen_it) {
+  for (const char* id : {"denied", "edited", "reissued", "rotated", "untouched"})
+    create_key("a", id);
+  lose_targets();
+  for (const char* id : {"edited", "reissued", "rotated", "untouched"})
+    ASSERT_TRUE(result_of(keys_at("a").revoke(id)));
+  create_key("a", "rotated");
+  ASSERT_TRUE(result_of(keys_at("a").deny("denied", {"docs", {Right::write}})));
+
+  promote_b();
+  ASSERT_TRUE(result_of(keys_at("b").deny("edited", {"docs", {Right::write}})));
+  ASSERT_TRUE(result_of(keys_at("b").allow("denied", {"docs", {Right::write, Right::list}})));
+  ASSERT_TRUE(result_of(keys_at("b").revoke("reissued")));
+  create_key("b", "reissued");
+
+  bring_back();
+  for (const std::string& store : cluster_.options().stores) {
+    EXPECT_THAT(keys_with(Right::read, store), testing::ElementsAre("denied", "reissued")) << store;
+    EXPECT_THAT(keys_with(Right::write, store), testing::ElementsAre("reissued")) << store;
+    EXPECT_THAT(keys_with(Right::list, store), testing::ElementsAre("denied")) << store;
+  }
+}
+
+TEST_P(HiddenProtection, locks_are_replayed_but_not_their_release) {
+  create_vault();
+  const std::string replaced = add_version("replaced");
+  const std::string combined = add_version("combined");
+  const std::string longer = add_version("longer");
+  const std::string shorter = add_version("shorter");
+  const std::string released = add_version("released");
+  hold(released);
+  lose_targets();
+  hold(replaced);
+  hold(combined);
+  retain(longer, 2090);
+  retain(shorter, 2070);
+  hold(released, "OFF");
+
+  promote_b();
+  add_version("replaced");
+  for (const std::string& version : {combined, longer, shorter}) retain(version, 2080);
+
+  bring_back();
+  EXPECT_EQ(lock_of(replaced), "ON/");
+  EXPECT_EQ(lock_of(combined), "ON/2080");
+  EXPECT_EQ(lock_of(longer), "/2090");
+  EXPECT_EQ(lock_of(shorter), "/2080");
+  EXPECT_EQ(lock_of(released), "ON/");
+  EXPECT_EQ(send_unjudged({"DELETE", replaced}).status, 403U);
+
+  // A lock is replayed only once.
+  hold(replaced, "OFF");
+  settle();
+  EXPECT_EQ(send_unjudged({"DELETE", replaced}).status, 204U);
+}
+
+TEST_P(HiddenProtection, a_locked_version_that_the_new_primary_has_deleted_is_set_aside) {
+  create_vault();
+  const std::string version = add_version("deleted");
+  lose_targets();
+  hold(version);
+  promote_b();
+  ASSERT_TRUE(until([&] { return send_unjudged({"DELETE", version}).status == 204; }));
+  bring_back();
+  EXPECT_EQ(send_unjudged({"HEAD", version}).status, 404U);
+  EXPECT_THAT(keys_for_review(), testing::Contains("vault/deleted"));
+}
+
+TEST_P(HiddenProtection, the_data_key_of_a_set_aside_object_survives) {
+  const auto data_keys = [this] {
+    const std::string folder = fmt::format("{}{}/", catalog::kSystemKeys, objects::kDataKeyFolder);
+    return result_of(primary_node().group->local_view().records(context_, folder)).value().size();
+  };
+  lose_targets();
+  test::S3Request encrypted{"PUT", "/docs/encrypted", "secret"};
+  encrypted.headers.push_back({"x-amz-server-side-encryption", "AES256"});
+  ASSERT_EQ(send_unjudged(encrypted).summary(), "200");
+  promote_b();
+  ASSERT_EQ(data_keys(), 0U);
+  bring_back();
+  EXPECT_EQ(data_keys(), 1U);
+  EXPECT_THAT(keys_for_review(), testing::Each("docs/encrypted"));
+}
+
+class ProtectionAtTarget : public HiddenProtection {};
+INSTANTIATE_TEST_SUITE_P(, ProtectionAtTarget,
+                         testing::Values(Variant{.mode = Mode::semi_sync},
+                                         Variant{.mode = Mode::async}),
+                         testing::PrintToStringParamName());
+
+TEST_P(ProtectionAtTarget, takes_effect_although_the_former_primary_never_returns) {
+  create_vault();
+  const std::string version = add_version("k");
+  create_key("a", "leaked");
+  settle();
+  set_reachable("b", false);
+  hold(version);
+  ASSERT_TRUE(result_of(keys_at("a").revoke("leaked")));
+  for (const std::string& store : cluster_.options().stores) set_reachable(store, store == "b");
+  force_failover("b");
+  wait(30s);
+  set_reachable("c", true);
+  EXPECT_TRUE(until([&] { return keys_with(Right::read, "b").empty(); }));
+  EXPECT_TRUE(until([&] { return lock_of(version) == "ON/"; }));
+}
+
+class FailedProtection : public HiddenProtection {};
+INSTANTIATE_TEST_SUITE_P(, FailedProtection,
+                         testing::Values(Variant{.mode = Mode::semi_sync},
+                                         Variant{.mode = Mode::async}),
+                         testing::PrintToStringParamName());
+
+TEST_P(FailedProtection, a_lock_that_was_never_committed_is_not_replayed) {
+  create_vault();
+  const std::string version = add_version("k");
+  settle();
+  isolate_only_a();
+  ASSERT_EQ(send_hold(version, "ON").status, 503U);
+  fail_over();
+  wait(10s);
+  bring_back();
+  EXPECT_EQ(lock_of(version), "/");
+}
+
+}  // namespace
+}  // namespace godwit::swarm
