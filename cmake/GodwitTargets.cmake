@@ -7,7 +7,7 @@ set(GODWIT_LIBRARY_LAYERS
   store store_layers store_memory store_escaping store_file store_rocksdb
   store_s3 store_azure store_postgres store_schemes
   store_coding clock crdt catalog coordination transfer
-  replica_format replica group primary repair peers objects identity gateway node library)
+  replica_format replica group primary objects repair peers identity gateway node library)
 set(GODWIT_LAYERS ${GODWIT_LIBRARY_LAYERS}
   config_common daemon_common cli_common config daemon cli
   postgres patroni pg_config pg_daemon pg_cli)

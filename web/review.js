@@ -1,4 +1,4 @@
-// The review page: failed replications, held deletions, and versions that lost a conflict.
+// The review page: set-aside writes, failed replications, held deletions, and versions that lost a conflict.
 
 import {api, ApiError, get, post} from './api.js';
 import {ask, Button, toast, withProgress} from './dialog.js';
@@ -8,6 +8,8 @@ import {Badge, Card, Empty, html, Key, loaded, Notice, PageHeader, Select, Table
 
 const kMaxItemsPerKind = 100;
 const kReviewInterval = 5000;
+const kSetAsideInterval = 60000;
+const kMaxPageSize = 1000;
 
 /** The actions for each kind of item. An action with a `warning` asks for confirmation. */
 const kActions = {
@@ -20,10 +22,20 @@ const kActions = {
     restore: {done: 'Restored', warning: 'The losing version becomes current in all regions. The replaced version is kept.'},
     drop: {done: 'Dropped the losing version of', warning: 'The losing version is deleted permanently. The current version stays.'},
   },
+  set_aside: {
+    restore: {done: 'Repeated the write of', warning: 'The put or delete is repeated in all regions, unless the key has changed.'},
+    overwrite: {done: 'Repeated the write of', warning: 'The put or delete replaces a newer change. The replaced version is kept.'},
+    drop: {done: 'Dropped the write of', warning: 'The write is discarded. The current version stays.'},
+  },
 };
 
-export function reviewCount({conflicts, removals_held: removals, primary_holes: holes, targets}) {
-  return targets.reduce((sum, target) => sum + target.dead_letters, conflicts + removals + holes);
+function actionsOf({kind, operation, superseded}) {
+  if (kind !== 'set_aside') return Object.keys(kActions[kind]);
+  return operation === 'other' ? ['drop'] : [superseded ? 'overwrite' : 'restore', 'drop'];
+}
+
+export function reviewCount({conflicts, set_aside: setAside, removals_held: removals, primary_holes: holes, targets}) {
+  return targets.reduce((sum, target) => sum + target.dead_letters, conflicts + setAside + removals + holes);
 }
 
 /** Loads each kind separately, so that many items of one kind cannot hide another kind. */
@@ -43,15 +55,16 @@ export function Review({group}) {
   const kinds = Object.keys(kActions);
   const review = useLoad(() => loadItems(group, kind ? [kind] : kinds), [kind], kReviewInterval);
   const dead = review.data?.items.filter((item) => item.kind === 'dead_letter') ?? [];
-  const buttons = (item) => Object.keys(kActions[item.kind]).map((action) => html`
+  const buttons = (item) => actionsOf(item).map((action) => html`
     <${Button} kind="small" label="${capitalize(action)} ${visible(item.key)} ${placeOf(item)}"
                action=${() => decide(group, item, action)}>${capitalize(action)}<//>`);
   return html`
-    <${PageHeader} title="Review" subtitle="Conflicts, failed copies and held deletions in ${group.name}">
+    <${PageHeader} title="Review" subtitle="Set-aside writes, conflicts, failed copies and held deletions in ${group.name}">
       <${Select} label="Kind" value=${kind} onPick=${setKind}
                  options=${[['', 'all'], ...kinds.map((name) => [name, words(name)])]}/>
       ${canOperate && dead.length > 1 && html`<${Button} action=${() => retryAll(group, dead)}>Retry all<//>`}
     <//>
+    ${review.data?.items.some((item) => item.kind === 'set_aside') && html`<${SetAside} group=${group}/>`}
     <${Card} id="review">${loaded(review, ({items, skipped, isTruncated}) => html`
       ${skipped.length > 0 && html`<${Notice} tone="warn">Items may be missing: no response from ${skipped.join(', ')}.<//>`}
       ${items.length === 0 ? html`<${Empty} icon="good" title="Nothing needs review"/>` : html`
@@ -60,6 +73,75 @@ export function Review({group}) {
       ${isTruncated && html`
         <footer class="quiet">Showing the first ${kMaxItemsPerKind} of each kind. "godwit review" lists all items.</footer>`}`)}
     <//>`;
+}
+
+/** Loads the set-aside puts and deletes below `prefix`, from the oldest. */
+async function loadSetAside(group, prefix) {
+  const all = [];
+  for (let isFull = true; isFull;) {
+    const {items} = await get(api`/groups/${group.name}/review`,
+        {kind: 'set_aside', prefix, start_after: all.at(-1)?.id ?? '', limit: kMaxPageSize});
+    all.push(...items);
+    isFull = items.length === kMaxPageSize;
+  }
+  return all.filter(({operation}) => operation !== 'other');
+}
+
+/** Groups `items` by their folder below `prefix`. Other items belong to `prefix` itself. */
+function foldersOf(items, prefix) {
+  const folders = new Map();
+  for (const item of items) {
+    const name = item.key.slice(0, item.key.indexOf('/', prefix.length) + 1) || prefix;
+    if (!folders.has(name)) folders.set(name, {name, items: []});
+    folders.get(name).items.push(item);
+  }
+  return [...folders.values()];
+}
+
+const isPut = ({operation}) => operation === 'put';
+
+function SetAside({group}) {
+  const {canOperate} = useSession();
+  const [prefix, setPrefix] = useState('');
+  const writes = useLoad(() => loadSetAside(group, prefix), [prefix], kSetAsideInterval);
+  const folder = ({name}) => (name === prefix ? `Directly in ${visible(name) || 'the group'}` : html`
+    <${Button} kind="small" action=${() => setPrefix(name)}>${visible(name)}<//>`);
+  const buttons = ({name, items}) => ['restore', 'drop'].map((action) => html`
+    <${Button} kind="small" label="${capitalize(action)} all in ${visible(name)}"
+               action=${() => resolveAll(group, items, action)}>${capitalize(action)} all<//>`);
+  const columns = [
+    ['Set aside below', folder],
+    ['Puts', ({items}) => items.filter(isPut).length],
+    ['Deletes', ({items}) => items.filter((item) => !isPut(item)).length],
+    ['Size', ({items}) => bytes(items.reduce((sum, {size}) => sum + size, 0))],
+    canOperate && ['Actions', buttons, 'actions'],
+  ];
+  return html`
+    <${Card} id="set-aside">${loaded(writes, (items) => html`
+      <${Table} items=${foldersOf(items, prefix)} keyOf=${({name}) => name} columns=${columns}/>
+      ${prefix && html`<footer><${Button} kind="small" action=${() => setPrefix('')}>Show all buckets<//></footer>`}`)}
+    <//>`;
+}
+
+async function resolveAll(group, all, action) {
+  const isDrop = action === 'drop';
+  const items = all.filter((item) => isDrop || (isPut(item) && !item.superseded));
+  await ask({
+    title: `${capitalize(action)} ${plural(items.length, 'write')}?`,
+    body: html`<p>${isDrop ? 'The writes are discarded. The current versions stay.' :
+      'Deletes, and puts of keys that have changed, stay on the list. Restoring can damage a backup repository or a table that was written since the failover.'}</p>`,
+    label: capitalize(action),
+    kind: isDrop ? 'danger' : 'primary',
+  });
+  await withProgress(isDrop ? 'Dropping' : 'Restoring', async (report) => {
+    for (const [i, item] of items.entries()) {
+      report(`Resolved ${i} of ${items.length}.`, i / items.length);
+      await resolve(group, item, action).catch((error) => {
+        if (error.status !== 404) throw error;  // a 404 means that the item is resolved already
+      });
+    }
+  });
+  toast(`Resolved ${plural(items.length, 'write')}.`);
 }
 
 /** Several stores keep a losing version, so a conflict names the region that wrote the version. */

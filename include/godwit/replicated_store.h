@@ -315,7 +315,8 @@ class ReplicatedStore {
   /// Applies `action` to a review item and removes the item from the list. A version that a restore
   /// replaces is archived as a new conflict. Runs as long as data keeps flowing.
   /// Errors: not_found if the item is not on the list; invalid_argument if the action does not
-  /// apply to the item's kind; the errors of `put`; the error of a failed retry.
+  /// apply to the item's kind; precondition_failed if a set-aside write is superseded; the errors
+  /// of `put`; the error of a failed retry.
   [[nodiscard]] Result<void> resolve(std::string_view id, ReviewAction action);
 
   // Older versions: godwit/versions.h.

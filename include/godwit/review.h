@@ -29,9 +29,12 @@ enum class ReviewKind : std::uint8_t {
 
 /// The ways in which an operator can resolve a review item.
 enum class ReviewAction : std::uint8_t {
-  retry,    ///< retry a dead letter now
-  restore,  ///< make a conflict's losing version current, or restore a deleted object
-  drop      ///< discard a conflict's loser permanently, or apply a delete to all stores
+  retry,  ///< retry a dead letter now
+  /// Make a conflict's losing version current, restore a deleted object, or repeat a set-aside put
+  /// or delete unless its key has changed since.
+  restore,
+  drop,      ///< discard a conflict's loser or a set-aside write, or apply a removal to all stores
+  overwrite  ///< repeat a set-aside write in any case, and archive the object that it replaces
 };
 
 // Return the names used in JSON and on the command line, such as "dead_letter".
@@ -43,8 +46,8 @@ enum class ReviewAction : std::uint8_t {
 
 /// An object that needs an operator's attention.
 struct ReviewItem {
-  /// The ID to pass to `ReplicatedStore::resolve`: "conflict/WRITE/KEY", "dead_letter/STORE/KEY" or
-  /// "removal/STORE/KEY".
+  /// The ID to pass to `ReplicatedStore::resolve`: "conflict/WRITE/KEY", "dead_letter/STORE/KEY",
+  /// "removal/STORE/KEY" or "set_aside/WRITE/KEY". Set-aside writes sort from oldest to newest.
   std::string id;
   ReviewKind kind = ReviewKind::conflict;
   std::string key;
@@ -56,6 +59,9 @@ struct ReviewItem {
   WallTime since{};         ///< when the item was added to the list
   std::uint32_t tries = 0;  ///< dead letters: the failed attempts
   std::optional<WallTime> next_try = {};  ///< time of the next automatic retry, if any
+  /// Set-aside writes: "put", "delete", or "other" for a change that can only be dropped.
+  std::string operation = {};
+  bool is_superseded = false;  ///< set-aside writes: the key has changed, so `restore` would fail
 };
 
 /// Filters and pagination for `ReplicatedStore::review`.
@@ -64,6 +70,7 @@ struct ReviewQuery {
   std::string store = {};               ///< empty: all stores that this node serves
   std::string start_after = {};         ///< an item ID; empty: start at the first item
   std::size_t most = 1000;              ///< maximum number of items per page
+  std::string prefix = {};              ///< only the items whose keys start with this
 };
 
 struct ReviewPage {

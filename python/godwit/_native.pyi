@@ -48,6 +48,8 @@ class ReviewItem(TypedDict):
     since: float
     tries: int
     next_try: float | None
+    operation: str
+    is_superseded: bool
 
 class ReviewPage(TypedDict):
     items: list[ReviewItem]
@@ -110,6 +112,7 @@ class GroupSpec(TypedDict, total=False):
     read_quorum: int
     allow_weak_quorum: bool
     on_insufficient_acks: str
+    diverged_writes: str
     read_preference: str
     conflict_resolution: str
     merger: str

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger("godwit")
 _PAGE = 1000
 
-ReviewAction = Literal["retry", "restore", "drop"]
+ReviewAction = Literal["retry", "restore", "drop", "overwrite"]
 
 
 class ReviewKind(Word):
@@ -24,6 +24,7 @@ class ReviewKind(Word):
     CONFLICT = "conflict"  # a version lost a conflict: "restore" or "drop"
     DEAD_LETTER = "dead_letter"  # a store keeps rejecting a write: "retry"
     REMOVAL = "removal"  # a mass external deletion is held: "restore", or "drop" everywhere
+    SET_ASIDE = "set_aside"  # a failover undid a write: "restore", "overwrite" or "drop"
 
 
 @dataclass(frozen=True)
@@ -41,6 +42,8 @@ class ReviewItem:
     since: datetime  # when the item entered the list
     tries: int  # failed copy attempts so far, for DEAD_LETTER
     next_try: datetime | None  # the next automatic retry, if any
+    operation: str = ""  # for SET_ASIDE: "put", "delete" or "other"
+    is_superseded: bool = False  # for SET_ASIDE: the key has changed, so "restore" would fail
 
 
 def review(engine: _native.ReplicatedStore, kind: str | None, store: str) -> list[ReviewItem]:
@@ -76,4 +79,6 @@ def _item_of(item: _native.ReviewItem) -> ReviewItem:
         since=moment_of(item["since"]),
         tries=item["tries"],
         next_try=None if item["next_try"] is None else moment_of(item["next_try"]),
+        operation=item["operation"],
+        is_superseded=item["is_superseded"],
     )

@@ -96,6 +96,15 @@ Result<OnInsufficientAcks> parse_on_insufficient_acks(std::string_view word) {
           .with_hint("use fail or degrade"));
 }
 
+Result<DivergedWrites> parse_diverged_writes(std::string_view word) {
+  if (word == "review") return DivergedWrites::review;
+  if (word == "replay") return DivergedWrites::replay;
+  return std::unexpected(
+      Error(Code::invalid_argument,
+            "'" + std::string(word) + "' is not a valid value for diverged_writes")
+          .with_hint("use review or replay"));
+}
+
 /// `prefix` precedes the field names in error messages.
 StoreConfig store_config_of(const std::string& prefix, const py::dict& spec) {
   StoreConfig config;
@@ -172,6 +181,8 @@ py::dict to_dict(const ReviewPage& page) {
     dict["since"] = to_seconds(item.since);
     dict["tries"] = item.tries;
     dict["next_try"] = item.next_try.transform(to_seconds);
+    dict["operation"] = item.operation;
+    dict["is_superseded"] = item.is_superseded;
     items.append(std::move(dict));
   }
   return py::dict(py::arg("items") = items, py::arg("skipped") = page.skipped);
@@ -260,6 +271,7 @@ ReplicationConfig config_of(const py::dict& spec) {
   from.take("read_quorum", config.read_quorum);
   from.take("allow_weak_quorum", config.allow_weak_quorum);
   from.take_word("on_insufficient_acks", config.on_insufficient_acks, parse_on_insufficient_acks);
+  from.take_word("diverged_writes", config.diverged_writes, parse_diverged_writes);
   from.take_word("read_preference", config.read_preference, parse_read_preference);
   from.take_word("conflict_resolution", config.conflict_resolution, parse_conflict_policy);
   from.take("merger", config.merger);

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "base/public_enums.h"
@@ -19,6 +20,8 @@ struct ReviewArguments {
   std::vector<std::string> names;  ///< item IDs or keys
   std::string kind;
   std::string store;
+  std::string prefix;
+  bool deletes = false;
   bool all = false;
   bool yes = false;
   bool dry_run = false;
@@ -32,9 +35,9 @@ struct ReviewList {
 /// Appends one group's matching review items to `list`.
 Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArguments& a,
                         const std::string& group, ReviewList& list) {
-  const std::string path =
-      group_path(group, fmt::format("/review?limit={}&kind={}&store={}&start_after=", kReviewPage,
-                                    a.kind, url_encode(a.store)));
+  const std::string path = group_path(
+      group, fmt::format("/review?limit={}&kind={}&store={}&prefix={}&start_after=", kReviewPage,
+                         a.kind, url_encode(a.store), url_encode(a.prefix)));
   for (std::string last;;) {
     GODWIT_CO_TRY(const ServiceJson page, co_await client.get(path + url_encode(last)));
     const ServiceJson& items = list_of(page, "items");
@@ -75,9 +78,21 @@ Task<int> list_review(Session& session, ServiceClient& client, const ReviewArgum
     list.is_complete = false;
   }
   if (list.is_complete || !list.items.empty())
-    print_list(session, list.items, review_view(list.items));
+    print_list(session, list.items, review_view(list.items, a.prefix));
   if (!list.is_complete) co_return kPartial;
   co_return list.items.empty() ? kDone : kDifferences;
+}
+
+/// Returns why a restore leaves the set-aside write `item` on the list, or "".
+std::string why_kept(const ReviewArguments& a, const ServiceJson& item) {
+  if (a.action == "drop") return "";
+  const std::string operation = item.value("operation", "");
+  const bool is_named = std::ranges::count(a.names, item.value("id", "")) > 0;
+  if (operation == "other") return "repeat this change yourself";
+  if (operation == "delete" && !a.deletes && !is_named) return "a delete needs --deletes";
+  if (a.action == "restore" && item.value("superseded", false))
+    return "superseded; see `review overwrite`";
+  return "";
 }
 
 /// Applies the action to one item and returns the outcome, such as "dropped" or "would_drop".
@@ -100,13 +115,24 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(a.action));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
   ReviewList list;
-  GODWIT_CO_CHECK(co_await fetch_review(session, client, a, group, list));
+  ReviewArguments filter = a;
+  if (!a.prefix.empty() && !a.all && a.kind.empty() && action != ReviewAction::retry)
+    filter.kind = to_string(ReviewKind::set_aside);
+  GODWIT_CO_CHECK(co_await fetch_review(session, client, filter, group, list));
   GODWIT_CO_TRY(ServiceJson chosen, choose_items(list.items, action, a.names));
   if (chosen.empty()) print_text(session, fmt::format("There is nothing to {}.\n", a.action));
   int exit_code = list.is_complete ? kDone : kPartial;
   StatusLine line(session);
   for (std::size_t i = 0; i < chosen.size(); ++i) {
     ServiceJson& item = chosen[i];
+    if (const std::string why = why_kept(a, item); !why.empty()) {
+      item["verdict"] = "kept";
+      session.output().line(wants_json(session)
+                                ? item.dump()
+                                : fmt::format("kept  {}  ({})", text_of(item, "id"), why));
+      if (exit_code == kDone) exit_code = kDifferences;
+      continue;
+    }
     line.draw(fmt::format("{} {} of {}", a.action, i + 1, chosen.size()));
     const auto verdict = co_await resolve_item(client, a, item);
     line.erase();
@@ -119,6 +145,8 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
     if (verdict.error().code() == Code::cancelled) co_return std::unexpected(verdict.error());
     session.output().error(Error(verdict.error()).with_context(item.value("id", "")));
     exit_code = kPartial;
+    // Later writes may refer to this write, and a newer version would keep it out of the history.
+    if (item.contains("operation") && verdict.error().retry() == Retry::later) break;
   }
   co_return exit_code;
 }
@@ -126,12 +154,14 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
 Result<void> check_arguments(const ReviewArguments& a) {
   if (a.action == "list") {
     if (a.names.empty()) return {};
-    return usage_error("'list' does not accept a key", "filter with --kind and --store");
+    return usage_error("'list' does not accept a key", "filter with --kind, --prefix and --store");
   }
-  if (a.all == !a.names.empty()) {
-    return usage_error(fmt::format("'{}' needs either ids or keys, or --all", a.action),
+  if ((a.all || !a.prefix.empty()) == !a.names.empty()) {
+    return usage_error(fmt::format("'{}' needs either ids or keys, or --all or --prefix", a.action),
                        "godwit review lists the items");
   }
+  if (a.action == "overwrite")
+    return check_consent(a.yes, a.dry_run, "overwrite replaces newer objects");
   if (a.action != "drop") return {};
   return check_consent(a.yes, a.dry_run, "drop removes the selected items from all stores");
 }
@@ -148,24 +178,29 @@ Task<int> run_review(Session& session, const ReviewArguments& a) {
 void add_review_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<ReviewArguments>();
   CLI::App& command = add_service_command(
-      app, chosen, a, "review", "list and resolve conflicts, dead letters and held removals",
+      app, chosen, a, "review", "resolve set-aside writes, conflicts, dead letters, held removals",
       &run_review);
   std::vector<std::string> actions = enum_names<ReviewAction>();
   actions.insert(actions.begin(), "list");
-  command.add_option("ACTION", a->action, "list (default), retry, restore or drop")
+  command.add_option("ACTION", a->action, "list (default), retry, restore, overwrite or drop")
       ->transform(full_action)
       ->check(CLI::IsMember(actions));
   command.add_option("ITEMS", a->names, "item IDs as printed by list, or keys");
   command.add_flag("--all", a->all, "instead of ITEMS: all items to which the action applies");
   command
-      .add_option("--kind", a->kind, "only items of this kind: conflict, dead_letter or removal")
+      .add_option("--kind", a->kind, "only this kind: set_aside, conflict, dead_letter or removal")
       ->check(CLI::IsMember(enum_names<ReviewKind>()));
+  command.add_option("--prefix", a->prefix, "only keys with this prefix, such as BUCKET/");
+  command.add_flag("--deletes", a->deletes, "also repeat the deletes that were set aside");
   command.add_option("--store", a->store, "only items of this store");
   command.add_option("--group", a->service.group,
                      "group name (default: all groups for list, otherwise the only group)");
   command.add_flag("-n,--dry-run", a->dry_run, "print the actions without executing them");
-  command.add_flag("--yes", a->yes, "confirm that drop may delete data");
+  command.add_flag("--yes", a->yes, "confirm a drop or an overwrite");
   command.footer(R"(
+set_aside    A failover undid a write that may have been acknowledged. restore: repeat the write,
+             unless its key has changed. overwrite: repeat it in any case. drop: discard it. With
+             --prefix alone, these actions apply to all set-aside writes below the prefix.
 conflict     A version lost a conflict. It is kept for `conflict_retention`, or until resolved under
              the `manual` policy. restore: write the version again and archive the current version.
              drop: delete the version permanently.
@@ -175,12 +210,13 @@ removal      An external tool removed more than `max_deletes_per_hour` objects f
 
 With a daemon per region, any node lists and resolves the items of all reachable nodes.
 
-Exit codes: 0 success or an empty list, 1 `list` found items, 3 a store was unreachable or some
-items failed, 4 the item does not exist or the request failed.
+Exit codes: 0 success or an empty list, 1 items were listed or kept, 3 a store was unreachable or
+some items failed, 4 the item does not exist or the request failed.
 
 Examples:
   godwit review
   godwit review restore reports/may.csv
+  godwit review restore --prefix photos/ --dry-run
   godwit review retry --all --store nyc3
   godwit review drop --all --kind removal --dry-run)");
 }

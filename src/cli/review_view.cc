@@ -20,6 +20,7 @@ constexpr const char* kDeadLetterRemedy =
 bool has_kind(const ServiceJson& item, ReviewKind kind) { return item["kind"] == to_string(kind); }
 
 bool supports(const ServiceJson& item, ReviewAction action) {
+  if (action == ReviewAction::overwrite) return has_kind(item, ReviewKind::set_aside);
   return has_kind(item, ReviewKind::dead_letter) == (action == ReviewAction::retry);
 }
 
@@ -30,8 +31,8 @@ const char* actions_help(ReviewKind kind) {
              "it\n";
     case ReviewKind::dead_letter: return "dead_letter:  fix the cause, then run `review retry`\n";
     case ReviewKind::set_aside:
-      return "set_aside:    `review restore --prefix P` writes the objects again, `review drop` "
-             "discards them\n";
+      return "set_aside:    with `--prefix`, `review` lists the writes, `review restore` repeats "
+             "them, `review drop` discards them\n";
     case ReviewKind::removal:
       return "removal:      `review restore` puts the object back, `review drop` removes it from "
              "all stores\n";
@@ -46,14 +47,16 @@ std::string reason_of(const ServiceJson& item) {
          (next.empty() ? "" : "; next retry " + next);
 }
 
-/// Rejects a selection that mixes conflicts and deletions awaiting approval, since `action` differs
-/// for the two, or that would restore two versions of one key, where the last restore would win.
+/// Rejects a selection that mixes kinds, for which `action` has different meanings,
+/// or that would restore two versions of one key, where the last restore would win.
 Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {
     if (item["kind"] != chosen.front()["kind"]) {
-      return usage_error("the selection contains both conflicts and removals",
-                         "add --kind conflict or --kind removal");
+      const std::string first = text_of(chosen.front(), "kind");
+      const std::string other = text_of(item, "kind");
+      return usage_error(fmt::format("the selection contains both {} and {} items", first, other),
+                         fmt::format("add --kind {} or --kind {}", first, other));
     }
     if (action != ReviewAction::restore || !has_kind(item, ReviewKind::conflict)) continue;
     const auto [first, is_new] = losers.emplace(item.value("key", ""), item.value("id", ""));
@@ -65,20 +68,57 @@ Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   return {};
 }
 
+/// The set-aside writes below one prefix.
+struct SetAsideFolder {
+  std::uint64_t puts = 0;
+  std::uint64_t deletes = 0;
+  std::uint64_t superseded = 0;
+  Bytes size = 0;
+  std::string newest;
+
+  void add(const ServiceJson& item) {
+    ++(item["operation"] == "put" ? puts : deletes);
+    if (item.value("superseded", false)) ++superseded;
+    size += count_of(item, "size");
+    newest = std::max(newest, text_of(item, "written"));
+  }
+};
+using SetAsideFolders =
+    std::map<std::pair<std::string, std::string>, SetAsideFolder>;  ///< by group and prefix
+
+std::string set_aside_table(const SetAsideFolders& folders) {
+  std::vector<std::vector<std::string>> rows = {
+      {"GROUP", "SET ASIDE BELOW", "PUTS", "DELETES", "SUPERSEDED", "SIZE", "NEWEST"}};
+  for (const auto& [place, sum] : folders) {
+    rows.push_back({place.first, shell_quote_key(place.second), std::to_string(sum.puts),
+                    std::to_string(sum.deletes), std::to_string(sum.superseded),
+                    format_bytes(sum.size), sum.newest});
+  }
+  return table(rows);
+}
+
 }  // namespace
 
-std::string review_view(const ServiceJson& items) {
+std::string review_view(const ServiceJson& items, const std::string& prefix) {
   if (items.empty()) return "Nothing needs review.\n";
   std::vector<std::vector<std::string>> rows = {
       {"GROUP", "KIND", "STORE", "SINCE", "SIZE", "ID", "REASON"}};
+  SetAsideFolders folders;
   for (const ServiceJson& item : items) {
+    const std::string key = item.value("key", "");
+    const std::size_t slash = key.find('/', prefix.size());
+    if (item.value("operation", "other") != "other" && slash != std::string::npos) {
+      folders[{text_of(item, "group"), key.substr(0, slash + 1)}].add(item);
+      continue;
+    }
     rows.push_back({text_of(item, "group"), text_of(item, "kind"), text_of(item, "store"),
                     text_of(item, "since"), format_bytes(count_of(item, "size")),
                     shell_quote_key(item.value("id", "")), reason_of(item)});
   }
-  std::string text = table(rows) + "\n";
-  for (const ReviewKind kind :
-       {ReviewKind::conflict, ReviewKind::dead_letter, ReviewKind::removal}) {
+  std::string text = rows.size() > 1 ? table(rows) + "\n" : "";
+  if (!folders.empty()) text += set_aside_table(folders) + "\n";
+  for (const ReviewKind kind : {ReviewKind::conflict, ReviewKind::dead_letter, ReviewKind::removal,
+                                ReviewKind::set_aside}) {
     const auto matches = [kind](const ServiceJson& item) { return has_kind(item, kind); };
     if (std::ranges::any_of(items, matches)) text += actions_help(kind);
   }
@@ -95,8 +135,9 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
     const std::string id = item.value("id", "");
     const std::string key = item.value("key", "");
     if (wanted.contains(id) && !supports(item, action)) {
-      return usage_error(fmt::format("'{}' does not apply to {}", verb, id),
-                         action == ReviewAction::retry ? "use restore or drop" : kDeadLetterRemedy);
+      return usage_error(
+          fmt::format("'{}' does not apply to {}", verb, id),
+          has_kind(item, ReviewKind::dead_letter) ? kDeadLetterRemedy : "use restore or drop");
     }
     const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
     if (!is_named || !supports(item, action)) continue;

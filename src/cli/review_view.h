@@ -11,12 +11,13 @@
 // Formats as text the daemon's object versions and review items (cases an operator must decide).
 namespace godwit::cli {
 
-/// Formats a table of items, each with a `group` field, followed by the available actions.
-[[nodiscard]] std::string review_view(const ServiceJson& items);
+/// Formats a table of items, each with a `group` field, followed by the available actions. Sums up
+/// set-aside writes by their folder below `prefix`.
+[[nodiscard]] std::string review_view(const ServiceJson& items, const std::string& prefix = {});
 
 /// Selects the items that support `action` and match `names` (IDs or keys; empty means all).
 /// Errors: not_found if a name matches nothing; invalid_argument if a named ID does not support the
-/// action, the selection mixes conflicts and removals, or it would restore two versions of a key.
+/// action, the selection mixes kinds, or it would restore two versions of a key.
 [[nodiscard]] Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
                                                const std::vector<std::string>& names);
 

@@ -36,6 +36,18 @@ TEST(ReviewView, lists_items_and_the_actions_for_their_kinds) {
             "dead_letter:  fix the cause, then run `review retry`\n");
 }
 
+TEST(ReviewView, sums_up_set_aside_writes_by_folder) {
+  ServiceJson items = ServiceJson::array();
+  for (const char* const key : {"b/data/1", "b/data/2", "b/index"}) {
+    items.push_back(review_item("set_aside", "w", key));
+    items.back().update({{"operation", "put"}, {"written", "noon"}});
+  }
+  EXPECT_TRUE(
+      review_view(items).contains("b/               3     0        0           12 B  noon"));
+  EXPECT_TRUE(review_view(items, "b/").contains("b/data/          2 "));
+  EXPECT_TRUE(review_view(items, "b/").contains("set_aside/w/b/index"));
+}
+
 TEST(ReviewView, key_selects_items_that_support_the_action) {
   using enum ReviewAction;
   EXPECT_EQ(chosen_ids(retry, {"k"}), "dead_letter/b/k dead_letter/c/k ");
@@ -46,7 +58,7 @@ TEST(ReviewView, key_selects_items_that_support_the_action) {
 
 TEST(ReviewView, ambiguous_selection_is_rejected) {
   using enum ReviewAction;
-  EXPECT_EQ(chosen_ids(drop, {}), "the selection contains both conflicts and removals");
+  EXPECT_EQ(chosen_ids(drop, {}), "the selection contains both conflict and removal items");
   EXPECT_EQ(chosen_ids(restore, {"twice"}), "several versions of 'twice' lost a conflict");
   EXPECT_EQ(chosen_ids(retry, {"k", "gone"}), "there is nothing to retry at 'gone'");
   EXPECT_EQ(chosen_ids(drop, {"dead_letter/b/k"}), "'drop' does not apply to dead_letter/b/k");

@@ -49,7 +49,8 @@ void Maintenance::start(StartupCheck& startup) {
   tasks_.spawn(collect_garbage());
   if (options_.archive_retention != Duration::zero()) tasks_.spawn(expire_conflicts());
   // With a merger, the archive holds the inputs of merged values, which need no review.
-  if (!options_.merger) tasks_.spawn(count_conflicts());
+  if (!options_.merger || options_.topology == Topology::primary_replica)
+    tasks_.spawn(count_conflicts());
   if (options_.keep_versions != Duration::zero()) tasks_.spawn(expire_versions());
 }
 

@@ -8,12 +8,19 @@ namespace godwit::group {
 asio::awaitable<void> refresh_conflicts(const Context& context, Member& member, Duration timeout) {
   const std::uint64_t archived =
       member.replica->status().archived + member.replica->applier().set_aside_writes().changes();
-  if (member.conflicts_as_of == archived) co_return;
+  if (member.conflicts_as_of == archived || member.awaits_replay()) co_return;
   const Context bounded = context.with_timeout(timeout);
   auto names = co_await replica::archived_names(bounded, member.replica->store());
   if (!names) co_return;
   member.conflicts = *std::move(names);
   member.conflicts_as_of = archived;
+}
+
+Task<void> drop_set_aside(const Context& context, Member& member, const std::string& name) {
+  GODWIT_CO_CHECK(co_await replica::drop_archived(context, member.replica->store(), name));
+  std::erase(member.conflicts, name);
+  member.conflicts_as_of.reset();
+  co_return Result<void>();
 }
 
 Result<void> check_accepts_copies(const Member& target) {

@@ -87,6 +87,10 @@ struct Member {
   [[nodiscard]] bool lands_with(const replica::Peer& peer) const {
     return is_landing() && std::ranges::count(donors, &peer) > 0;
   }
+  /// See replica::SetAsideWrites::awaits_replay.
+  [[nodiscard]] bool awaits_replay() const {
+    return replica->applier().set_aside_writes().awaits_replay();
+  }
   /// Returns true if this target keeps failing to copy a protection, which cannot be a hole.
   [[nodiscard]] bool lacks_protection() const {
     return replica->is_target() && std::ranges::any_of(dead_letters, catalog::is_protection);
@@ -101,5 +105,9 @@ struct Member {
 /// takes longer than `timeout`, the next call tries again.
 [[nodiscard]] asio::awaitable<void> refresh_conflicts(const Context& context, Member& member,
                                                       Duration timeout);
+
+/// Deletes the archive entry `name`, and counts it no longer. Errors: not_found; store errors.
+[[nodiscard]] Task<void> drop_set_aside(const Context& context, Member& member,
+                                        const std::string& name);
 
 }  // namespace godwit::group

@@ -46,6 +46,13 @@ void add_cut_state(const catalog::CutState& cut, TargetStatus& status) {
   status.is_torn = cut.is_torn;
 }
 
+std::uint64_t count_set_aside(const auto& names) {
+  const auto is_set_aside = [](std::string_view name) {
+    return name.starts_with(replica::kSetAsideNames);
+  };
+  return static_cast<std::uint64_t>(std::ranges::count_if(names, is_set_aside));
+}
+
 }  // namespace
 
 std::optional<WallTime> time_of_cut(const catalog::CutState& cut) {
@@ -153,7 +160,8 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .stores = std::move(stores),
           .scrub = (*found)->replica->scrubber().status(),
           .holes = status.holes,
-          .voided_cuts = status.voided_cuts};
+          .voided_cuts = status.voided_cuts,
+          .set_aside = count_set_aside((*found)->conflicts)};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -220,7 +228,11 @@ GroupStatus StatusReporter::status() const {
     status.removals_held += member->replica->self().held;
     conflicts.insert(member->conflicts.begin(), member->conflicts.end());
   }
-  status.conflicts = conflicts.size();
+  status.set_aside = count_set_aside(conflicts);
+  if (!options_.merger) status.conflicts = conflicts.size() - status.set_aside;
+  // Several nodes may hold the same write, so their counts cannot be added.
+  for (const replica::RemoteReplica* const remote : options_.remote)
+    status.set_aside = std::max(status.set_aside, remote->report().set_aside);
   status.writes_degraded = counts_.writes_degraded;
   status.background_errors = replicas_.failures().count();
   for (const auto& [activity, since, error] : replicas_.failures().persistent()) {

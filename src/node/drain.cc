@@ -92,7 +92,7 @@ class Drain {
     const GroupStatus status = session_.group().status();
     // Replication from a primary on another node continues without this node.
     if (!status.primary.empty() && !replicas_.find(status.primary)) co_return false;
-    bool is_awaited = false;
+    bool is_awaited = awaits_replay();
     for (const TargetStatus& target : status.targets) {
       confirm_refill(target);
       ProgressWatch& watch = watches_.try_emplace(target.name, now()).first->second;
@@ -103,6 +103,18 @@ class Drain {
       if (now() < watch.progressed_at() + allowed_stall(target)) is_awaited = true;
     }
     co_return is_awaited;
+  }
+
+  /// Returns true while the primary makes progress with the replay of set-aside writes.
+  bool awaits_replay() {
+    const group::Member& home = replicas_.home();
+    if (!home.awaits_replay() || home.health.health() == Health::unhealthy) return false;
+    const std::pair work(home.replica->self().last, home.progress->moved());
+    if (std::exchange(replay_work_, work) != work) replayed_at_ = now();
+    const bool is_failing = std::ranges::any_of(
+        replicas_.failures().persistent(),
+        [&](const auto& failure) { return failure.activity.subject == home.name(); });
+    return !is_failing && now() < replayed_at_ + kCallStallTimeout;
   }
 
   /// Advances the next health check of a refilled store. Only that check declares the store
@@ -174,6 +186,8 @@ class Drain {
   std::set<std::string> rechecked_;  ///< see `confirm_refill`
   MonoTime progressed_at_ = now();   ///< the last progress of any target
   MonoTime last_call_at_ = now();    ///< this node has accepted no write since this time
+  std::pair<catalog::FeedPosition, Bytes> replay_work_;
+  MonoTime replayed_at_ = now();  ///< when `replay_work_` last changed
 };
 
 /// Waits until the catalogs list all acknowledged writes, so that the report counts them.

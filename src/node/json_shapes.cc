@@ -147,6 +147,7 @@ Shape shape_of(const GroupStatus& status) {
        {"in_doubt", status.in_doubt, "keys that a write without a response can still change"},
        {"conflicts", status.conflicts, "archived losers of conflicts that await review"},
        {"primary_holes", status.primary_holes, "objects that the primary lists but lacks"},
+       {"set_aside", status.set_aside, "writes that a failover has voided, and that await review"},
        {"removals_held", status.removals_held,
         "external deletes beyond `max_deletes_per_hour`, awaiting review"},
        {"being_written", status.being_written,
@@ -377,7 +378,11 @@ Shape shape_of(const ReviewItem& item) {
            {"written", item.written, "when the affected version was written"},
            {"since", item.since, "when the item was added to the list"},
            {"tries", item.tries, "for a dead letter, the failed attempts"},
-           {"next_try", item.next_try, "time of the next automatic retry, if any"}}};
+           {"next_try", item.next_try, "time of the next automatic retry, if any"},
+           {"operation", only_if(item.kind == ReviewKind::set_aside, item.operation),
+            "for a set-aside write: put, delete, or other for a change that can only be dropped"},
+           {"superseded", only_if(item.kind == ReviewKind::set_aside, item.is_superseded),
+            "for a set-aside write: the key has changed since, so restore would fail"}}};
 }
 
 Shape shape_of(const ReviewPage& page) {

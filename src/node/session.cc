@@ -11,6 +11,7 @@
 #include "node/drain.h"
 #include "node/settings.h"
 #include "node/witness_opener.h"
+#include "objects/tasks/replay.h"
 #include "world/disk.h"
 #include "world/window.h"
 
@@ -81,6 +82,10 @@ Task<void> Session::open(const GroupConfig& config) {
   }
   membership_.emplace(world(), *links_, peers::Served{*stores_, with_primary_});
   group_->events().subscribe([this](const Event& event) { handlers_.push(event); });
+  if (with_primary_ != nullptr && config.diverged_writes == DivergedWrites::replay) {
+    replays_.emplace(world().executor());
+    replays_->spawn(objects::run_replays(streaming_context({}, "replay"), *group_, *stores_));
+  }
   co_return opened;
 }
 
@@ -204,6 +209,8 @@ Task<CloseReport> Session::close(Duration drain_for) {
   if (in_time) co_await drain(draining, engine_, *this);
   while (in_time && has_writes_in_doubt()) in_time = co_await draining.sleep(kDrainPollInterval);
   cancel_.cancel();
+  if (replays_) co_await replays_->join();
+  replays_.reset();
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(world())));
   CloseReport report = close_report_of(group_->status());
   GODWIT_CO_CHECK(co_await release());

@@ -101,6 +101,7 @@ class Session {
   std::unique_ptr<repair::Jobs> jobs_;
   std::unique_ptr<peers::Links> links_;  ///< connections to other nodes
   std::optional<Membership> membership_;
+  std::optional<TaskGroup> replays_;
   EventPump handlers_;  ///< declared last, so that its thread is joined first
 };
 

@@ -62,7 +62,7 @@ GODWIT_MAP(ScrubStatus, ScrubStatus, (store, finished, objects, bytes, repaired,
 GODWIT_MAP(replica::SelfReport, SelfReport,
            (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
             bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub, holes,
-            voided_cuts));
+            voided_cuts, set_aside));
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
@@ -89,7 +89,7 @@ GODWIT_MAP(replica::DeleteVersion, DeleteVersion, (version, bypasses_governance)
 GODWIT_MAP(replica::SetLock, SetLock, (version, retention, legal_hold, bypasses_governance));
 GODWIT_MAP(replica::CreateBucket, CreateBucket, (has_lock, pointer));
 GODWIT_MAP(replica::Origin, WriteOrigin, (epoch, time));
-GODWIT_MAP(replica::Replay, Replay, (origin, needs_row));
+GODWIT_MAP(replica::Replay, Replay, (origin, needs_row, is_forced));
 GODWIT_MAP_PART(WriteParams, WriteOptions,
                 (metadata, expected, mode, priority, lock, attributes, bucket, incarnation,
                  subscriptions, replay),

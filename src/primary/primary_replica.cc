@@ -219,6 +219,7 @@ GroupStatus PrimaryReplica::status() const {
       if (is_former) target->tasks = std::max(target->tasks, from_target.backlog());
     }
     target->caught_up = target->caught_up && are_contents_known && !primary_lacks_writes;
+    if (local != nullptr && local->awaits_replay()) target->caught_up = false;
     if (are_contents_known)
       target->writes_at_risk = writes_at_risk(*target, group_->options().mode);
   }

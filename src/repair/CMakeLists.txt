@@ -1,6 +1,6 @@
 godwit_add_library(repair
   SOURCES jobs.cc locations.cc review.cc sync.cc verify.cc
-  DEPS group
+  DEPS group objects
   TESTS direct_writers_test.cc epoch_order_test.cc external_changes_test.cc odd_keys_test.cc review_test.cc
         targets_test.cc
-  TEST_DEPS objects primary store_file store_memory store_layers)
+  TEST_DEPS primary store_file store_memory store_layers)

@@ -69,10 +69,6 @@ std::string reason_of(const replica::Archived& archived, const replica::Roles& r
   if (replica::is_unacknowledged(archived.name))
     return "rolled back after a failover; never acknowledged, so no action is needed";
   if (replica::is_resolved(archived.name)) return "replaced by a restore or a repair";
-  if (catalog::is_protection(archived.key)) {
-    return "a forced failover hid this change of an access key, a bucket or a lock, and a later "
-           "change has replaced it; repeat the change if needed, and drop this item";
-  }
   if (is_unmanaged(archived)) return "written externally, then replaced by the group's version";
   if (archived.version.epoch > 0 && archived.version.epoch < roles.epoch) {
     return "rolled back after a failover, but may have been acknowledged";
@@ -104,6 +100,7 @@ asio::awaitable<void> add_conflicts(const Context& context, const replica::Roles
   if (!losers) page.skipped.push_back(member.name());
   if (!losers) co_return;
   for (const replica::Archived& archived : *losers) {
+    if (archived.name.starts_with(replica::kSetAsideNames)) break;
     page.items.push_back(
         {.id = id_of(ReviewKind::conflict, archived.name),
          .kind = ReviewKind::conflict,
@@ -115,6 +112,58 @@ asio::awaitable<void> add_conflicts(const Context& context, const replica::Roles
          .written = is_unmanaged(archived) ? archived.kept_since : archived.version.time.wall(),
          .since = archived.kept_since});
   }
+}
+
+/// Returns the name of the archive entry whose ID is "set_aside/`rest`".
+std::string set_aside_name(const std::string& rest) {
+  return std::string(replica::kSetAsideNames) + rest;
+}
+
+/// Sets the fields of `item` that depend on the kind of `write`. `row` is the key's state.
+void describe_set_aside(const replica::SetAside& write, const catalog::Record& row,
+                        ReviewItem& item) {
+  if (write.kind == replica::SetAside::Kind::change) {
+    item.operation = "other";
+    item.reason = catalog::kind_of(write.key).is_in_history
+                      ? "a failover undid the delete of this version; repeat the delete if needed"
+                      : "a failover undid this change of an access key, a bucket, a lock or tags; "
+                        "repeat the change if needed";
+    return;
+  }
+  item.operation = write.is_put() ? "put" : "delete";
+  item.is_superseded = write.kind == replica::SetAside::Kind::superseded ||
+                       replica::last_change(row).epoch > write.origin.epoch;
+  item.reason =
+      fmt::format("a failover undid this {}, which may have been acknowledged{}", item.operation,
+                  item.is_superseded ? "; the key or its bucket has changed since" : "");
+}
+
+Task<void> add_set_aside(const Context& context, const ReplicaSet& replicas, Member& member,
+                         const ReviewQuery& query, ReviewPage& page) {
+  const auto after = resume_point(query, ReviewKind::set_aside, "");
+  const bool is_skipped = std::ranges::count(page.skipped, member.name()) > 0;
+  if (!after || is_skipped || !replicas.roles().has_primary) co_return Result<void>();
+  const std::string start = set_aside_name(*after);
+  const auto entries = co_await conflicts_of(context, member, start, query.most);
+  if (!entries) page.skipped.push_back(member.name());
+  if (!entries) co_return Result<void>();
+  for (const replica::Archived& entry : *entries) {
+    const auto write = replica::parse_set_aside(entry.name);
+    if (!write) continue;
+    ReviewItem item{
+        .id = id_of(ReviewKind::set_aside, entry.name.substr(replica::kSetAsideNames.size())),
+        .kind = ReviewKind::set_aside,
+        .key = std::string(catalog::client_key_of(entry.key)),
+        .store = member.name(),
+        .size = entry.size,
+        .written = write->origin.time.wall(),
+        .since = entry.kept_since};
+    GODWIT_CO_TRY(const catalog::Entry row,
+                  co_await replicas.home().replica->entry_of(context, item.key));
+    describe_set_aside(*write, row.record, item);
+    page.items.push_back(std::move(item));
+  }
+  co_return Result<void>();
 }
 
 std::unexpected<Error> not_listed(const std::string& id) {
@@ -244,9 +293,38 @@ Task<void> resolve_conflict(const Context& context, group::GroupInterface& group
   co_return Result<void>();
 }
 
-}  // namespace
+/// Applies `action` at the first store that has the item `id`, and drops the other stores' copies.
+Task<void> resolve_set_aside(const Context& context, group::GroupInterface& group, Group& stores,
+                             const std::string& id, ReviewAction action,
+                             const objects::FindBucket& find) {
+  const std::string name = set_aside_name(id.substr(id.find('/') + 1));
+  const auto mode = action == ReviewAction::overwrite ? objects::ReplayMode::forced
+                                                      : objects::ReplayMode::requested;
+  const std::vector<Member*> members = stores.replicas().members();
+  Result<void> result = not_listed(id);
+  for (Member* const member : members) {
+    if (member->health.health() == Health::unhealthy) {
+      if (!result && std::ranges::count(member->conflicts, name) > 0)
+        result = fail(Code::unavailable, fmt::format("store '{}' is unreachable", member->name()));
+      continue;
+    }
+    auto resolving = result || action == ReviewAction::drop
+                         ? drop_set_aside(context, *member, name)
+                         : objects::replay(context, group, *member, name, mode, find);
+    Result<void> done = co_await std::move(resolving);
+    if (replica::is_not_found(done)) continue;
+    if (result) {
+      stores.replicas().failures().report({"drop a set-aside write", member->name()}, done);
+    } else {
+      result = std::move(done);
+    }
+  }
+  co_return result;
+}
 
-Task<ReviewPage> review(const Context& context, const Group& stores, const ReviewQuery& query) {
+/// Like `review`, but ignores `query.prefix`.
+Task<ReviewPage> unfiltered_page(const Context& context, const Group& stores,
+                                 const ReviewQuery& query) {
   std::vector<Member*> members = stores.replicas().members();
   if (!query.store.empty()) {
     GODWIT_CO_TRY(Member* const only, stores.replicas().find(query.store));
@@ -255,6 +333,7 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   ReviewPage page;
   for (Member* const member : members) {
     co_await add_conflicts(context, stores.replicas().roles(), *member, query, page);
+    GODWIT_CO_CHECK(co_await add_set_aside(context, stores.replicas(), *member, query, page));
     GODWIT_CO_CHECK(co_await add_removals(context, *member, query, page));
     GODWIT_CO_CHECK(co_await add_holes(context, *member, query, page));
     if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
@@ -270,20 +349,45 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   co_return page;
 }
 
+}  // namespace
+
+Task<ReviewPage> review(const Context& context, const Group& stores, const ReviewQuery& query) {
+  ReviewQuery next = query;
+  if (!query.prefix.empty()) next.most = std::max(query.most, ReviewQuery().most);
+  ReviewPage found;
+  while (found.items.size() < query.most) {
+    GODWIT_CO_TRY(const ReviewPage page, co_await unfiltered_page(context, stores, next));
+    for (const ReviewItem& item : page.items) {
+      if (item.key.starts_with(query.prefix) && found.items.size() < query.most)
+        found.items.push_back(item);
+    }
+    for (const std::string& store : page.skipped) {
+      if (std::ranges::count(found.skipped, store) == 0) found.skipped.push_back(store);
+    }
+    if (page.items.size() < next.most) break;
+    next.start_after = page.items.back().id;
+  }
+  co_return found;
+}
+
 Task<void> resolve(const Context& context, group::GroupInterface& group, Group& stores,
-                   const std::string& id, ReviewAction action) {
-  // An ID is "conflict/ARCHIVE_NAME", or "KIND/STORE/KEY" for the other kinds.
+                   const std::string& id, ReviewAction action, objects::FindBucket find) {
+  // An ID is "conflict/ARCHIVE_NAME", "set_aside/WRITE/KEY", or "KIND/STORE/KEY" for the other
+  // kinds.
   const std::size_t first = id.find('/');
   const std::size_t second = id.find('/', first + 1);
   const auto kind = parse_review_kind(id.substr(0, first));
   if (!kind || second == std::string::npos) co_return not_listed(id);
   const bool is_retried = *kind == ReviewKind::dead_letter;
-  if (is_retried != (action == ReviewAction::retry)) {
+  if (is_retried != (action == ReviewAction::retry) ||
+      (action == ReviewAction::overwrite && *kind != ReviewKind::set_aside)) {
     co_return fail(
         Error(Code::invalid_argument,
               fmt::format("'{}' does not apply to a {}", to_string(action), id.substr(0, first)))
             .with_hint(is_retried ? "use retry" : "use restore or drop"));
   }
+  if (*kind == ReviewKind::set_aside)
+    co_return co_await resolve_set_aside(context, group, stores, id, action, find);
   if (*kind == ReviewKind::conflict) {
     const std::string name = id.substr(first + 1);
     co_return co_await resolve_conflict(context, group, stores, name, action);

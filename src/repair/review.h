@@ -2,9 +2,10 @@
 
 #include "godwit/review.h"
 #include "group/group.h"
+#include "objects/tasks/replay.h"
 
-/// The review list: conflicts, failed copies and mass deletes awaiting an operator's decision. See
-/// ReplicatedStore::review and `resolve` for the effects and errors.
+/// The review list: conflicts, set-aside writes, failed copies and mass deletes awaiting an
+/// operator's decision. See ReplicatedStore::review and `resolve` for the effects and errors.
 /// Thread safety: engine executor only.
 namespace godwit::repair {
 
@@ -12,6 +13,7 @@ namespace godwit::repair {
                                       const ReviewQuery& query);
 /// `group` routes the write that restores a conflict's losing version, and is built on `stores`.
 [[nodiscard]] Task<void> resolve(const Context& context, group::GroupInterface& group,
-                                 group::Group& stores, const std::string& id, ReviewAction action);
+                                 group::Group& stores, const std::string& id, ReviewAction action,
+                                 objects::FindBucket find = {});
 
 }  // namespace godwit::repair

@@ -174,6 +174,7 @@ class PrimaryReplicaTest : public testing::Test {
                      .configured_primary = options_.first,
                      .mode = mode_,
                      .on_insufficient_acks = on_insufficient_acks_,
+                     .diverged_writes = diverged_writes_,
                      .policy = policy_,
                      .late_write_window = 1s,
                      .health_check_interval = check_interval_,
@@ -307,6 +308,7 @@ class PrimaryReplicaTest : public testing::Test {
   Duration settling_ = 3s;          ///< time to wait after each open
   Mode mode_ = Mode::async;
   OnInsufficientAcks on_insufficient_acks_ = OnInsufficientAcks::fail;
+  DivergedWrites diverged_writes_ = DivergedWrites::review;
   ConflictPolicy policy_ = ConflictPolicy::last_write_wins;
   Duration check_interval_ = 1s;
   Duration keep_versions_{};

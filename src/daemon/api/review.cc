@@ -1,10 +1,12 @@
 #include <algorithm>
 
+#include "daemon/api/versions.h"
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
 #include "node/admin.h"
+#include "repair/review.h"
 
 namespace godwit::daemon {
 namespace {
@@ -18,7 +20,8 @@ std::uint64_t review_limit(const Call& call) {
 Task<Reply> list_review(Call& call) {
   ReviewQuery query{.store = call.argument("store"),
                     .start_after = call.argument("start_after"),
-                    .most = review_limit(call)};
+                    .most = review_limit(call),
+                    .prefix = call.argument("prefix")};
   if (const std::string kind = call.argument("kind"); !kind.empty()) {
     GODWIT_CO_TRY(query.kind, parse_review_kind(kind));
   }
@@ -26,10 +29,17 @@ Task<Reply> list_review(Call& call) {
   co_return Reply{.body = shape_of(page).json()};
 }
 
+Task<void> run_resolve(node::Session& session, const Call& call, const std::string& id,
+                       ReviewAction action) {
+  const Context context = session.streaming_context({}, call.id);
+  co_return co_await repair::resolve(context, session.group(), session.stores(), id, action,
+                                     bucket_finder(call));
+}
+
 Task<Reply> resolve_item(Call& call) {
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(field(call, "action")));
   const std::string id = field(call, "id");
-  GODWIT_CO_CHECK(co_await call_group(call, node::resolve, id, action));
+  GODWIT_CO_CHECK(co_await call_group(call, run_resolve, call, id, action));
   call.service.log().record(
       LogLevel::info, "an operator resolved a review item", call.path["group"],
       {{"id", id}, {"action", std::string(to_string(action))}, {"request_id", call.id}});
@@ -57,7 +67,7 @@ Task<Reply> merge_review(Call& call, Handler handler) {
   co_return merged;
 }
 
-/// Resolves a conflict at the first node that has archived it, and drops the other nodes' copies.
+/// Resolves an item at the first node that has archived it, and drops the other nodes' copies.
 Task<Reply> at_archives(Call& call, Handler handler) {
   Result<Reply> here = co_await handler(call);
   if (!here && here.error().code() != Code::not_found) co_return here;
@@ -72,10 +82,12 @@ Task<Reply> at_archives(Call& call, Handler handler) {
   co_return reply;
 }
 
-/// Resolves an item where it is listed. Its ID is "conflict/NAME" or "KIND/STORE/KEY".
+/// Resolves an item where it is listed. Its ID is "conflict/NAME", "set_aside/NAME" or
+/// "KIND/STORE/KEY".
 Task<Reply> at_item(Call& call, Handler handler) {
   const std::string id = field(call, "id");
-  if (id.starts_with("conflict/")) return at_archives(call, handler);
+  if (id.starts_with("conflict/") || id.starts_with("set_aside/"))
+    return at_archives(call, handler);
   const std::string rest = id.substr(id.find('/') + 1);
   return at_store(call, handler, rest.substr(0, rest.find('/')));
 }
@@ -89,9 +101,12 @@ std::vector<Route> review_routes() {
        .path = path,
        .handler = list_review,
        .placement = merge_review,
-       .summary = "Lists items that need manual review: conflicts, dead letters, held removals",
+       .summary = "Lists items that need manual review: conflicts, dead letters, held removals, "
+                  "set-aside writes",
        .response = "ReviewPage",
-       .query = {{.name = "kind", .help = "conflict, dead_letter or removal (default: all)"},
+       .query = {{.name = "kind",
+                  .help = "conflict, dead_letter, removal or set_aside (default: all)"},
+                 {.name = "prefix", .help = "only keys with this prefix, such as BUCKET/"},
                  {.name = "store", .help = "only this store (default: all stores)"},
                  {.name = "start_after", .help = "the last id of the previous page"},
                  {.name = "limit", .type = Type::count, .help = "1 to 1000 (default: 100)"}}},
@@ -107,7 +122,8 @@ std::vector<Route> review_routes() {
                    .required = true,
                    .help = "dead letter: retry. Conflict: restore rewrites the losing version, "
                            "drop deletes it. Removal: restore puts the object back, drop removes "
-                           "it from all stores"}}}};
+                           "it from all stores. Set-aside write: restore repeats it unless its key "
+                           "has changed, overwrite repeats it in any case, drop discards it"}}}};
 }
 
 }  // namespace godwit::daemon

@@ -1,3 +1,5 @@
+#include "daemon/api/versions.h"
+
 #include <algorithm>
 
 #include "daemon/common/request.h"
@@ -55,11 +57,7 @@ Task<std::optional<objects::Bucket>> find_restored_bucket(objects::Registry& reg
 template <auto operation>
 Task<RestoreReport> run_restore(node::Session& session, const Call& call,
                                 const RestoreOptions& options) {
-  objects::FindBucket find;
-  if (S3Endpoint* const s3 = call.service.s3())
-    find = [s3, &call](const std::string& key) {
-      return s3->call(find_restored_bucket, call, key);
-    };
+  const objects::FindBucket find = bucket_finder(call);
   const Context context =
       session.streaming_context({}, call.id).with_proxy_permit(call.exchange.proxy_permit());
   co_return co_await operation(context, session.group(), session.stores(), options, find);
@@ -188,6 +186,12 @@ Route purge_route(const std::string& group) {
 }
 
 }  // namespace
+
+objects::FindBucket bucket_finder(const Call& call) {
+  S3Endpoint* const s3 = call.service.s3();
+  if (s3 == nullptr) return {};
+  return [s3, &call](const std::string& key) { return s3->call(find_restored_bucket, call, key); };
+}
 
 std::vector<Route> version_routes() {
   const std::string group = "/api/v1/groups/{group}";

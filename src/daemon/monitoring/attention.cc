@@ -401,6 +401,11 @@ std::vector<Attention> review_problems(const GroupStatus& status, const GroupCon
         describe(Problem::conflicts, {config.name},
                  count_of(status.conflicts, "conflict needs", "conflicts need") + consequence));
   }
+  if (status.set_aside > 0) {
+    problems.push_back(
+        describe(Problem::set_aside, {config.name},
+                 "a failover has set aside " + count_of(status.set_aside, "write", "writes")));
+  }
   if (status.primary_holes > 0) {
     problems.push_back(describe(Problem::holes, {config.name},
                                 fmt::format("the primary {} has {}", status.primary,

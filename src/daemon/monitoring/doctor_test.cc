@@ -130,6 +130,7 @@ const std::vector<Case>& cases() {
       {"dead_letters", problem, "nyc3",
        [](Facts& f) { f.groups[0].status.targets[0].dead_letters = 1; }},
       {"conflicts", warning, "", [](Facts& f) { f.groups[0].status.conflicts = 1; }},
+      {"set_aside", warning, "", [](Facts& f) { f.groups[0].status.set_aside = 1; }},
       {"removals_held", problem, "", [](Facts& f) { f.groups[0].status.removals_held = 1; }}};
   return all;
 }

@@ -11,7 +11,7 @@ namespace godwit::daemon {
 /// place that detects it: attention.cc, node_state.cc or front/merge.cc.
 BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primary_away,
                               writes_refused, no_quorum, failover_paused, coordinator, etcd_member,
-                              one_copy, one_copy_written, primary_moved, scan, conflicts,
+                              one_copy, one_copy_written, primary_moved, scan, conflicts, set_aside,
                               removals_held, holes, damaged, background, failed, paused, away, full,
                               torn, cuts_voided, dead_letters, syncing, differs, extra, lag, queue,
                               leaving, joining, behind, warning, certificate_expiring,

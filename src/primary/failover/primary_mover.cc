@@ -475,6 +475,8 @@ Task<void> PrimaryMover::drain_to(const Context& context, const MoveOptions& opt
   Context limited = context.with_deadline(std::max(deadline, world.mono_now() + extra));
   GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
   GODWIT_CO_CHECK(co_await until_merged(limited, to));
+  if (replicas_.options().diverged_writes == DivergedWrites::replay)
+    GODWIT_CO_CHECK(co_await until_caught_up(limited, primary, to));
   // `choose_candidate` has probed any other target. Only an operator may choose a full one.
   if (!options.to.empty()) {
     const Result<void> written = co_await probe(context, to.name(), options);
@@ -517,6 +519,7 @@ Task<void> PrimaryMover::until_merged(const Context& context, replica::Peer& to)
   GODWIT_CO_TRY(const auto feed, co_await to.read_feed(context, catalog::kEndOfFeed, 1));
   const group::Follower& follower = replicas_.follower(*primary, to);
   const auto is_merged = [&] {
+    if (primary->awaits_replay()) return false;
     const group::ReplicationQueue& queue = follower.queue();
     if (!queue.empty() && queue.size() == queue.dead_letter_count())
       return follower.has_tried_up_to(feed.end);

@@ -356,7 +356,7 @@ Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
     GODWIT_CO_CHECK(co_await ensure_key(context, primary, record));
   }
   GODWIT_CO_CHECK(co_await fetch_history(context, primary, write));
-  if (write.options.expected) {
+  if (write.options.expected || write.options.replay) {
     GODWIT_CO_CHECK(co_await ensure_key(context, primary, key));
     co_return Result<void>();
   }

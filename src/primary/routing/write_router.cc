@@ -98,7 +98,9 @@ asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& contex
 /// request also waits for a permit of the primary's epoch.
 Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
                                                   const group::ClientWrite& write) {
-  while (write.is_large() &&
+  // A switchover itself waits for automatic replays.
+  const bool is_awaited = write.options.replay && write.options.replay->needs_row;
+  while (write.is_large() && !is_awaited &&
          (role_.delays_large_writes() || lease_.node_of(role_.primary()).is_reconfiguring)) {
     GODWIT_CO_CHECK(co_await role_.availability().wait(context));
   }

@@ -33,10 +33,11 @@ struct Replay {
   Origin origin;
   /// Also fail if the key has no row, because the tombstone of a later delete may be gone.
   bool needs_row = false;
+  bool is_forced = false;  ///< replace any row, and archive its object
 
   /// Returns true if the write may replace `record`, the key's row at the feed position `position`.
   [[nodiscard]] bool may_replace(const catalog::Record& record, std::uint64_t position) const {
-    return last_change(record) < origin && (position != 0 || !needs_row);
+    return is_forced || (last_change(record) < origin && (position != 0 || !needs_row));
   }
 };
 

@@ -9,6 +9,7 @@
 #include "base/integer.h"
 #include "base/text.h"
 #include "replica/format/stamp.h"
+#include "replica/format/stored_attributes.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -179,6 +180,9 @@ Task<ReadResult> open_archived(const Context& context, Store& store, const std::
   const GetOptions whole;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
   got.info.key = original_key(object, kFolder);
+  catalog::Content content;
+  restore_attributes(object, content);
+  got.info.attributes = std::move(content.attributes);
   got.info.label = got.info.metadata.user[kLabelMetadata];
   got.info.metadata = without_stamp(std::move(got.info.metadata));
   got.info.metadata.user.erase(kKeyMetadata);

@@ -78,8 +78,8 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 /// Returns the names of the first 1000 unreviewed conflicts, and of the first 1000 set-aside
 /// writes. Cost: a listing up to the last of them.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
-/// Opens the entry `name` for reading. The result has the object's original key and label, and the
-/// metadata that the user wrote. Errors: not_found.
+/// Opens the entry `name` for reading. The result has the object's original key, label and
+/// attributes, and the metadata that the user wrote. Errors: not_found.
 [[nodiscard]] Task<ReadResult> open_archived(const Context& context, Store& store,
                                              const std::string& name);
 /// Deletes the entry `name` permanently. Errors: not_found.

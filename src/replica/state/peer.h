@@ -40,6 +40,7 @@ struct SelfReport {
   std::optional<ScrubStatus> scrub = {};
   std::uint64_t holes = 0;
   std::uint32_t voided_cuts = 0;
+  std::uint64_t set_aside = 0;  ///< see GroupStatus
 
   bool operator==(const SelfReport&) const = default;
 };

@@ -69,7 +69,6 @@ class Applier {
     return set_aside_.add(context, row, acknowledged, first);
   }
   [[nodiscard]] SetAsideWrites& set_aside_writes() { return set_aside_; }
-  [[nodiscard]] const SetAsideWrites& set_aside_writes() const { return set_aside_; }
 
   /// Returns true if the feed only records the state of uploads, without copying it (Gap::skipped).
   /// No write waits for such a copy, and the finished object costs fewer requests than its parts.

@@ -335,6 +335,7 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
     GODWIT_CO_TRY(const catalog::Entry row, co_await core_.catalog.find_latest(context, key));
     if (!replay->may_replace(row.record, row.position))
       co_return unmet_precondition(core_.store, key);
+    if (replay->is_forced) GODWIT_CO_CHECK(co_await archive_current(context, held));
   }
   if (!expected) co_return held;
   if (core_.catalog.self().holes > 0) {

@@ -83,6 +83,8 @@ class ReplicationConfig:
     merge: str | Callable[[bytes, bytes], bytes] = "json"
     on_insufficient_acks: OnInsufficientAcks = OnInsufficientAcks.FAIL
     keep_versions: timedelta | None = None  # retention of overwritten and deleted items
+    # Saves that a failover has set aside are written again ("replay"), or wait for `resolve` ("review").
+    diverged_writes: str = "replay"
 
     def validate(self) -> None:
         """Raises InvalidArgumentError, naming the field, if the config is invalid.

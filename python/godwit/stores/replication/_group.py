@@ -59,6 +59,7 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
         "mode": ReplicationMode(config.mode).value,
         "min_sync_replicas": config.min_sync_replicas,
         "on_insufficient_acks": OnInsufficientAcks(config.on_insufficient_acks).value,
+        "diverged_writes": config.diverged_writes,
         "read_preference": ReadPreference(config.read_preference).value,
         "conflict_resolution": ConflictResolution(config.conflict_resolution).value,
         "keep_versions": seconds_to_keep(config.keep_versions),

@@ -1,0 +1,11 @@
+#pragma once
+
+#include "daemon/service/api.h"
+#include "objects/tasks/restore.h"
+
+namespace godwit::daemon {
+
+/// Returns the lookup of S3 buckets in the group of `call`, which must outlive the result.
+[[nodiscard]] objects::FindBucket bucket_finder(const Call& call);
+
+}  // namespace godwit::daemon
