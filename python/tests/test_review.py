@@ -59,6 +59,37 @@ def test_dead_letter_can_be_retried(store, copy):
     assert (store.review(), (copy / "k").read_bytes()) == ([], b"ours")
 
 
+LARGE = b"x" * 3_000_000  # takes almost an hour at the target's bandwidth
+
+
+def fail_over_without_a_save(open_store, copy, **options):
+    store = open_store(ReplicaTarget("copy", copy, "r", bandwidth="1KiB"), **options)
+    store.full_sync()
+    store.save(LARGE, id="k")
+    assert store.move_primary("failover", "copy")["at_risk"] == ["k"]
+    return store
+
+
+def test_failback_waits_until_a_lost_save_is_replayed(open_store, copy):
+    store = fail_over_without_a_save(open_store, copy)
+    store.move_primary(to="primary")
+    assert store.get("k") == LARGE
+    assert store.review() == []
+
+
+def test_close_waits_until_a_lost_save_is_replayed(open_store, home, copy):
+    fail_over_without_a_save(open_store, copy).close()
+    assert (copy / "k").read_bytes() == (home / "primary/k").read_bytes() == LARGE
+
+
+def test_lost_save_can_wait_for_review_instead(open_store, copy):
+    store = fail_over_without_a_save(open_store, copy, diverged_writes="review")
+    (item,) = eventually(store.review)
+    assert (item.kind, item.operation, store.exists("k")) == (ReviewKind.SET_ASIDE, "put", False)
+    store.resolve(item, "restore")
+    assert store.get("k") == LARGE
+
+
 def test_review_spans_several_pages(store, copy):
     for id in "abcde":
         make_conflict(store, copy / id)

@@ -17,6 +17,7 @@ import pytest
 
 from support.browser import ENTER, ESCAPE, Page, open_browser
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, block_key, break_store
+from support.diverged import lost_in_a_failover
 from support.gateway import client_of, raises_s3_error
 from support.programs import require
 from support.regions import Regions
@@ -885,3 +886,17 @@ def test_formatting(page, daemon):
         "count(1234567)": "1,234,567", "plural(1, 'key')": "1 key", "plural(0, 'key')": "0 keys",
     }
     assert {call: page.module("format.js", f"return m.{call}") for call in expected} == expected
+
+
+def test_set_aside_writes_are_restored_by_folder(page, daemon):
+    daemon.configure(stores={name: f"file://{daemon.home / name}" for name in "ab"})
+    daemon.start()
+    with lost_in_a_failover(daemon):
+        for key in ("photos/may/1", "photos/may/2", "photos/june/1"):
+            daemon.put(key)
+    page.visit("review")
+    page.click("photos/")
+    page.click("Restore all in photos/may/")
+    page.confirm("Restore 2 writes?", "Restore")
+    eventually(lambda: review_keys(daemon, "set_aside") == ["photos/june/1"])
+    assert (daemon.home / "b/photos/may/2").exists()
