@@ -14,7 +14,7 @@ godwit_add_library(primary
         commit/commit_gate_test.cc
         routing/failover_wait_test.cc
         failover/promotion_test.cc
-        catalog_failure_test.cc catalog_reads_test.cc cost_test.cc holes_test.cc
+        catalog_failure_test.cc catalog_reads_test.cc cost_test.cc cuts_test.cc holes_test.cc
         initial_sync_test.cc partial_failure_test.cc prefilled_targets_test.cc
         primary_replica_test.cc struggling_target_test.cc
   TEST_DEPS repair store_file store_memory store_layers)

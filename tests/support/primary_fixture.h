@@ -155,7 +155,7 @@ class PrimaryReplicaTest : public testing::Test {
     if (group_) (void)run(group_->close());
     (void)run(coordinator_->close());
   }
-  ReplicaStore store_of(const std::string& name) {
+  virtual ReplicaStore store_of(const std::string& name) {
     static const Outage hidden = Outage::refuses;
     const Outage& outage = is_primary_hidden_ && name == options_.first ? hidden : outages_[name];
     return {name, name, std::make_unique<FailingStore>(bare(name), outage, requests_[name])};
