@@ -165,7 +165,9 @@ Task<catalog::FeedPage> CutFollower::read_for_cut(const Context& context,
   for (catalog::FeedEntry& offer : page.offers) {
     keys.push_back(offer.key);
     const bool must_wait = is_delete(offer) && !replica::overtakes_cuts(offer);
-    if (is_ahead && (must_wait || queue_.find(offer.key) != nullptr)) {
+    // An older version is useless without its key, and would take the link from the open cut.
+    const bool is_history = catalog::kind_of(offer.key).is_in_history;
+    if (is_ahead && (must_wait || is_history || queue_.find(offer.key) != nullptr)) {
       cut_.skipped = std::min(cut_.skipped, offer.position);
     } else {
       (must_wait ? deletes : others).push_back(std::move(offer));

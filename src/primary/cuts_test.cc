@@ -67,7 +67,7 @@ class CutsTest : public PrimaryReplicaTest {
   }
   void lose_primary() {
     only_fails("sgp1");
-    ASSERT_TRUE(move({.to = "nyc3", .kind = MoveKind::failover}));
+    ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
   }
   /// Starts a new group on the store nyc3 alone, without its catalog.
   void recover() {

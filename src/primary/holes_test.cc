@@ -376,7 +376,7 @@ TEST_F(HolesTest, a_target_keeps_its_promise_across_a_restart_until_the_write_st
   const auto replica_of = [this](const std::string& name) -> replica::Replica& {
     return *stores().replicas().find(name).value()->replica;
   };
-  denial_.error = Error(Code::unavailable, "later");
+  denial_.error = Error(Code::throttled, "later");
   ASSERT_TRUE(refuse_overwrite());
   const catalog::FeedEntry row = run(replica_of("sgp1").read_key(context_, "quirk")).value();
   ASSERT_TRUE(run(replica_of("nyc3").renounce(context_, row)));
@@ -482,8 +482,9 @@ TEST_F(HolesTest, a_write_that_another_target_has_acknowledged_leaves_a_hole) {
 }
 
 TEST_F(HolesTest, a_dead_letter_is_forgotten_with_its_queue_while_a_retry_is_pending) {
+  mode_ = Mode::semi_sync;  // in a cut, the key would become a hole
   denial_.error = Error(Code::internal, "no refusal");
-  ASSERT_TRUE(refuse_overwrite());
+  ASSERT_FALSE(refuse_overwrite());
   ReplicaSet& replicas = stores().replicas();
   Member& target = *replicas.find("nyc3").value();
   Follower& follower = replicas.follower(target, *replicas.find("sgp1").value()->replica);

@@ -266,7 +266,7 @@ TEST_F(Targets, repeated_failures_make_a_dead_letter_but_an_outage_does_not) {
   const std::uint64_t job = run(jobs.begin(context_, "bad", Priority::normal)).value();
   wait(8s);
   ASSERT_EQ(review().size(), 1U);
-  EXPECT_EQ(review().at(0).tries, 3U);
+  EXPECT_EQ(status("nyc3").holes, 1U) << "a dead letter must not block the cuts";
   EXPECT_EQ(jobs.status(job)->targets.at(0).state, JobState::failed);
   EXPECT_GE(jobs.status(job)->retry_count, 2U);
   only_fails("");

@@ -55,7 +55,7 @@ struct Requests {
   std::size_t all = 0;  ///< HEADs, GETs, PUTs and deletes of any key
   std::size_t heads = 0;
   std::size_t gets = 0;  ///< GETs, except for godwit's own `.godwit/group`
-  std::size_t puts = 0;  ///< PUTs, except for godwit's own `.godwit/group`
+  std::size_t puts = 0;  ///< PUTs, except for the marker and the record of cuts
 };
 
 /// A store that does not respond during an outage.
@@ -95,15 +95,14 @@ class FailingStore final : public ForwardingStore {
       const Code code = is_full ? Code::no_space : Code::unavailable;
       co_return fail(Error(code, "cannot write").at(location_of(*this, "put", key)));
     }
-    const bool is_choosy = outage_ == Outage::denies_bad || outage_ == Outage::fails_bad;
-    if (is_choosy && key.starts_with("bad")) {
-      const Code code = outage_ == Outage::denies_bad ? Code::permission_denied : Code::unavailable;
-      co_return fail(Error(code, "not this one")
-                         .with(Outcome::not_applied)
-                         .at(location_of(*this, "put", key)));
-    }
-    if (key != ".godwit/group") ++requests_.puts;
+    GODWIT_CO_CHECK(check_writable(key));
+    if (key != ".godwit/group" && key != replica::kCutRecordKey) ++requests_.puts;
     co_return co_await inner().put(context, key, upload, options);
+  }
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
+                       const PutOptions& options) override {
+    GODWIT_CO_CHECK(check_writable(key));
+    co_return co_await inner().copy(context, key, source, options);
   }
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
@@ -112,6 +111,16 @@ class FailingStore final : public ForwardingStore {
   }
 
  private:
+  Result<void> check_writable(const std::string& key) const {
+    const bool is_choosy = outage_ == Outage::denies_bad || outage_ == Outage::fails_bad;
+    if (is_choosy && key.starts_with("bad")) {
+      const Code code = outage_ == Outage::denies_bad ? Code::permission_denied : Code::unavailable;
+      return fail(Error(code, "not this one")
+                      .with(Outcome::not_applied)
+                      .at(location_of(*this, "put", key)));
+    }
+    return {};
+  }
   Result<void> check_readable(const std::string& key) const {
     if (outage_ != Outage::hides_bad || !key.starts_with("bad")) return {};
     return fail(Error(Code::permission_denied, "not this one").at(location_of(*this, "get", key)));

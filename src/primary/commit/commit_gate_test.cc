@@ -183,7 +183,7 @@ class TwoSyncStores : public CommittedReads {
     settling_ = 10s;
     open();
     set_paused("fra1", true);
-    ASSERT_TRUE(put("bad", "1"));
+    ASSERT_TRUE(put("first", "1"));
     only_fails("sgp1");
     wait(5s);
     ASSERT_EQ(group_->primary(), "nyc3");

@@ -176,6 +176,8 @@ Task<void> Landing::set_aside_all(const Context& context, const Member& primary)
 Task<void> Landing::set_aside(const Context& context, const Member& primary, std::string key) {
   if (!has_plan(primary)) co_return fail(primary_changed());
   if (plan_.complete != nullptr || !primary.is_landing()) co_return Result<void>();
+  // A replay would only write the key again.
+  if (primary.replica->cuts().core().options.replays_diverged_writes) co_return Result<void>();
   const Plan plan = plan_;
   GODWIT_CO_TRY(const catalog::KeyState own,
                 co_await primary.replica->committed_state(context, key));

@@ -95,6 +95,7 @@ Task<void> CutLog::save(catalog::CutState state, kv::Durability durability) {
 
 Task<void> CutLog::record(const Context& context, catalog::CutState state) {
   const MonoTime begun = core_.world.mono_now();
+  next_record_ = begun + kLazyRecordInterval;
   Result<void> recorded = co_await write_record(context, state);
   state.is_recorded = true;
   if (recorded) recorded = co_await save(std::move(state));
@@ -103,8 +104,16 @@ Task<void> CutLog::record(const Context& context, catalog::CutState state) {
     co_return recorded;
   }
   if (begun >= in_doubt_until_) in_doubt_until_ = MonoTime::max();
-  next_record_ = begun + kLazyRecordInterval;
+
   co_return recorded;
+}
+
+Task<void> CutLog::record_or_remove(const Context& context, catalog::CutState state) {
+  const Result<void> recorded = co_await record(context, state);
+  if (recorded || recorded.error().code() != Code::no_space) co_return recorded;
+  GODWIT_CO_CHECK(co_await remove_one(context, core_.store, kCutRecordKey));
+  state.is_recorded = false;
+  co_return co_await save(std::move(state));
 }
 
 Task<void> CutLog::write_record(const Context& context, const catalog::CutState& state) {

@@ -33,6 +33,8 @@ class CutLog {
                                 kv::Durability durability = kv::Durability::now);
   /// Writes `state` to the store, with the held changes if it is sealed, and then to the catalog.
   [[nodiscard]] Task<void> record(const Context& context, catalog::CutState state);
+  /// Like `record`, but deletes the outdated record of a store that has no room for a new one.
+  [[nodiscard]] Task<void> record_or_remove(const Context& context, catalog::CutState state);
   /// Returns true if the store's record is due to be written, although no cut depends on it.
   [[nodiscard]] bool is_record_due() const;
   /// Notes that the store's record can differ from the catalog until `time`.

@@ -3,8 +3,6 @@
 #include <limits>
 #include <utility>
 
-#include "replica/state/archive.h"
-
 namespace godwit::replica {
 namespace {
 
@@ -71,8 +69,9 @@ Task<void> Cuts::begin(const Context& context, Peer& primary) {
   if (!state().timeline)
     GODWIT_CO_CHECK(co_await core_.catalog.write(std::bind_front(close_timeline, primary.self().id),
                                                  kv::Durability::now));
-  if (state().is_recorded) co_return Result<void>();
-  co_return co_await log_.record(activity.context(), state());
+  // Before its first cut, the store may have no record at all.
+  if (state().is_recorded || state().timeline->epoch != 0) co_return Result<void>();
+  co_return co_await log_.record_or_remove(activity.context(), state());
 }
 
 Task<void> Cuts::end(const Context& context, Peer& primary) {
@@ -92,7 +91,7 @@ Task<void> Cuts::tear(const Context& context) {
 }
 
 Task<void> Cuts::drop_cut(const Context& context, catalog::CutState next) {
-  GODWIT_CO_CHECK(co_await log_.record(context, std::move(next)));
+  GODWIT_CO_CHECK(co_await log_.record_or_remove(context, std::move(next)));
   GODWIT_CO_CHECK(co_await held_.drop_all(context));
   core_.report("delete the bodies of a cut", co_await log_.sweep(context));
   co_return Result<void>();
@@ -174,7 +173,7 @@ Task<void> Cuts::begin_landing(const Context& context) {
   catalog::CutState next = state();
   next.timeline->writes.raise({core_.catalog.self().id, catalog::Timeline::kOpenEnd});
   if (next == state()) co_return Result<void>();
-  co_return co_await log_.record(context, std::move(next));
+  co_return co_await log_.record_or_remove(context, std::move(next));
 }
 
 Task<void> Cuts::finish_key(const Context& context, const std::string& key) {
@@ -201,8 +200,10 @@ Task<void> Cuts::set_aside(const Context& context, const std::string& key,
   // A write that only hides the version makes the store that has its data archive it.
   if (row.stored.is_hole() && version->epoch < core_.roles.epoch) write.merged.emplace();
 
-  Result<void> done =
-      co_await fetcher_.archive_version(context, key, *version, archive_key(version->dot, key));
+  write.origin_epoch = 0;  // no client has changed the key, so a replay may write it
+  const catalog::FeedEntry ahead{key, row.record, row.position, row.stored};
+  const Fetcher::Source own = Fetcher::Source::of(self_, ahead);
+  Result<void> done = co_await applier_.set_aside(context, ahead, Acknowledged::possibly, own);
   const bool is_archived = done.has_value();
   if (done && earlier != nullptr) {
     const catalog::Version previous = *core_.winner(earlier->record.versions);

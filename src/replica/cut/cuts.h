@@ -18,10 +18,12 @@ class Cuts {
   Cuts(ReplicaCore& core, Peer& self, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
        Holes& holes, Applier& applier)
       : core_(core),
+        self_(self),
         trust_(trust),
         intents_(intents),
         fetcher_(fetcher),
         holes_(holes),
+        applier_(applier),
         held_(core, self, log_, fetcher, holes, applier) {}
 
   [[nodiscard]] const ReplicaCore& core() const { return core_; }
@@ -82,10 +84,12 @@ class Cuts {
   [[nodiscard]] Task<void> drop_cut(const Context& context, catalog::CutState next);
 
   ReplicaCore& core_;
+  Peer& self_;
   StoreTrust& trust_;
   IntentLog& intents_;
   Fetcher& fetcher_;
   Holes& holes_;
+  Applier& applier_;
   CutLog log_{core_};
   HeldChanges held_;
   KeyLocks state_lock_{core_.world};

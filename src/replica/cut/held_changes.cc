@@ -238,8 +238,8 @@ Task<void> HeldChanges::drop_if_outdated(const Context& context, Peer& primary,
     if (!theirs.record.context.covers(version->dot)) {
       core_.world.mark("the body of an incomplete cut is set aside");
       const Fetcher::Lent lent(fetcher_, change);
-      const Result<void> archived = co_await fetcher_.archive_version(
-          context, offer.key, *version, archive_key(version->dot, offer.key));
+      const Result<void> archived =
+          co_await applier_.set_aside(context, offer, Acknowledged::possibly);
       // The former primary has the body too, and one key must not keep this store from working.
       if (!archived && !is_refusal(archived.error()) && archived.error().code() != Code::no_space)
         co_return archived;
