@@ -1,0 +1,1 @@
+"""An executable model of cuts, promotion, return and replay. See ../README.md."""
