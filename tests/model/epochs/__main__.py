@@ -2,8 +2,7 @@
 
     python3 tests/model/epochs [RUNS] [SEED]
 
-RUNS is the number of random histories for each mode and number of stores. Exits with 1 if a check
-fails.
+RUNS is the number of random histories for each number of stores. Exits with 1 if a check fails.
 """
 import pathlib
 import sys

@@ -34,63 +34,47 @@ class Register:
 
 
 class Checker:
-    """Treats the access key, the bucket and each version as a register.
+    """Treats the access key, the bucket and each version as a register."""
 
-    In an async group, a version that is neither locked nor deleted is checked only at the end.
-    After a forced failover, only the final value of the access key is checked.
-    """
-
-    def __init__(self, is_async):
-        self.is_async, self.is_forced, self.is_final = is_async, False, False
+    def __init__(self):
         self.access_key, self.bucket = Register("the access key"), Register("the bucket")
         self.versions, self.incarnations = {}, {}  # by Version
-
-    def read_access_key(self, value):
-        if self.is_final or not self.is_forced:
-            self.access_key.read(value)
 
     def add_version(self, incarnation, version, is_acknowledged):
         self.incarnations[version] = incarnation
         self.versions[version] = Register(f"version {version.id}", ABSENT)
         self.versions[version].write(PRESENT, is_acknowledged)
-        if is_acknowledged and not self.is_forced:
+        if is_acknowledged:
             self.bucket.read(incarnation)
             self.bucket.write(incarnation, is_acknowledged)
-            for register in () if self.is_async else self.versions.values():
+            for register in self.versions.values():
                 register.end_pending()
 
     def delete_version(self, _incarnation, version, is_acknowledged):
-        self.remove(self.versions[version], is_acknowledged)
-
-    def remove(self, register, is_acknowledged):
+        register = self.versions[version]
         if register.possible == {LOCKED}:
-            expect(self.is_forced or not is_acknowledged, f"{register.name} was locked")
+            expect(not is_acknowledged, f"{register.name} was locked")
         elif register.possible != {DELETED}:
             register.write(DELETED if is_acknowledged else ABSENT, is_acknowledged)
 
     def lock_version(self, _incarnation, version, is_acknowledged):
         register = self.versions[version]
         if register.possible == {DELETED}:
-            expect(self.is_forced or not is_acknowledged, f"{register.name} was deleted")
+            expect(not is_acknowledged, f"{register.name} was deleted")
         else:
             register.write(LOCKED, is_acknowledged)
 
     def create_bucket(self, incarnation, is_acknowledged):
-        if is_acknowledged and not self.is_forced:
+        if is_acknowledged:
             self.bucket.read(None)
         self.bucket.write(incarnation, is_acknowledged)
 
     def delete_bucket(self, incarnation, is_acknowledged):
-        if is_acknowledged and not self.is_forced:
+        if is_acknowledged:
             self.bucket.read(incarnation)
         self.bucket.write(None, is_acknowledged)
-        for version, register in self.versions.items():
-            if self.is_async and self.incarnations[version] == incarnation:
-                self.remove(register, is_acknowledged)  # The primary may not know the version.
 
     def list_versions(self, listing):
-        if self.is_forced:
-            return
         self.bucket.read(listing.bucket)
         expect(listing.has_object_lock or not listing.bucket, "the bucket has lost object lock")
         newest = max(listing.versions, default=None)
@@ -104,5 +88,5 @@ class Checker:
                 state = LOCKED if version.id in listing.locked else PRESENT
             if register.possible == {DELETED}:
                 expect(state == ABSENT, f"{register.name} has returned")
-            elif self.is_final or not self.is_async or register.possible == {LOCKED}:
+            else:
                 register.read(state)

@@ -18,23 +18,22 @@ MAX_EPOCH = 3
 
 
 class Setup(NamedTuple):
-    mode: str
     stores: str  # the first is the primary
 
     def __str__(self):
-        return f"{self.mode}, {len(self.stores)} stores"
+        return f"{len(self.stores)} stores"
 
 
-SEMI_SYNC, ASYNC = Setup("semi_sync", "abc"), Setup("async", "abc")
-SETUPS = (SEMI_SYNC, ASYNC, Setup("semi_sync", "ab"), Setup("async", "ab"))
+THREE_STORES = Setup("abc")
+SETUPS = (THREE_STORES, Setup("ab"))
 
 
 class Run:
     """A group whose bucket exists at first, its client, and the checker."""
 
     def __init__(self, setup, protocol):
-        self.group = protocol(setup.stores, setup.mode == "async")
-        self.checker = Checker(self.group.is_async)
+        self.group = protocol(setup.stores)
+        self.checker = Checker()
         self.versions = []  # all that the client has tried to create
         self.incarnation = None  # the front end's cached view of the bucket
         self.create_bucket()
@@ -65,7 +64,6 @@ class Run:
 
     def finish(self):
         self.converge()
-        self.checker.is_final = True
         self.read()
         self.converge()
         expect(all(self.group.primary.has_state_of(store) for store in self.group.targets()),
@@ -74,7 +72,7 @@ class Run:
     # The actions of clients.
 
     def read(self):
-        self.checker.read_access_key(self.group.read_access_key())
+        self.checker.access_key.read(self.group.read_access_key())
         listing = self.group.list_versions()
         self.checker.list_versions(listing)
         self.incarnation = listing.bucket or self.incarnation
@@ -104,7 +102,7 @@ class Run:
         self.on_version("lock_version", 2)
 
     def create_bucket(self):
-        incarnation = Incarnation(next(self.group.clock), self.group.epoch)
+        incarnation = Incarnation(next(self.group.clock))
         if self.request("create_bucket", incarnation):
             self.incarnation = incarnation
 
@@ -136,11 +134,6 @@ class Run:
         if self.can_fail_over() and self.group.may_promote(self.group.reachable[0]):
             self.group.fail_over(self.group.reachable[0])
 
-    def force(self):
-        if self.can_fail_over():
-            self.checker.is_forced |= not self.group.may_promote(self.group.reachable[0])
-            self.group.fail_over(self.group.reachable[0])
-
     def can_fail_over(self):
         return self.group.reachable and self.group.epoch < MAX_EPOCH
 
@@ -159,7 +152,7 @@ def failure_of(history, setup, protocol=Group):
 
 ACTIONS = ("put", "put", "delete", "delete_last", "delete_previous", "lock_last", "lock_previous",
            "create_bucket", "delete_bucket", "change_key", "read", "read", "copy", "catch_up",
-           "rejoin", "fail_over", "fail_over", "force")
+           "rejoin", "fail_over", "fail_over")
 LIMITS = (1, 1, 2, 2, 3, 4, 5, -1, -2, -3, -4)
 
 

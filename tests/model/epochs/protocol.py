@@ -29,7 +29,7 @@ class Group(Replication):
         """Brings the rows of a request into a state that the request may reveal or build on."""
         self.inherit(wanted)
         for name in (ACCESS_KEY, BUCKET, CURRENT):
-            if wanted(name) and not self.is_async and self.is_contested(name):
+            if wanted(name) and self.is_contested(name):
                 self.write(name, self.primary[name].value)
         if wanted(CURRENT):
             self.make_newest_current()
@@ -37,7 +37,7 @@ class Group(Replication):
 
     def await_commit(self, wanted):
         rows = [(name, row) for name, row in self.primary.rows.items() if wanted(name)]
-        if any(row.needs_two and all(store[name].stamp != row.stamp for store in self.targets())
+        if any(all(store[name].stamp != row.stamp for store in self.targets())
                for name, row in rows):
             self.commit(wanted)
 
@@ -50,19 +50,13 @@ class Group(Replication):
     def make_newest_current(self):
         """Repairs a key whose rows come from several epochs, or have arrived only in part."""
         current = self.primary[CURRENT].value
-        history = [each for each in self.primary.history() if each not in self.failed_markers()]
+        history = [each for each in self.primary.history() if each not in self.primary.leftovers()]
         if not history or current and current > history[0]:
             return
-        if marker := self.primary[CURRENT].deleted_marker:
-            self.write(history_row(marker.id), None, not self.is_async)
         if current:
-            self.write(history_row(current.id), current, not self.is_async)
+            self.write(history_row(current.id), current)
         if current or not history[0].is_marker:
-            self.write(CURRENT, None if history[0].is_marker else history[0], not self.is_async)
-
-    def failed_markers(self):
-        """In an async group, a leftover may be an acknowledged delete, unless the key names it."""
-        return [self.primary[CURRENT].deleted_marker] if self.is_async else self.primary.leftovers()
+            self.write(CURRENT, None if history[0].is_marker else history[0])
 
     def begin_write(self, incarnation):
         self.prepare(is_of_bucket)
@@ -89,14 +83,12 @@ class Group(Replication):
     def add_version(self, incarnation, version):
         """Serves a put, or a delete if `version` is a marker."""
         self.begin_write(incarnation)
-        needs_two = not self.is_async
         if current := self.primary[CURRENT].value:
-            self.write(history_row(current.id), current, needs_two)
+            self.write(history_row(current.id), current)
         if version.is_marker:
-            self.write(history_row(version.id), version, needs_two)
-        self.write(CURRENT, None if version.is_marker else version, needs_two)
-        if needs_two:
-            self.commit(is_of_key)
+            self.write(history_row(version.id), version)
+        self.write(CURRENT, None if version.is_marker else version)
+        self.commit(is_of_key)
 
     def delete_version(self, incarnation, version):
         self.begin_write(incarnation)
@@ -105,24 +97,21 @@ class Group(Replication):
         versions = self.primary.versions()
         previous = next((each for each in versions[1:2] if not each.is_marker), None)
         if versions[:1] == [version] and version.is_marker and previous:
-            self.write(CURRENT, previous, deleted_marker=version)
+            self.write(CURRENT, previous)
             self.commit(is_of_key)
             self.write(history_row(version.id), None)
         else:
             self.write(history_row(version.id), None)
             if version == self.primary[CURRENT].value:
                 self.write(CURRENT, previous)
-        self.commit_protection(is_of_key)
+        self.commit(is_of_key)
 
     def lock_version(self, incarnation, version):
         self.begin_write(incarnation)
         if version.is_marker or version not in self.primary.versions():
             raise Refused
         self.write(lock_row(version.id), True)
-        self.commit_protection(is_of_key)
-
-    def commit_protection(self, wanted):
-        self.commit(wanted)
+        self.commit(is_of_key)
 
     # Buckets and access keys.
 
@@ -141,7 +130,7 @@ class Group(Replication):
     def write_in_order(self, *records):
         for name, value in records:
             self.write(name, value)
-            self.commit_protection(is_of_bucket)
+            self.commit(is_of_bucket)
 
     def read_access_key(self):
         self.prepare(ACCESS_KEY.__eq__)
@@ -150,4 +139,4 @@ class Group(Replication):
     def write_access_key(self, value):
         self.prepare(ACCESS_KEY.__eq__)
         self.write(ACCESS_KEY, value)
-        self.commit_protection(ACCESS_KEY.__eq__)
+        self.commit(ACCESS_KEY.__eq__)

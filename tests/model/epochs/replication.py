@@ -16,12 +16,10 @@ def every_row(_name):
 class Replication:
     """The stores of a group, and the group's state in the coordinator."""
 
-    def __init__(self, names, is_async):
-        self.stores, self.is_async = {name: Store(name) for name in names}, is_async
+    def __init__(self, names):
+        self.stores = {name: Store(name) for name in names}
         self.epoch, self.primary = 1, self.stores[names[0]]
         self.diverged = set()  # former primaries
-        self.forced = set()  # diverged stores whose tentative rows may have been acknowledged
-        self.behind = set()
         self.caught_up = set(self.targets())  # stores whose whole feed the primary has applied
         self.clock = itertools.count(1)
         self.begin_step(names, math.inf)
@@ -43,35 +41,26 @@ class Replication:
     # Failover.
 
     def may_promote(self, store):
-        return store not in self.diverged and store not in self.behind
+        return store not in self.diverged
 
     def fail_over(self, successor):
-        is_forced = not self.may_promote(successor)
-        self.diverged = (self.diverged | {self.primary}) - {successor}
-        self.forced = self.forced_stores(is_forced) - {successor}
-        self.behind.discard(successor)
+        self.diverged.add(self.primary)
         self.epoch, self.primary, self.caught_up = self.epoch + 1, successor, set()
-
-    def forced_stores(self, is_forced):
-        return set(self.diverged if is_forced else self.forced)
 
     def rejoin(self, store):
         """Makes a reachable store equal to the primary, and eligible for promotion."""
         self.catch_up(store)
         self.copy(self.primary, store)
-        self.catch_up(store)  # The copy may have moved a version into the store's history.
-        self.copy(self.primary, store)
-        for stores in (self.diverged, self.forced, self.behind):
-            stores.discard(store)
+        self.diverged.discard(store)
 
     # Writes and copies.
 
-    def write(self, name, value, needs_two=True, deleted_marker=None):
+    def write(self, name, value):
         """Writes a row at the primary."""
         self.spend()
         old, stamp = self.primary[name], Stamp(self.epoch, next(self.clock))
         self.primary.rows[name] = Row(value, stamp, old.context | {stamp}, self.primary.name,
-                                      needs_two, old.stamp, deleted_marker)
+                                      old.stamp)
 
     def changes(self, source, store, wanted):
         """Returns the names of the rows of `source` that would change `store`, in any order."""
@@ -89,22 +78,7 @@ class Replication:
 
     def apply(self, source, store, name):
         self.spend()
-        if name == CURRENT:
-            self.keep_loser(source, store)
         store.merge(name, source[name])
-
-    def keep_loser(self, source, store):
-        """Moves a version that `source` has never seen into the history of its holder."""
-        loser = store[CURRENT]
-        if not loser.value or self.is_tentative(store, CURRENT):
-            return
-        name = history_row(loser.value.id)
-        if name not in store.rows and loser.value != source[CURRENT].value:
-            stamp = Stamp(self.epoch_of_kept(loser), next(self.clock))
-            store.rows[name] = Row(loser.value, stamp, frozenset([Stamp(), stamp]))
-
-    def epoch_of_kept(self, loser):
-        return loser.stamp.epoch
 
     def follow(self, source, target):
         """Copies in the background to a target."""
@@ -112,17 +86,10 @@ class Replication:
             self.copy(source, target)
 
     def commit(self, wanted):
-        """Returns when a second store holds the wanted rows, or no target may be promoted."""
-        if self.reachable:
-            self.copy(self.primary, self.reachable[0], wanted)
-        elif self.is_async:
-            self.record_behind()
-        else:
+        """Returns when a second store holds the wanted rows."""
+        if not self.reachable:
             raise Unavailable
-
-    def record_behind(self):
-        self.spend()
-        self.behind.update(self.targets())
+        self.copy(self.primary, self.reachable[0], wanted)
 
     # Takeover.
 
@@ -165,14 +132,14 @@ class Replication:
         if (self.is_in_old_bucket(source, name) or self.removes_locked_version(source, name)
                 or self.restores_deleted_version(source, name)):
             return True
-        if source in self.forced or not self.is_tentative(source, name):
+        if not self.is_tentative(source, name):
             return False
         if self.hides_missing_write(source, name) or self.is_copy_of_current(source, name):
             return False
         return self.is_overtaken(source, name) or self.is_uncommitted(source, name)
 
     def is_tentative(self, store, name):
-        return store[name].needs_two and store[name].author == store.name
+        return store[name].author == store.name
 
     def hides_missing_write(self, source, name):
         """Returns True if a rollback of the row's key would also undo a missing write."""
@@ -203,13 +170,8 @@ class Replication:
             raise Unavailable
 
     def is_in_old_bucket(self, source, name):
-        row = source[name]
-        return is_of_key(name) and bool(row.value) and self.epoch_of_bucket() > row.stamp.epoch
-
-    def epoch_of_bucket(self):
-        """Returns the epoch in which the bucket was created or deleted."""
-        bucket = self.primary[BUCKET]
-        return bucket.value.epoch if bucket.value else bucket.stamp.epoch
+        row, bucket = source[name], self.primary[BUCKET]
+        return is_of_key(name) and bool(row.value) and bucket.stamp.epoch > row.stamp.epoch
 
     def restores_deleted_version(self, source, name):
         if name != CURRENT or not source[name].value:

@@ -34,7 +34,6 @@ class Stamp(NamedTuple):
 
 class Incarnation(NamedTuple):
     id: int
-    epoch: int  # in which the bucket was created
 
 
 class Version(NamedTuple):
@@ -47,9 +46,7 @@ class Row(NamedTuple):
     stamp: Stamp = Stamp()
     context: frozenset = frozenset([Stamp()])  # this write, and the writes that it has replaced
     author: str = ""
-    needs_two: bool = False  # the write commits only on two stores
     replaced: Stamp = Stamp()  # the write that this write has overwritten
-    deleted_marker: object = None  # whose deletion has made this row's version current again
 
 
 class Store:
