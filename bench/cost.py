@@ -31,6 +31,7 @@ IDLE_AFTER = 80  # Seconds until the daemon has noticed that its stores are idle
 
 class Forwarder(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def log_message(self, *_):
         pass

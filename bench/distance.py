@@ -61,8 +61,8 @@ OBJECT = {"Bucket": "plain", "Key": "object"}
 SEMI_SYNC = 'mode = "semi_sync"\n'
 CLUSTER_SECRET = f'cluster_secret = "{"c" * 64}"\n'
 TOKEN = "t" * 32
-ENVIRONMENT = {"AWS_ACCESS_KEY_ID": "none", "AWS_SECRET_ACCESS_KEY": "none",
-               "GODWIT_TEST_LIFECYCLE_DAY": "2s"}
+CREDENTIALS = {"AWS_ACCESS_KEY_ID": "none", "AWS_SECRET_ACCESS_KEY": "none"}
+ENVIRONMENT = {**CREDENTIALS, "GODWIT_TEST_LIFECYCLE_DAY": "2s"}
 
 
 class Node(Daemon):
@@ -92,7 +92,7 @@ class Lab(contextlib.ExitStack):
         self.build, self.scale, self.nodes = options.build.resolve(), options.scale, []
         self.home = pathlib.Path(tempfile.mkdtemp(dir=options.directory))
         self.callback(release_ports)
-        self.store_port = None
+        self.binary, self.store_port = self.build / "godwit", None
 
     def scaled(self, count):
         return max(1, round(count * self.scale))
@@ -114,7 +114,7 @@ class Lab(contextlib.ExitStack):
             return int(response.read())
 
     def add_node(self, name):
-        self.nodes.append(self.enter_context(Node(self.build / "godwit", self.home, name)))
+        self.nodes.append(self.enter_context(Node(self.binary, self.home, name)))
         return self.nodes[-1]
 
     def start_single(self, stores, group="", node=None):
@@ -124,21 +124,26 @@ class Lab(contextlib.ExitStack):
                        api=f'operate_token = "{TOKEN}"\n', extra=node.s3_section)
         return node.start(env=ENVIRONMENT)
 
-    def start_nodes(self, group="", route=None, targets=("far",)):
-        """Starts the node "near" and one per target. They reach each other at `route(port)`."""
+    def start_nodes(self, group="", route=None, targets=("far",), url_of=None):
+        """Starts the node "near" and one per target. They reach each other at `route(port)`.
+
+        `url_of(name)` returns the URL of a node's store. The default is a directory.
+        """
         nodes, shared = [self.add_node(name) for name in ("near", *targets)], ""
         for node in nodes:
             port = reserve_port()
+            url = url_of(node.name) if url_of else f"file://{self.home / node.name}"
             shared += (f'[nodes.{node.name}]\nlisten = "127.0.0.1:{port}"\n'
                        f'url = "http://127.0.0.1:{(route or self.delay)(port)}"\n'
                        f'[stores.{node.name}]\nnode = "{node.name}"\n'
-                       f'url = "file://{self.home / node.name}"\n')
+                       f'url = "{url}"\n')
         listed = ", ".join(f'{{ store = "{name}" }}' for name in targets)
         shared += (f'[groups.g]\nprimary = "near"\ntargets = [{listed}]\n'
                    f'nodes_token = "{"n" * 32}"\n{group}')
         for node in nodes:
             own = node.base_config(CLUSTER_SECRET, f'operate_token = "{TOKEN}"\n')
-            node.write_config(own + node.s3_section + shared).launch("--node", node.name)
+            node.write_config(own + node.s3_section + shared)
+            node.launch("--node", node.name, env=CREDENTIALS)
         for node in nodes:
             eventually(lambda node=node: node.request("GET", "/readyz")[0] == 200, ignoring=[OSError])
         nodes[0].wait_settled()
