@@ -30,10 +30,12 @@ class Relay:
     `target` is a loopback port or a URL. `bytes_per_second` limits all connections and both
     directions together. `tls` is a server-side ssl.SSLContext with which the relay terminates TLS.
     `round_trip` is the latency in seconds, half of which applies to each direction.
+    Connections take turns with up to `chunk_size` bytes; with `tls`, keep the default.
     `delivered_bytes` counts the bytes forwarded in both directions.
     """
 
-    def __init__(self, target, *, bytes_per_second=None, tls=None, round_trip=0):
+    def __init__(self, target, *, bytes_per_second=None, tls=None, round_trip=0,
+                 chunk_size=CHUNK_SIZE):
         if isinstance(target, int):
             self._target = ("127.0.0.1", target)
         else:
@@ -43,7 +45,7 @@ class Relay:
         self.delivered_bytes = 0
         self.port = reserve_port()
         self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
-        self._tls, self._round_trip = tls, round_trip
+        self._tls, self._round_trip, self._chunk_size = tls, round_trip, chunk_size
         self._changed = threading.Condition()
         self._byte_limit = math.inf  # Forwarding stops when delivered_bytes reaches this value.
         self._busy_until = 0
@@ -156,7 +158,7 @@ class Relay:
             for source, sink in peers.items():
                 if links[sink].has_room():
                     with _if_ready():
-                        data = source.recv(CHUNK_SIZE)
+                        data = source.recv(self._chunk_size)
                         if not self._admit(source, len(data)):
                             return
                         links[sink].add(data)
