@@ -29,6 +29,10 @@ class Landing {
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Returns false while the local primary has a timeline, or may still find one in its store.
   [[nodiscard]] bool is_done() const;
+  /// Returns true if the primary has set nothing aside, because every row of `store` counts.
+  [[nodiscard]] bool relies_on(const replica::Peer& store) const {
+    return plan_.epoch == role_.epoch() && plan_.complete == &store;
+  }
 
   /// Lands `key` and its history.
   [[nodiscard]] Task<void> ensure_key(const Context& context, const Member& primary,

@@ -134,10 +134,8 @@ bool Takeover::supplies(const replica::Peer& peer, const std::string& key) const
   if (replicas_.options().mode != Mode::async)
     return member.is_in_sync() || (member.is_unmerged && state.forced_epoch != state.epoch);
   // After a failover, only Landing takes from a target that follows cuts.
-  const catalog::CutState& cut = peer.self().cut;
-  const bool is_whole = peer.has_synced() && !cut.timeline && !cut.is_torn;
   return member.is_in_sync() &&
-         (!member.is_unmerged || is_whole || replica::overtakes_cuts({.key = key}));
+         (!member.is_unmerged || landing_.relies_on(peer) || replica::overtakes_cuts({.key = key}));
 }
 
 /// Returns true if `entry` is from an earlier epoch, and `source` does not supply such changes.
