@@ -247,7 +247,7 @@ TEST_F(BucketWithRules, does_not_apply_rules_that_were_deleted) {
   EXPECT_EQ(remaining(), "k ");
 }
 
-TEST_F(BucketWithRules, pauses_until_a_former_primary_has_rejoined) {
+TEST_F(BucketWithRules, pauses_during_a_takeover_but_does_not_wait_for_the_former_primary) {
   set_rules(lifecycle_with(kExpireCurrent));
   add("k");
   wait(kDay);
@@ -255,7 +255,6 @@ TEST_F(BucketWithRules, pauses_until_a_former_primary_has_rejoined) {
   ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
   EXPECT_FALSE(run(whole_pass()));
   EXPECT_EQ(remaining(), "k ");
-  only_fails("");
   wait(2min);
   EXPECT_EQ(after_pass(), "");
 }

@@ -219,18 +219,18 @@ TEST_F(VersionedBucket, every_acknowledged_version_of_a_hot_key_survives_a_failo
   for (const auto& [id, body] : acked) EXPECT_EQ(body_of(id), body);
 }
 
-TEST_F(VersionedBucket, a_former_primary_adds_its_unreplicated_version_to_the_history) {
+TEST_F(VersionedBucket, a_former_primary_adds_no_unreplicated_version_to_the_history) {
   start_with_lock();
   add("1");
   wait(2s);
   outages_["nyc3"] = outages_["fra1"] = group::Outage::refuses;
-  const std::string unreplicated = add("2");
+  add("2");
   fail_over();
   add("3");
   only_fails("");
   wait(1min);
-  EXPECT_EQ(history(), "3*21");
-  EXPECT_EQ(destroy(unreplicated), "AccessDenied");
+  EXPECT_EQ(history(), "3*1");
+  EXPECT_EQ(group_->status().set_aside, 1U);
 }
 
 TEST_F(VersionedBucket, versions_can_be_locked_while_the_former_primary_is_unreachable) {

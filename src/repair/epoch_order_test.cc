@@ -88,7 +88,7 @@ TEST_F(EpochOrder, a_delayed_offer_does_not_bring_back_a_write_after_the_tombsto
   replica::Replica& former = replica_of("sgp1");
   const std::string key = "k";
   catalog::FeedEntry delayed = run(former.read_key(context_, key)).value();
-  delayed.own.reset();  // as if the primary had adopted the write
+  delayed.own.reset();  // as if a target had relayed the write
   set_paused("sgp1", true);
   ASSERT_TRUE(remove("k"));
   rejoin();
@@ -148,7 +148,7 @@ TEST_F(EpochOrder, a_hidden_write_is_not_in_the_history_and_is_never_restored) {
   EXPECT_EQ(restored(after_failover), "first");
 }
 
-TEST_F(EpochOrder, a_stranded_write_survives_and_is_current_from_its_arrival) {
+TEST_F(EpochOrder, a_stranded_write_is_never_current_after_the_failover) {
   keep_versions_ = 1h;
   open();
   ASSERT_TRUE(put("k", "first"));
@@ -159,9 +159,9 @@ TEST_F(EpochOrder, a_stranded_write_survives_and_is_current_from_its_arrival) {
   rejoin();
   const WallTime after_rejoin = world_.wall_now();
   wait(1s);
-  EXPECT_EQ(held("k"), "stranded|stranded|stranded");
+  EXPECT_EQ(held("k"), "first|first|first");
   EXPECT_EQ(restored(after_failover), "first");
-  EXPECT_EQ(restored(after_rejoin), "stranded");
+  EXPECT_EQ(restored(after_rejoin), "first");
 }
 
 }  // namespace

@@ -13,7 +13,7 @@ godwit_use_precompiled(godwit_swarm_client)
 
 godwit_add_test(scripted_test SHARDS 4
   SOURCES deposed_primary_test.cc epochs_test.cc events_test.cc forwarding_test.cc
-          interrupted_return_test.cc members_test.cc progress_test.cc script_fixture.cc
+          return_test.cc members_test.cc progress_test.cc script_fixture.cc
   DEPS swarm_client)
 godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc records_test.cc
                 script_fixture.cc DEPS swarm_client)

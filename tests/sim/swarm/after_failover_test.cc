@@ -26,7 +26,8 @@ class AfterFailover : public ScriptedTest {
     wait(cluster_.options().timeouts.health_check_interval + 1s);
     std::uint64_t alerts = 0;
     for (const sim::Cluster::Node& node : cluster_.nodes())
-      alerts += node.group->status().conflicts + node.group->metrics().conflicts_detected;
+      alerts += node.group->status().conflicts + node.group->status().set_aside +
+                node.group->metrics().conflicts_detected;
     return alerts;
   }
 };

@@ -1,5 +1,5 @@
 // What becomes of a former primary's writes: failed requests stay failed, protections survive a
-// failover, and acknowledged `async` writes return.
+// failover, and acknowledged `async` writes are set aside.
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -14,7 +14,6 @@ namespace godwit::swarm {
 namespace {
 
 using namespace std::chrono_literals;
-using testing::AnyOf;
 using testing::Contains;
 using testing::ElementsAre;
 using testing::Field;
@@ -137,9 +136,7 @@ TEST_P(ForcedFailover, a_hidden_protection_that_a_later_change_replaces_is_liste
   ASSERT_EQ(set_versioning("Suspended"), "200");
   bring_back();
   const auto page = result_of(repair::review(context_, cluster_.node_of("b").stores(), {}));
-  EXPECT_THAT(page.value().items,
-              Contains(Field(&ReviewItem::reason, testing::HasSubstr("a forced failover"))));
-  EXPECT_TRUE(until([this] { return cluster_.node_of("b").group->status().conflicts > 0; }));
+  EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::kind, ReviewKind::set_aside)));
 }
 
 TEST_P(ForcedFailover, enabling_versioning_does_not_bring_back_a_hidden_object_that_was_deleted) {
@@ -497,32 +494,10 @@ TEST_P(DeletedBucket, stays_deleted_when_the_former_primary_returns_with_a_put) 
   bring_back();
   EXPECT_THAT(send_unjudged({"GET", "/"}).elements("Name"), testing::IsEmpty());
   EXPECT_EQ(read(), "NoSuchBucket");
-  const auto page = result_of(repair::review(context_, cluster_.node_of("a").stores(), {}));
+  const auto page = result_of(repair::review(context_, primary_node().stores(), {}));
   EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::key, "docs/k")));
   must({Verb::create_bucket, "docs"});
   EXPECT_EQ(read(), "NoSuchKey");
-}
-
-class AdoptedFolder : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, AdoptedFolder,
-                         Values(Variant{Mode::async}, Variant{Mode::async, 2, kOneNode}),
-                         PrintToStringParamName());
-
-TEST_P(AdoptedFolder, keeps_its_acknowledged_writes_when_its_first_setting_is_rolled_back) {
-  const std::string folder = "adopted/";
-  ViewBody empty({});
-  const transfer::Incoming nothing{.body = &empty, .size = 0};
-  ASSERT_TRUE(result_of(primary_node().replicas().put(context_, folder, nothing, {})));
-  settle();
-  isolate_targets();
-  ASSERT_EQ(send_unjudged({.method = "PUT", .target = "/adopted/k", .body = "acknowledged"}).status,
-            200);
-  fail_over();
-  // Rolling back the creation of the bucket's record has this effect.
-  const std::string record = replica::bucket_key("adopted");
-  ASSERT_TRUE(result_of(primary_node().replicas().remove(context_, record, {})));
-  bring_back();
-  EXPECT_EQ(send_unjudged({"GET", "/adopted/k"}).body, "acknowledged");
 }
 
 class ReturningTarget : public ScriptedTest {};
@@ -663,25 +638,25 @@ INSTANTIATE_TEST_SUITE_P(, AsyncHistory,
                                 Variant{Mode::async, 2, kOneNode, "Enabled"}),
                          PrintToStringParamName());
 
-TEST_P(AsyncHistory, versions_and_markers_return_in_order) {
+TEST_P(AsyncHistory, every_older_version_is_set_aside) {
   const std::vector<std::string> ids = write_history_and_fail_over();
   bring_back();
-  ASSERT_EQ(ids_of(must(kListVersions)), ids);
-  EXPECT_EQ(read(), "NoSuchKey");
-  must(remove_version(ids.front()));
-  EXPECT_EQ(read(), "third");
+  EXPECT_THAT(ids_of(must(kListVersions)), ElementsAre(ids.back()));
+  EXPECT_EQ(read(), "replicated");
+  EXPECT_TRUE(is_set_aside("second"));
+  EXPECT_TRUE(is_set_aside("third"));
+  EXPECT_FALSE(is_set_aside("replicated"));
 }
 
-TEST_P(AsyncHistory, versions_and_markers_return_below_a_version_of_the_new_primary) {
-  std::vector<std::string> ids = write_history_and_fail_over();
-  ids.insert(ids.begin(), put("meanwhile"));
+TEST_P(AsyncHistory, nothing_returns_below_a_version_of_the_new_primary) {
+  const std::vector<std::string> ids = write_history_and_fail_over();
+  const std::string meanwhile = put("meanwhile");
   bring_back();
-  ASSERT_EQ(ids_of(must(kListVersions)), ids);
-  EXPECT_EQ(read(), "meanwhile");
-  must(remove_version(ids[0]));
-  EXPECT_EQ(read(), "NoSuchKey");
-  must(remove_version(ids[1]));
-  EXPECT_EQ(read(), "third");
+  EXPECT_THAT(ids_of(must(kListVersions)), ElementsAre(meanwhile, ids.back()));
+  must(remove_version(meanwhile));
+  EXPECT_EQ(read(), "replicated");
+  EXPECT_TRUE(is_set_aside("second"));
+  EXPECT_TRUE(is_set_aside("third"));
 }
 
 class HiddenNullVersion : public ScriptedTest {};
@@ -689,22 +664,6 @@ INSTANTIATE_TEST_SUITE_P(, HiddenNullVersion,
                          Values(Variant{.mode = Mode::async, .versioning = "Suspended"},
                                 Variant{Mode::async, 2, kOneNode, "Suspended"}),
                          PrintToStringParamName());
-
-TEST_P(HiddenNullVersion, survives_a_put_that_fails_at_the_new_primary) {
-  put("old");
-  settle();
-  isolate_targets();
-  put("hidden");
-  fail_over();
-  // The checksum of a streamed body fails only after the write has begun.
-  const test::S3Request damaged{.method = "PUT",
-                                .target = "/docs/k",
-                                .body = std::string(transfer::kMaxBufferedBody + 1, 'x'),
-                                .headers = {{"content-md5", "1B2M2Y8AsgTpgAmY7PhCfg=="}}};
-  EXPECT_EQ(send_unjudged(damaged).status, 400U);
-  bring_back();
-  EXPECT_EQ(read(), "hidden");
-}
 
 TEST_P(HiddenNullVersion, does_not_return_after_the_new_primary_has_deleted_the_null_version) {
   settle();
@@ -716,39 +675,6 @@ TEST_P(HiddenNullVersion, does_not_return_after_the_new_primary_has_deleted_the_
   must(remove_version(kNullId));
   bring_back();
   EXPECT_THAT(ids_of(must(kListVersions)), ElementsAre(id));
-}
-
-class AsyncBacklog : public ScriptedTest {};
-INSTANTIATE_TEST_SUITE_P(, AsyncBacklog,
-                         Values(Variant{Mode::async, 2, kOneNode}, Variant{Mode::async, 3},
-                                Variant{.mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
-                         PrintToStringParamName());
-
-TEST_P(AsyncBacklog, is_visible_as_soon_as_the_former_primary_is_reachable) {
-  constexpr int kBacklog = 40;
-  put("old");
-  settle();
-  isolate_targets();
-  for (int i = 0; i < kBacklog; ++i) must({Verb::put, "docs", fmt::format("n{}", i), "", "new"});
-  put("new");
-  for (const char* const key : {"listed", "lock"}) must({Verb::put, "docs", key, "", "first"});
-  fail_over();
-  ASSERT_EQ(read(), "old");
-
-  ASSERT_TRUE(primary_node().stores().set_workers(cluster_.primary(), 1));  // slows the copying
-  reconnect_all();
-  // The first few bodies may have come from the node's memory, and not from the former primary.
-  ASSERT_FALSE(holds(cluster_.primary(), "docs/n5", "new"));
-  ASSERT_TRUE(until([this] { return holds(cluster_.primary(), "docs/n5", "new"); }));
-  wait(100ms);  // the store shows the object before the primary has recorded the copy
-  start({.verb = Verb::put, .bucket = "docs", .key = "lock", .value = "second", .expected = ""});
-  EXPECT_THAT(read(), AnyOf("new", "ServiceUnavailable"));
-  const test::S3Response listing = send_unjudged({"GET", "/docs?list-type=2&prefix=listed"});
-  EXPECT_TRUE(listing.status == 503 || listing.element("Key") == "listed") << listing.body;
-  EXPECT_THAT(finish().error, AnyOf("PreconditionFailed", "ServiceUnavailable"));
-  bring_back();
-  EXPECT_EQ(read(), "new");
-  EXPECT_EQ(read("lock"), "first");
 }
 
 // Access keys in `async` groups.

@@ -78,17 +78,7 @@ TEST_P(ReturningEvents, a_successors_write_hides_no_event_and_does_not_wait) {
   EXPECT_TRUE(is_announced("replicated"));
   EXPECT_TRUE(is_announced("successor"));
   expect_complete_events();
-  EXPECT_TRUE(is_announced("first"));
-}
-
-TEST_P(ReturningEvents, a_successor_announces_its_delete_of_an_object_that_it_lacks) {
-  isolate_targets();
-  const std::string id = put("unreplicated");
-  ASSERT_TRUE(is_announced("unreplicated"));
-  wait(10s);  // until the record is deleted
-  replace_primary();
-  must({Verb::remove_version, "docs", "k", id});
-  expect_complete_events();
+  EXPECT_FALSE(is_announced("second")) << "the write was set aside";
 }
 
 }  // namespace

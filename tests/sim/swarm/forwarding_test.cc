@@ -114,7 +114,8 @@ TEST_P(RoundTrips, a_request_takes_one_round_trip_and_its_commits) {
   expect_trips(commit, {"DELETE", create_upload()}, 204);
 
   expect_trips(commit, {"DELETE", "/docs/y"}, 204);
-  expect_trips(1, {"DELETE", version}, 204);  // a protection commits in every mode
+  // A protection commits in every mode, and an `async` target must first read a cut.
+  expect_trips(2 - commit, {"DELETE", version}, 204);
   expect_trips(commit, {"POST", "/docs?delete", "<Delete><Object><Key>m</Key></Object></Delete>"});
 }
 

@@ -74,7 +74,7 @@ TEST_P(HoleAtTarget, is_overwritten_without_the_loss_of_a_version) {
 TEST_P(HoleAtTarget, does_not_keep_a_former_primary_with_a_leftover_behind) {
   interrupt({Verb::put, "docs", "k", "", "leftover"}, "leftover");
   rejoin();
-  EXPECT_EQ(read(), GetParam().mode == Mode::async ? "leftover" : "first");
+  EXPECT_EQ(read(), "first");
   heal();
 }
 
@@ -116,21 +116,22 @@ INSTANTIATE_TEST_SUITE_P(, RefusedVersionDelete,
                              .mode = Mode::async, .stores = 2, .versioning = "Enabled"}),
                          testing::PrintToStringParamName());
 
-TEST_P(RefusedVersionDelete, has_an_unknown_outcome_while_a_former_primary_may_complete_it) {
-  put("first");
-  const std::string second = put("second");
+TEST_P(RefusedVersionDelete, is_not_completed_by_a_former_primary_with_a_newer_version) {
+  must({Verb::create_bucket, "vault", "", "", kWithLock});
+  must({Verb::put, "vault", "k", "", "first"});
+  const std::string second = must({Verb::put, "vault", "k", "", "second"}).versions.at(0).id;
   settle();
   isolate_targets();
-  put("third");
+  must({Verb::put, "vault", "k", "", "third"});
   fail_over();
-  cluster_.rejected("b")["docs/k"] = Code::invalid_argument;
-  const Response response = send({Verb::remove_version, "docs", "k", second});
-  EXPECT_EQ(response.status, Status::failed);
-  EXPECT_EQ(response.error, "ServiceUnavailable");
+  cluster_.rejected("b")["vault/k"] = Code::invalid_argument;
+  EXPECT_GE(send_unjudged({"DELETE", "/vault/k?versionId=" + second}).status, 400U);
   cluster_.rejected("b").clear();
+  must({Verb::set_hold, "vault", "k", second, "ON"});
   bring_back();
-  EXPECT_EQ(read(), "third");
-  must({Verb::list_versions, "docs", "k"});
+  must({Verb::get_version, "vault", "k", second});
+  EXPECT_EQ(must({Verb::list_versions, "vault", "k"}).versions.size(), 2U);
+  EXPECT_TRUE(is_set_aside("third"));
 }
 
 class RefusedPut : public RefusedKey {};

@@ -135,7 +135,8 @@ TEST_P(TwoSites, a_stale_site_is_promoted_only_by_an_operator) {
   must({Verb::put, "docs", "other", "", "at b"});
   restart("a");
   bring_back();
-  EXPECT_EQ(read(), "only at a");
+  EXPECT_NE(read(), "only at a");
+  EXPECT_TRUE(is_set_aside("only at a"));
 }
 
 class WithWitness : public MembersTest {};
@@ -285,7 +286,7 @@ INSTANTIATE_TEST_SUITE_P(, WithoutCoordinator,
                              .stores = 2, .degrades = true, .coordination = Coordination::none}),
                          PrintToStringParamName());
 
-TEST_P(WithoutCoordinator, a_write_that_was_acknowledged_alone_survives_a_manual_failover) {
+TEST_P(WithoutCoordinator, a_write_that_was_acknowledged_alone_is_set_aside_by_a_manual_failover) {
   cluster_.network().cut("b", true);
   put("only at a");
   kill("a", Crash::power);
@@ -294,7 +295,8 @@ TEST_P(WithoutCoordinator, a_write_that_was_acknowledged_alone_survives_a_manual
   must({Verb::put, "docs", "other", "", "at b"});
   restart("a");
   bring_back();
-  EXPECT_EQ(read(), "only at a");
+  EXPECT_NE(read(), "only at a");
+  EXPECT_TRUE(is_set_aside("only at a"));
 }
 
 class ThreeSites : public MembersTest {};

@@ -223,4 +223,14 @@ bool ScriptedTest::holds(const std::string& store, const std::string& path,
   return digest.value() == to_hex(md5(as_bytes(content)));
 }
 
+bool ScriptedTest::is_set_aside(const std::string& content) {
+  const ListOptions entries{.prefix = ".godwit/conflicts/aside."};
+  return std::ranges::any_of(cluster_.options().stores, [&](const std::string& store) {
+    const auto listing = cluster_.store(store).list(entries);
+    const std::vector<ListEntry> page = result_of(listing->next(context_)).value();
+    return std::ranges::any_of(page,
+                               [&](const auto& row) { return holds(store, row.key, content); });
+  });
+}
+
 }  // namespace godwit::swarm

@@ -90,6 +90,8 @@ class ScriptedTest : public testing::TestWithParam<Variant> {
   /// Returns true if `store` holds `content` under `path`. Bypasses the nodes.
   [[nodiscard]] bool holds(const std::string& store, const std::string& path,
                            const std::string& content);
+  /// Returns true if the review list of any node has a set-aside put of `content`.
+  [[nodiscard]] bool is_set_aside(const std::string& content);
   [[nodiscard]] sim::Cluster::Node& primary_node() { return cluster_.node_of(cluster_.primary()); }
   [[nodiscard]] const Client& client() const { return client_; }
   void run(asio::awaitable<void> work) { EXPECT_TRUE(world_.run(std::move(work))); }
