@@ -10,7 +10,7 @@ from support.linearizability import Kind, Outcome
 def check_events(records, history, may_lose_writes):
     """Yields the problems in `records`. The last operation of `history` is the final read.
 
-    With `may_lose_writes`, only the final value needs an event.
+    With `may_lose_writes`, only the final value needs an event, and set-aside writes may follow it.
     """
     puts = {each.value: each for each in history if each.kind is Kind.PUT}
     values = {}  # by ETag
@@ -32,5 +32,5 @@ def check_events(records, history, may_lose_writes):
             placed.append((operation.end, states.index(operation.value, earliest)))
         else:
             yield f"{operation} is not announced in order: {states}"
-    if states[-1] != history[-1].value:
+    if history[-1].value not in (states if may_lose_writes else states[-1:]):
         yield f"the final value is not the last of {states}"

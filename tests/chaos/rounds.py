@@ -237,8 +237,12 @@ class Round:
                 and read.details["from"] in {None, *self.replaced})
 
     def losers(self):
-        """Returns (key, value) of all conflict losers, stored as .godwit/conflicts/WRITE/KEY."""
-        return {(name.partition("/")[2], name_of(body)) for store in NAMES
+        """Returns (key, value) of all conflict losers, stored as .godwit/conflicts/WRITE/KEY.
+
+        KEY is that of an older version if a former primary had replaced the value.
+        """
+        return {(re.sub(r"^[^/]+/(\.godwit/versions/)?|/~[^/]+$", "", name), name_of(body))
+                for store in NAMES
                 for name, body in self.cluster.read_prefix(store, ".godwit/conflicts/").items()}
 
     def set_aside(self):

@@ -168,8 +168,8 @@ def test_without_etcd_a_manual_failover_keeps_the_writes_of_both_primaries(regio
     regions.wait_healthy()
     assert regions.status("sgp1")["primary"] == "fra1"
     assert regions.get("nyc3", "k") == b"written at fra1", "the later epoch wins"
-    assert re.search(r"conflict/\S+/k ", regions.cli("sgp1", "review")), "the loser's store keeps it"
-    eventually(lambda: any("conflict_detected" in regions[region].log() for region in REGIONS))
+    [item] = json.loads(regions.request("sgp1", "GET", "/review")[1])["items"]
+    assert (item["kind"], item["key"]) == ("set_aside", "k")
 
 
 def test_a_node_with_different_settings_is_rejected_with_both_values(regions):

@@ -20,15 +20,16 @@ def test_a_deleted_key_stays_deleted_when_the_former_primary_returns(make_daemon
     eventually(lambda: regions.request("nyc3", "DELETE", "/objects/deleted")[0] == 200)
 
     regions.launch("sgp1")
-    eventually(lambda: regions.get("fra1", "untouched") == b"stranded")
     regions.wait_healthy()
-    assert [regions.get(region, "deleted") for region in REGIONS] == [404] * 3
+    assert {regions.get(region, key) for region in REGIONS for key in ("deleted", "untouched")} == {404}
     review = json.loads(regions.request("nyc3", "GET", "/review")[1])
-    assert [item["key"] for item in review["items"]] == ["deleted"]
+    assert [item["key"] for item in review["items"]] == ["deleted", "untouched"]
 
-    # Only the former primary's store holds the losing version, but any node restores it.
+    # Only the new primary's store holds the set-aside writes, but any node restores them.
+    output = regions.cli("nyc3", "review", "restore", "--all")
+    assert [regions.get("sgp1", key) for key in ("deleted", "untouched")] == [404, b"stranded"], output
     assert regions.put("fra1", "deleted", b"newer") == 200
-    output = regions.cli("nyc3", "review", "restore", review["items"][0]["id"])
+    output = regions.cli("nyc3", "review", "overwrite", review["items"][0]["id"], "--yes")
     assert [regions.get(region, "deleted") for region in REGIONS] == [b"stranded"] * 3, output
-    assert review["items"][0]["id"] not in regions.cli("sgp1", "review")
+    assert review["items"][0]["id"] not in regions.cli("sgp1", "review", "--json")
     assert "replaced by a restore" in regions.cli("fra1", "review")

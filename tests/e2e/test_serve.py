@@ -139,6 +139,10 @@ def test_the_stores_are_recognised_in_any_order_and_the_survivor_is_served(godwi
         assert (godwit.home / three / "photos/k").read_bytes() == b"3"
     # The former primary returns at another path, with a write that no other store has.
     with serving(godwit, "away/objects", two, three, *ports) as access:
+        config = ("--config", access["config"])
+        eventually(lambda: "set aside 1 write" in godwit("status", *config, expect=None).stdout)
+        assert client_for(access).list_objects_v2(Bucket="photos")["KeyCount"] == 1
+        godwit("review", "restore", "--prefix", "photos/", *config)
         wait_until_well(godwit, access)
         assert access == first and (read(access, "k"), read(access, "at-one")) == (b"3", b"2")
 

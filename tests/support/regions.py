@@ -128,7 +128,8 @@ class Regions:
             for status in statuses:
                 assert status.get("primary_health") == "healthy", status
                 # A failover leaves these reports behind until an operator acts.
-                assert {each["kind"] for each in status["attention"]} <= {"primary_moved", "conflicts"}, status
+                kinds = {each["kind"] for each in status["attention"]}
+                assert kinds <= {"primary_moved", "conflicts", "set_aside"}, status
                 assert all(target["caught_up"] for target in status["targets"]), status
             return len({status["primary"] for status in statuses}) == 1
 
