@@ -220,8 +220,8 @@ bool CutFollower::wants_page(catalog::FeedPosition read_position) const {
   if (cut_.phase != Phase::reading) return false;
   const catalog::ReplicaState& self = member_.replica->self();
   return saved_position() < std::max(read_position, awaited_) ||
-         self.cut.timeline->epoch != epoch_ || !self.clock.covers(peer_.self().clock) ||
-         !is_listed_in(core_.roles.cut_followers);
+         self.cut.timeline->epoch != epoch_ || self.cut.is_rebuilt ||
+         !self.clock.covers(peer_.self().clock) || !is_listed_in(core_.roles.cut_followers);
 }
 
 // Copying the changes.

@@ -60,6 +60,9 @@ Task<KeyLocks::Held> Cuts::interrupt(const Context& context) {
 }
 
 Task<void> Cuts::begin(const Context& context, Peer& primary) {
+  // Every object that a restored catalog has yet to find would be ahead of a new timeline.
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  if (!state().timeline) GODWIT_CO_CHECK(co_await trust_.until_known(context));
   GODWIT_CO_TRY(const Held locked, co_await interrupt(context));
   if (!core_.is_target()) co_return cut_abandoned();
   const Activity activity(*this, context);
