@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "replica/format/cut_record.h"
 #include "replica/format/upload_state.h"
 #include "replica/format/version_attributes.h"
 #include "replica/state/archive.h"
@@ -128,6 +129,16 @@ Task<bool> is_last_copy(const Context& context, const ReplicaCore& core, Peer& p
   co_return theirs.stored.is_hole();
 }
 
+/// Returns true if `after` is ahead of `cut`, and would replace a version that belongs to `cut`.
+bool overwrites_cut(const catalog::CutState& cut, const catalog::FeedEntry& change,
+                    const std::optional<catalog::Version>& before,
+                    const std::optional<catalog::Version>& after) {
+  return cut.timeline && before && after && !overtakes_cuts(change) &&
+         holds(change.record.versions, after->dot) &&
+         is_ahead_of(*cut.timeline, change.key, *after) &&
+         !is_ahead_of(*cut.timeline, change.key, *before);
+}
+
 template <class T>
 bool is_out_of_space(const Result<T>& result) {
   return !result && result.error().code() == Code::no_space;
@@ -153,6 +164,7 @@ struct Applier::Effect {
   std::optional<catalog::OwnWrite> own = {};  ///< of the local row
   /// The result of the key's previous write has just failed to commit, so nothing else is set.
   bool is_unknown = false;
+  bool awaits_cut = false;  ///< the store has begun to follow cuts, so nothing else is set
 };
 
 Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& old,
@@ -428,6 +440,9 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
     GODWIT_CO_TRY(const Effect effect, co_await begin_apply(held, offer, archived));
     if (effect.is_unknown) continue;
+    if (effect.awaits_cut)
+      co_return fail(
+          Error(Code::unavailable, "the change must wait for its cut").with(Retry::later));
     if (effect.loser && catalog::is_protection(offer.key)) {
       co_return fail(Error(Code::unavailable, "the primary has yet to see this store's own change")
                          .with(Retry::later));
@@ -473,10 +488,13 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
   const std::string& key = held.key();
   const Record& offer = change.record;
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
+  const bool is_target = core_.is_target();
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     if (tables.intents().contains(key)) return Effect{.is_unknown = true};
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
+    if (is_target && overwrites_cut(tables.self().cut, change, effect.before, effect.after))
+      return Effect{.awaits_cut = true};
     if (effect.hides_before && is_unseen_protection(core_, old, change)) return effect;
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
     // The store that has the data of a losing hole archives it.
