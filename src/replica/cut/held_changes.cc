@@ -211,8 +211,14 @@ Task<void> HeldChanges::apply_all(const Context& context, const OnApplied& on_ap
   };
   if (applied && totals_.has_hole) applied = co_await log_.for_each(context, "", visit);
   if (applied) applied = co_await apply_below(context, "", on_applied);
-  failed_rounds_ = applied ? 0 : failed_rounds_ + 1;
-  if (applied) totals_ = {};
+  if (applied) {
+    failed_rounds_ = 0;
+    totals_ = {};
+  } else if (!is_outage(applied.error())) {
+    // A hole gives up the held body, so a round counts only if the store responds.
+    const Context bounded = context.with_timeout(core_.options.probe_timeout);
+    if (co_await head_if_exists(bounded, core_.store, kCutRecordKey)) ++failed_rounds_;
+  }
   co_return applied;
 }
 
