@@ -67,6 +67,8 @@ Task<void> Cuts::begin(const Context& context, Peer& primary) {
   if (!core_.is_target()) co_return cut_abandoned();
   const Activity activity(*this, context);
   GODWIT_CO_CHECK(co_await apply_sealed(activity.context()));
+  // A crash in `drop_cut` can leave changes whose bodies are gone.
+  if (!state().timeline) GODWIT_CO_CHECK(co_await held_.drop_all(activity.context()));
   GODWIT_CO_CHECK(co_await held_.drop_outdated(activity.context(), primary));
   if (!core_.is_target()) co_return cut_abandoned();
   if (!state().timeline)

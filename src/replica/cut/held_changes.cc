@@ -50,6 +50,8 @@ Task<std::optional<Applied>> HeldChanges::admit(const Context& context, Peer& pr
   if (!is_empty()) {
     GODWIT_CO_TRY(earlier, co_await log_.find(context, key));
   }
+  // An attempt from before a restart of the follower must not displace a later change.
+  if (earlier && earlier->offer.position > offer.position) co_return Applied();
   if (core_.catalog.pending().contains(key)) GODWIT_CO_CHECK(co_await core_.catalog.drain(context));
   GODWIT_CO_TRY(const catalog::KeyState own, co_await core_.catalog.find(context, key));
   const catalog::ReplicaState& self = core_.catalog.self();
