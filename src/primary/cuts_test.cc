@@ -249,6 +249,17 @@ TEST_F(CutsTest, a_full_store_deletes_early_and_is_not_promoted_until_its_next_c
   EXPECT_EQ(held("nyc3", "index"), "2");
 }
 
+TEST_F(CutsTest, a_promoted_store_is_no_longer_torn) {
+  open_with_first_backup();
+  outages_["nyc3"] = Outage::has_only_reserve;
+  replace_backup();
+  wait(10s);
+  ASSERT_TRUE(status("nyc3").is_torn);
+  lose_primary();
+  wait(30s);
+  EXPECT_FALSE(status("nyc3").is_torn);
+}
+
 TEST_F(CutsTest, a_cut_with_a_hole_keeps_what_it_deletes) {
   open_with_first_backup();
   outages_["nyc3"] = Outage::denies_bad;

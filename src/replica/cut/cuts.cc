@@ -159,9 +159,14 @@ Task<void> Cuts::maintain(const Context& context) {
   if (!core_.roles.has_primary) co_return Result<void>();
   // A store that was emptied or restored has no record, or an old one.
   if (trust_.copy() && !trust_.is_renewed()) log_.doubt_record_until(core_.world.mono_now());
-  if (!log_.is_record_due() || state_lock_.held(kStateLock)) co_return Result<void>();
+  // Once an operator has promoted a torn store, its state is the group's state.
+  const auto is_torn_primary = [this] {
+    return state().is_torn && !state().timeline && !core_.is_target();
+  };
+  if (!(log_.is_record_due() || is_torn_primary()) || state_lock_.held(kStateLock))
+    co_return Result<void>();
   GODWIT_CO_TRY(const Held locked, co_await lock(context));
-  co_return co_await log_.record(context, state());
+  co_return co_await log_.record(context, is_torn_primary() ? catalog::CutState() : state());
 }
 
 Task<void> Cuts::import_record(const Context& context) {
