@@ -113,7 +113,9 @@ Task<Landing::Plan> Landing::make_plan(const Context& context, const Member& pri
     donors.emplace(std::pair(theirs->timeline->epoch, theirs->timeline->end), store);
   }
   for (const auto& [end, donor] : donors) plan.donors.push_back(donor);
-  if (cut.is_rebuilt && plan.complete == nullptr)
+  // Requests wait for this scan, which only matters if keys are set aside.
+  if (cut.is_rebuilt && plan.complete == nullptr &&
+      !primary.replica->cuts().core().options.replays_diverged_writes)
     GODWIT_CO_CHECK(co_await extend_by_stamps(context, *primary.replica, plan.newest));
   co_return plan;
 }
