@@ -41,6 +41,18 @@ Task<void> distrust_if_replaced(const ReplicaCore& core, LastMarkers& markers) {
   co_return co_await core.catalog.write(step, kv::Durability::later);
 }
 
+/// Forgets the cut of a former target whose group no longer has a primary. The peers' feeds still
+/// have the held changes.
+Task<void> forget_cut_without_primary(ReplicaCore& core) {
+  const catalog::CutState& cut = core.catalog.self().cut;
+  if (core.roles.has_primary || !(cut.timeline || cut.is_torn)) co_return Result<void>();
+  auto step = [](catalog::CatalogTables& tables, catalog::RowBatch& /*changes*/) {
+    tables.set_cut({.is_recorded = false});
+    return Result<void>();
+  };
+  co_return co_await core.catalog.write(step, kv::Durability::now);
+}
+
 /// Adds to an outdated catalog what the objects under their own keys do not show.
 Task<void> recover_catalog(const Context& context, Importer& importer, SafetyCopies& copies,
                            Holes& holes, Cuts& cuts) {
@@ -83,6 +95,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
                                            std::move(catalog), std::make_shared<KeptInMemory>()));
   auto loaded = co_await share_marker_numbers(replica->core_, shared.markers);
   if (loaded) loaded = co_await distrust_if_replaced(replica->core_, shared.markers);
+  if (loaded) loaded = co_await forget_cut_without_primary(replica->core_);
   if (loaded) loaded = co_await replica->trust_.load();
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->applier_.withdrawals().load();

@@ -156,7 +156,7 @@ Task<void> Cuts::record(const Context& context) {
 }
 
 Task<void> Cuts::maintain(const Context& context) {
-  if (!core_.roles.has_primary) co_return Result<void>();
+  if (!core_.roles.has_primary) co_return co_await record(context);
   // A store that was emptied or restored has no record, or an old one.
   if (trust_.copy() && !trust_.is_renewed()) log_.doubt_record_until(core_.world.mono_now());
   // Once an operator has promoted a torn store, its state is the group's state.
