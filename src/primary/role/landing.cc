@@ -123,7 +123,8 @@ Task<Landing::Plan> Landing::make_plan(const Context& context, const Member& pri
 Task<void> Landing::land(const Context& context, Member& primary) {
   replica::Cuts& cuts = primary.replica->cuts();
   // A switchover has waited until this store had every write.
-  if (!role_.state().inherits_commits && !cuts.state().is_rebuilt)
+  if (role_.epoch() > catalog::kFirstEpoch && !role_.state().inherits_commits &&
+      !cuts.state().is_rebuilt)
     co_return co_await cuts.end(context, *primary.replica);
   if (!has_plan(primary)) {
     GODWIT_CO_CHECK(co_await cuts.begin_landing(context));

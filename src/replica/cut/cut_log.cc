@@ -97,7 +97,9 @@ Task<void> CutLog::record(const Context& context, catalog::CutState state) {
   const MonoTime begun = core_.world.mono_now();
   next_record_ = begun + kLazyRecordInterval;
   Result<void> recorded = co_await write_record(context, state);
-  state.is_recorded = true;
+  // A late write could bring a deleted record back, so the next process must delete it again.
+  state.is_recorded =
+      state.timeline || in_doubt_until_ == MonoTime::max() || begun >= in_doubt_until_;
   if (recorded) recorded = co_await save(std::move(state));
   if (!recorded) {
     in_doubt_until_ = core_.world.mono_now() + core_.options.late_write_window;

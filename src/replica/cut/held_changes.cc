@@ -156,6 +156,14 @@ Task<Applied> HeldChanges::install(const Context& context, const HeldChange& cha
     core_.report("keep the state before a hole", co_await keep_if_bucket_has_hole(context, offer));
     const Fetcher::Lent lent(fetcher_, change);
     Result<Applied> applied = co_await applier_.apply(context, self_, offer, KeyHistory::applied);
+    // The hole of a promoted store may never be filled, so keep the only body for the operator.
+    if (change.has_data() && !core_.is_target() &&
+        (applied ? applied->hole.has_value() : failed_rounds_ >= kMaxFailedRounds)) {
+      const catalog::Version version = *core_.winner(offer.record.versions);
+      core_.report("archive the body of a hole",
+                   co_await fetcher_.archive_version(context, offer.key, version,
+                                                     archive_key(version.dot, offer.key)));
+    }
     if (applied || catalog::is_protection(offer.key) || is_outage(applied.error()))
       co_return applied;
     const bool has_lost_body = is_not_found(applied) || is_damage(applied.error());
