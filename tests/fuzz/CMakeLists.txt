@@ -22,6 +22,7 @@ function(godwit_add_fuzz name layer)
 endfunction()
 
 godwit_add_fuzz(config config)
+godwit_add_fuzz(cut_record replica_format)
 godwit_add_fuzz(encryption gateway)
 godwit_add_fuzz(notifications objects)
 godwit_add_fuzz(frame_index store_coding)
