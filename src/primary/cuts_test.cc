@@ -153,6 +153,26 @@ TEST_P(AnyIndex, a_store_without_its_catalog_finishes_a_sealed_cut) {
   EXPECT_EQ(repository(), second_backup_);
 }
 
+TEST_F(CutsTest, a_store_without_its_catalog_finishes_a_cut_with_several_segments) {
+  std::vector<std::string> tables(80);
+  for (std::size_t i = 0; i < tables.size(); ++i) tables[i] = "table" + std::to_string(i);
+  const std::string rows(60 * kKiB, '2');  // small enough to be held in the record
+  open_with_first_backup();
+  for (const std::string& table : tables) ASSERT_TRUE(put(table, "1"));
+  wait(2s);
+  brakes_["nyc3"] = {"table"};
+  set_paused("nyc3", true);
+  for (const std::string& table : tables) ASSERT_TRUE(put(table, table + rows));
+  set_paused("nyc3", false);
+  wait(3s);
+  ASSERT_GE(count_below("nyc3", replica::kHeldKeys + "segment-"), 2U);
+  ASSERT_EQ(held("nyc3", tables.front()), "1");
+  recover();
+  for (const std::string& table : tables) EXPECT_TRUE(get(table) == table + rows) << table;
+  wait(1s);
+  EXPECT_EQ(count_below("nyc3", replica::kHeldKeys), 0U);
+}
+
 TEST_F(CutsTest, a_store_without_its_catalog_sets_an_incomplete_cut_aside) {
   open_with_first_backup();
   brakes_["nyc3"] = {"pack2"};
