@@ -142,7 +142,7 @@ TEST_F(PrimaryReplicaTest, a_target_receives_writes_during_the_scan_of_its_exist
   EXPECT_EQ(held("nyc3", "new") + held("nyc3", "old1") + held("nyc3", "old2"), "12-");
 }
 
-TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_recovers_them) {
+TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_sets_them_aside) {
   options_.failover.automatic = false;
   open();
   ASSERT_TRUE(put("everywhere", "1"));
@@ -166,10 +166,15 @@ TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_recovers_th
   ASSERT_TRUE(remove("removed later"));
   only_fails("");
   wait(10s);
-  EXPECT_EQ(get("lost"), "2");
+  EXPECT_EQ(get("lost"), "not_found");
   EXPECT_EQ(get("written later"), "3");
   EXPECT_EQ(get("removed later"), "not_found");
   EXPECT_TRUE(has_happened(EventType::conflict_detected)) << "the loser is kept";
+  EXPECT_EQ(group_->metrics().conflicts_detected, 2U) << "no client has changed 'lost'";
+  EXPECT_EQ(group_->status().set_aside, 3U);
+  for (const ReviewItem& item : review())
+    EXPECT_EQ(resolve(item.id, ReviewAction::restore).has_value(), item.key == "lost") << item.key;
+  EXPECT_EQ(get("lost"), "2");
 }
 
 TEST_F(PrimaryReplicaTest, an_async_write_in_a_semi_sync_group_is_at_risk_and_needs_review) {
@@ -187,7 +192,7 @@ TEST_F(PrimaryReplicaTest, an_async_write_in_a_semi_sync_group_is_at_risk_and_ne
   wait(5s);
   only_fails("");
   wait(20s);
-  EXPECT_EQ(group_->status().conflicts, 1U);
+  EXPECT_EQ(group_->status().set_aside, 1U);
 }
 
 TEST_F(PrimaryReplicaTest, a_failover_counts_a_large_backlog_instead_of_checking_each_key) {

@@ -30,10 +30,12 @@ class EpochOrder : public group::PrimaryReplicaTest {
     const std::string key = "k";
     return run(replica_of(store).entry_of(context_, key))->position != 0;
   }
-  std::vector<std::string> archived_regions() {
-    std::vector<std::string> regions;
-    for (const ReviewItem& item : review()) regions.push_back(item.region);
-    return regions;
+  void expect_stranded_write_is_superseded() {
+    const std::vector<ReviewItem> items = review();
+    ASSERT_EQ(items.size(), 1U);
+    EXPECT_EQ(items[0].kind, ReviewKind::set_aside);
+    EXPECT_EQ(items[0].size, std::string_view("stranded").size());
+    EXPECT_TRUE(items[0].is_superseded);
   }
   /// Restores `k` to the time `at`, and returns its body.
   std::string restored(WallTime at) {
@@ -54,7 +56,7 @@ TEST_F(EpochOrder, a_later_epoch_wins_although_the_former_primary_had_a_fast_clo
   EXPECT_EQ(receipt.version.epoch, 2U);
   rejoin();
   EXPECT_EQ(held("k"), "acknowledged|acknowledged|acknowledged");
-  EXPECT_THAT(archived_regions(), ElementsAre("sgp1"));
+  expect_stranded_write_is_superseded();
   EXPECT_EQ(group_->metrics().conflicts_resolved, 1U);
 }
 
@@ -68,7 +70,7 @@ TEST_F(EpochOrder, a_delete_of_an_absent_key_hides_a_stranded_write) {
   reopen();
   rejoin();
   EXPECT_EQ(held("k"), "-|-|-");
-  EXPECT_THAT(archived_regions(), ElementsAre("sgp1"));
+  expect_stranded_write_is_superseded();
   for (const std::string& store : group::kStores) EXPECT_FALSE(has_row(store)) << store;
 }
 
@@ -79,7 +81,7 @@ TEST_F(EpochOrder, a_hidden_write_stays_hidden_when_the_winner_is_deleted) {
   ASSERT_TRUE(remove("k"));
   rejoin();
   EXPECT_EQ(held("k"), "-|-|-");
-  EXPECT_THAT(archived_regions(), ElementsAre("sgp1"));
+  expect_stranded_write_is_superseded();
 }
 
 TEST_F(EpochOrder, a_delayed_offer_does_not_bring_back_a_write_after_the_tombstone_is_collected) {

@@ -319,6 +319,9 @@ Task<void> resolve_set_aside(const Context& context, group::GroupInterface& grou
       result = std::move(done);
     }
   }
+  const auto write = replica::parse_set_aside(name);
+  if (result && write && write->kind == replica::SetAside::Kind::superseded)
+    stores.count_resolved_conflict();
   co_return result;
 }
 

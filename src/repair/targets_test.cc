@@ -358,7 +358,7 @@ TEST_F(Targets, the_later_epoch_wins_even_under_first_write_wins_and_the_loser_i
   policy_ = ConflictPolicy::first_write_wins;
   write_at_two_primaries();
   EXPECT_EQ(held("k"), "of fra1|of fra1|of fra1");
-  EXPECT_EQ(review().at(0).region, "sgp1");
+  EXPECT_TRUE(review().at(0).is_superseded);
   EXPECT_EQ(group_->metrics().conflicts_resolved, 1U);
 }
 
@@ -384,10 +384,13 @@ TEST_F(Targets, the_manual_policy_keeps_the_loser_until_it_is_reviewed) {
   write_at_two_primaries();
   reopen();
   EXPECT_EQ(get("k"), "of fra1");
-  EXPECT_EQ(group_->status().conflicts, 1U);
-  ASSERT_TRUE(resolve(review().at(0).id, ReviewAction::restore));
+  EXPECT_EQ(group_->status().set_aside, 1U);
+  const std::string id = review().at(0).id;
+  EXPECT_EQ(resolve(id, ReviewAction::restore).error().code(), Code::precondition_failed);
+  ASSERT_TRUE(resolve(id, ReviewAction::overwrite));
   wait(2s);
   EXPECT_EQ(held("k"), "of sgp1|of sgp1|of sgp1");
+  EXPECT_EQ(group_->status().set_aside, 0U);
   EXPECT_EQ(group_->status().conflicts, 0U) << "an operator has resolved the conflict";
   EXPECT_EQ(group_->metrics().conflicts_resolved, 1U);
 }

@@ -253,11 +253,21 @@ TEST_F(CommittedReads, a_returning_primary_does_not_replace_a_version_that_was_r
 TEST_F(CommittedReads, a_returning_primary_does_not_replace_a_version_that_failed_a_condition) {
   open_in(Mode::semi_sync);
   const Version first = write_uncommitted({"nyc3", "fra1"});
-  lose_second_primary(first, "fra1");
+  lose_second_primary(first, "sgp1");
   EXPECT_EQ(put("bad", "3", expecting(first)).error().code(), Code::precondition_failed);
   only_fails("");
   wait(1min);
   EXPECT_EQ(held("bad"), "2|2|2");
+}
+
+TEST_F(CommittedReads, a_third_primary_keeps_the_last_commit_against_two_failed_writes) {
+  open_in(Mode::semi_sync);
+  const Version first = write_uncommitted({"nyc3", "fra1"});
+  lose_second_primary(first, "fra1");
+  EXPECT_EQ(get("bad"), "1");
+  only_fails("");
+  wait(1min);
+  EXPECT_EQ(held("bad"), "1|1|1");
 }
 
 TEST_F(CommittedReads, a_conditional_write_does_not_need_the_lost_primary) {

@@ -408,7 +408,7 @@ Task<std::vector<FeedEntry>> Applier::missing_history(const Context& context, Pe
   }
 }
 
-/// Archives `effect.loser`. Returns true if an operator must review it as a conflict.
+/// Archives `effect.loser`. Returns true if the loss is reported as a conflict.
 Task<bool> Applier::archive_loser(const Context& context, const Effect& effect, Peer& peer,
                                   const FeedEntry& offer) {
   const std::string& key = offer.key;
@@ -419,7 +419,8 @@ Task<bool> Applier::archive_loser(const Context& context, const Effect& effect, 
   if (needs_review && is_hidden && loser.epoch >= catalog::kFirstEpoch) {
     GODWIT_CO_TRY(const bool is_kept,
                   co_await set_aside_.add_hidden(context, peer, offer, loser, own));
-    if (is_kept) co_return false;
+    // A set-aside write has lost a conflict only if a client has changed the key since.
+    if (is_kept) co_return last_change(offer.record).epoch > loser.epoch;
   }
   const std::string entry =
       needs_review ? archive_key(loser.dot, key) : unacknowledged_key(loser.dot, key);
@@ -450,9 +451,9 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     if (effect.loser && effect.loser != archived) {
       GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
       if (is_adopted) co_return applied;
-      GODWIT_CO_TRY(const bool needs_review, co_await archive_loser(context, effect, peer, offer));
+      GODWIT_CO_TRY(const bool is_conflict, co_await archive_loser(context, effect, peer, offer));
       archived = effect.loser;
-      if (needs_review && !effect.is_peer_loser && !core_.options.merger) applied.has_lost = true;
+      if (is_conflict && !effect.is_peer_loser && !core_.options.merger) applied.has_lost = true;
       continue;
     }
     if (effect.before == effect.after) co_return applied;
