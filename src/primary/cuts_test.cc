@@ -149,6 +149,9 @@ TEST_P(AnyIndex, a_store_without_its_catalog_finishes_a_sealed_cut) {
   open_with_first_backup();
   brakes_["nyc3"] = {"index"};
   send_as_one_cut(index_);
+  ASSERT_THAT(replica::CutRecord::decode(held("nyc3", replica::kCutRecordKey)).value().changes,
+              testing::SizeIs(2))
+      << "the record must not depend on a clean stop";
   recover();
   EXPECT_EQ(repository(), second_backup_);
 }
@@ -242,13 +245,16 @@ TEST_F(CutsTest, a_large_replaced_body_is_kept_in_the_store_until_its_cut_is_com
   brakes_["nyc3"] = {"pack", Operation::put, 700ms};
   replica::KeptBodies& relayed =
       stores().replicas().find("nyc3").value()->replica->applier().kept_bodies();
+  std::size_t most_kept = 0;
   for (int round = 0; round < 12; ++round) {
     ASSERT_TRUE(put("pack" + std::to_string(10 + round), "2"));
     ASSERT_TRUE(put("index", std::string(kMiB + 1, static_cast<char>('a' + round))));
     relayed.expire(MonoTime::max());
+    most_kept = std::max(most_kept, count_below("sgp1", replica::kKeptKeys));
     if (round == 0) ASSERT_TRUE(remove("pack1"));
     wait(650ms);
   }
+  EXPECT_GT(most_kept, 0U);
   EXPECT_EQ(held("nyc3", "pack1"), "-");
   wait(20s);
   EXPECT_TRUE(status("nyc3").caught_up);

@@ -41,6 +41,8 @@ MOVES, FENCE = "src/primary/failover/primary_mover.cc", "src/primary/role/write_
 FORWARDER, FACADE = "src/primary/routing/write_forwarder.cc", "src/primary/primary_replica.cc"
 GATE, INHERITED = "src/primary/commit/commit_gate.cc", "src/primary/commit/inherited_versions.cc"
 MEMBERS, WITNESS = "src/primary/role/members.cc", "src/coordination/witness.cc"
+CUTS, HELD = "src/replica/cut/cuts.cc", "src/replica/cut/held_changes.cc"
+KEEPER, LANDING = "src/replica/copy/cut_keeper.cc", "src/primary/role/landing.cc"
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
     "tree", "uploads", "listing", "records", "unflushed", "store")]
 EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
@@ -283,6 +285,22 @@ MUTANTS = [
      "if (error.code() != Code::not_found)", "if (!BUG && error.code() != Code::not_found)"),
     ("gateway_if_match_not_atomic", "src/gateway/calls/conditions.cc", "co_return Expected{current->version};",
      "if (BUG) co_return std::nullopt; co_return Expected{current->version};"),
+    ("cut_deletes_at_once", HELD, "(after && after == before)", "(BUG && !after) || (after && after == before)"),
+    ("cut_overwrites_at_once", HELD, "is_new_key = !has_version &&", "is_new_key = (BUG || !has_version) &&"),
+    ("cut_overwrites_at_once", APPLIER, "if (is_target && overwrites_cut(", "if (!BUG && is_target && overwrites_cut("),
+    ("cut_sealed_early", "src/group/cut_follower.cc", "if (queue_.oldest().value_or(",
+     "if (BUG || queue_.oldest().value_or("),
+    ("cut_not_recorded", CUTS, "if (needs_record() ||", "if ((!BUG && needs_record()) ||"),
+    ("cut_segments_ignored", "src/replica/cut/cut_log.cc", "GODWIT_CO_CHECK(co_await import_changes(segment));",
+     "if (!BUG) GODWIT_CO_CHECK(co_await import_changes(segment));"),
+    ("keeper_keeps_nothing", KEEPER, "if (is_new) core_.report(", "if (!BUG && is_new) core_.report("),
+    ("keeper_stores_nothing", KEEPER, "if (keeping_for(old.position) == Keeping::in_store)",
+     "if (!BUG && keeping_for(old.position) == Keeping::in_store)"),
+    ("landing_keeps_keys_ahead", LANDING, "return is_visible &&", "return !BUG && is_visible &&"),
+    ("landing_skips_sealed_cut", HELD, "if (!change ||", "if ((BUG && !core_.is_target()) || !change ||"),
+    ("landing_without_donor", LANDING, "if (!theirs || !theirs->timeline", "if (BUG || !theirs || !theirs->timeline"),
+    ("landing_ignores_stamps", LANDING, "if (write.counter ==", "if (!BUG && write.counter =="),
+    ("torn_store_promoted", MOVES, "if (target.self().cut.is_torn)", "if (!BUG && target.self().cut.is_torn)"),
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
 SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption,events,buckets,locations"
@@ -360,6 +378,18 @@ DIRECTED_TESTS = {
     "lost_forward_fails_early": ("fencing_test", "a_write_without_a_response_fails_only_after_its_deadline"),
     "lost_request_fails_early": ("fencing_test", "a_request_without_a_response_fails_only_after_its_permit_has_expired"),
     "earlier_epoch_acknowledged": ("fencing_test", "a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation"),
+    "cut_deletes_at_once": ("primary_test", "deletes_and_overwrites_wait_for_the_data"),
+    "cut_overwrites_at_once": ("primary_test", "deletes_and_overwrites_wait_for_the_data"),
+    "cut_sealed_early": ("primary_test", "a_failover_sets_an_incomplete_cut_aside"),
+    "cut_not_recorded": ("primary_test", "a_store_without_its_catalog_finishes_a_sealed_cut"),
+    "cut_segments_ignored": ("primary_test", "a_store_without_its_catalog_finishes_a_cut_with_several_segments"),
+    "keeper_keeps_nothing": ("primary_test", "a_key_that_is_rewritten_constantly_does_not_stop_the_cuts"),
+    "keeper_stores_nothing": ("primary_test", "a_large_replaced_body_is_kept_in_the_store_until_its_cut_is_complete"),
+    "landing_keeps_keys_ahead": ("primary_test", "a_failover_sets_an_incomplete_cut_aside"),
+    "landing_skips_sealed_cut": ("primary_test", "a_store_without_its_catalog_finishes_a_sealed_cut"),
+    "landing_without_donor": ("primary_test", "a_new_primary_takes_the_newer_cut_of_another_target"),
+    "landing_ignores_stamps": ("primary_test", "a_store_without_its_catalog_keeps_the_additions_of_unrecorded_cuts"),
+    "torn_store_promoted": ("primary_test", "only_an_operator_promotes_a_torn_store"),
 }
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
