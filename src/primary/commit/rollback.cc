@@ -159,7 +159,10 @@ Task<Rollback::Rows> Rollback::unwanted(const Context& context, const Member& pr
     GODWIT_CO_TRY(const catalog::Entry own, co_await row_at_primary(context, primary, row.key));
     if (takeover_.takes(peer, row, own.record.context)) {
       GODWIT_CO_TRY(const bool is_too_late, co_await is_contradicted(context, primary, row));
-      if (!is_too_late) continue;
+      // A merge would hide such a protection without a replay or a review.
+      const bool is_hidden =
+          catalog::is_protection(row.key) && predates(row.record, epoch_of(own.record));
+      if (!is_too_late && !is_hidden) continue;
     }
     rest.push_back(row);
   }
@@ -254,7 +257,7 @@ bool Rollback::may_be_acknowledged(const catalog::FeedEntry& row) const {
 /// found it. Unlike other writes, a protection needs a target in `async` mode too.
 bool Rollback::may_be_lost_protection(const catalog::FeedEntry& row) const {
   if (row.own && !row.own->is_tentative()) return true;
-  return node_.role.state().may_lack_commits && !takeover_.may_be_committed(row);
+  return node_.role.state().may_lack_commits && (!row.own || !takeover_.may_be_committed(row));
 }
 
 /// Tightens a version's lock if `row` is a lock record that protects the version. The write is

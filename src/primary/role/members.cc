@@ -368,7 +368,10 @@ bool Members::may_lack_commits() const {
   const Member* const primary = local_primary();
   if (primary == nullptr || primary->lacks_keys || takeover_.is_forced()) return true;
   const auto is_awaited = [this](const MemberState& member) {
-    return member.is_unmerged && !is_merged(member.name);
+    // A target that the takeover has given up may still have acknowledged a protection.
+    const bool may_be_given_up =
+        !member.is_former && accepts_loss(state_, replicas_.options().mode);
+    return (member.is_unmerged || may_be_given_up) && !is_merged(member.name);
   };
   return state_.may_lack_commits && std::ranges::any_of(state_.members, is_awaited);
 }

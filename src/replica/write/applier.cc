@@ -26,13 +26,13 @@ bool was_never_acknowledged(const ReplicaCore& core, const catalog::Version& los
   return own && own->id == loser.dot && own->is_tentative() && loser.epoch < core.roles.epoch;
 }
 
-/// Returns true if this former primary's row `old` holds a protection that may have been
-/// acknowledged, and that the sender of `offer` has not seen. A hidden version has no value, so the
-/// primary could no longer list the protection for review once `offer` has been applied.
-bool is_unseen_protection(const ReplicaCore& core, const catalog::Entry& old,
+/// Returns true if this target's version `held` is a protection that may have been acknowledged,
+/// and that the sender of `offer` has not seen. A hidden version has no value, so the primary could
+/// neither replay the protection nor list it for review once `offer` has been applied.
+bool is_unseen_protection(const ReplicaCore& core, const catalog::Version& held,
                           const catalog::FeedEntry& offer) {
   return core.is_target() && core.roles.may_lack_commits && catalog::is_protection(offer.key) &&
-         old.own && !offer.record.context.covers(old.own->id);
+         !offer.record.context.covers(held.dot);
 }
 
 /// Returns true if `keep_versions` has kept `loser`, and S3 versioning has kept the same version as
@@ -496,7 +496,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
     Effect effect = effect_of(offer, old, tables.self().clock);
     if (is_target && overwrites_cut(tables.self().cut, change, effect.before, effect.after))
       return Effect{.awaits_cut = true};
-    if (effect.hides_before && is_unseen_protection(core_, old, change)) return effect;
+    if (effect.hides_before && is_unseen_protection(core_, *effect.before, change)) return effect;
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
     // The store that has the data of a losing hole archives it.
     if ((effect.loser == effect.before ? old.stored : change.stored).is_hole())

@@ -171,24 +171,27 @@ TEST_P(HiddenProtection, the_data_key_of_a_set_aside_object_survives) {
 
 class ProtectionAtTarget : public HiddenProtection {};
 INSTANTIATE_TEST_SUITE_P(, ProtectionAtTarget,
-                         testing::Values(Variant{.mode = Mode::semi_sync},
-                                         Variant{.mode = Mode::async}),
+                         testing::Values(Variant{.degrades = true}, Variant{.mode = Mode::async}),
                          testing::PrintToStringParamName());
 
 TEST_P(ProtectionAtTarget, takes_effect_although_the_former_primary_never_returns) {
   create_vault();
   const std::string version = add_version("k");
+  const std::string edited = add_version("edited");
   create_key("a", "leaked");
   settle();
   set_reachable("b", false);
   hold(version);
+  hold(edited);
   ASSERT_TRUE(result_of(keys_at("a").revoke("leaked")));
   for (const std::string& store : cluster_.options().stores) set_reachable(store, store == "b");
   force_failover("b");
   wait(30s);
+  retain(edited, 2080);
   set_reachable("c", true);
   EXPECT_TRUE(until([&] { return keys_with(Right::read, "b").empty(); }));
   EXPECT_TRUE(until([&] { return lock_of(version) == "ON/"; }));
+  EXPECT_TRUE(until([&] { return lock_of(edited) == "ON/2080"; }));
 }
 
 class FailedProtection : public HiddenProtection {};
