@@ -95,10 +95,15 @@ Task<void> VersionedWrite::find_current() {
 
 /// Makes the catalog agree with the store on the key, and ends in-doubt writes of its versions.
 Task<void> VersionedWrite::resolve_in_doubt() {
-  if (!core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
+  const auto* const again = std::get_if<Rewrite>(&request_.operation);
+  if (again != nullptr || !core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
     GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
     const ReconcileOptions options{.matched = &matched_};
-    GODWIT_CO_CHECK(co_await replica_.reconciler.reconcile(context_, held_, options));
+    const auto reconciled = co_await replica_.reconciler.reconcile(context_, held_, options);
+    // An unreadable object at the key must not block the rollback of an older version.
+    const bool spares_key = again != nullptr && !again->version.empty();
+    if (!reconciled && !(spares_key && is_refusal(reconciled.error())))
+      co_return std::unexpected(reconciled.error());
   }
   const std::set<std::string> in_doubt = replica_.intents.in_doubt_keys();
   for (const std::string& key : in_doubt) {

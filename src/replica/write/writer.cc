@@ -325,7 +325,9 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
     if (!record.is_open()) co_return no_such_upload();
   }
   const std::optional<Replay>& replay = request.options.replay;
-  if (!expected && !replay && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
+  // A rewrite keeps no version, and reconciles the rows that it needs.
+  const bool keeps_version = core_.keeps_versions_of(key) && !is_any<Rewrite>(request.operation);
+  if (!expected && !replay && !keeps_version && trust_.is_known()) co_return held;
   GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
   std::optional<ObjectInfo> object;
   const ReconcileOptions options{.matched = &object};
