@@ -20,6 +20,8 @@ constexpr Duration kMinCheckInterval = std::chrono::milliseconds(250);
 /// Maximum interval between full scans of a store, which detect external deletes.
 constexpr Duration kScanInterval = std::chrono::hours(24);
 constexpr Duration kScanRetryInterval = std::chrono::minutes(10);
+/// The same for a scan that has failed in the catalog, whose alert should end with that fault.
+constexpr Duration kCatalogRetryInterval = std::chrono::minutes(2);
 /// Interval for checking the status and emitting events about changes.
 constexpr Duration kStatusInterval = std::chrono::seconds(1);
 /// Minimum interval between two listings of a store's archive of versions that lost a conflict.
@@ -128,6 +130,8 @@ asio::awaitable<void> Maintenance::scan(Member& member, MonoTime& next_scan) {
   const Result<ScanReport> scanned = co_await member.replica->scan(context_);
   failures_.record({"scan the store", member.name()}, scanned);
   next_scan = world_.mono_now() + (scanned ? kScanInterval : kScanRetryInterval);
+  if (!scanned && scanned.error().where().store.empty())
+    next_scan = world_.mono_now() + kCatalogRetryInterval;
 }
 
 /// Reads and repairs the store's objects for as long as that is due. Ends at the first error.
