@@ -70,6 +70,11 @@ asio::awaitable<Fault> classify(const Context& context, const Member& member,
   co_return is_transient ? Fault::key : Fault::permanent;
 }
 
+/// Returns true if a write has failed outside all stores, and so in the catalog.
+bool is_failed_commit(const Error& error) {
+  return error.where().store.empty() && error.outcome() == Outcome::unknown;
+}
+
 /// Returns true if `attempt` was the last one that its key gets, and a hole may take its place.
 /// A refusal that concerns only this key has left a hole already.
 bool is_hopeless(const Member& member, const ReplicationQueue& queue,
@@ -216,6 +221,7 @@ asio::awaitable<void> Follower::work(Context context) {
     Result<void> applied = co_await apply(context, *attempt);
     Fault fault = Fault::store;
     if (!applied) fault = co_await classify(context, member_, peer_, *attempt, applied.error());
+    if (!applied && cuts_.is_active() && is_failed_commit(applied.error())) fault = Fault::store;
     // A dead letter would block every later cut, so it becomes a hole.
     if (!applied && cuts_.is_active() &&
         is_hopeless(member_, queue_, *attempt, applied.error(), fault)) {

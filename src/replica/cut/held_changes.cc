@@ -16,8 +16,9 @@ constexpr int kMaxFailedRounds = 8;
 /// Returns true if `error` says nothing about one key, and so never justifies a hole.
 bool is_outage(const Error& error) {
   const Code code = error.code();
-  return code == Code::timed_out || code == Code::cancelled || code == Code::throttled ||
-         code == Code::no_space;
+  const bool is_failed_commit = error.where().store.empty() && error.outcome() == Outcome::unknown;
+  return is_failed_commit || code == Code::timed_out || code == Code::cancelled ||
+         code == Code::throttled || code == Code::no_space;
 }
 
 /// Sets the body of `change` if `got` is `version`, with its stamp and its checksum.
