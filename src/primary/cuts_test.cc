@@ -119,6 +119,38 @@ TEST_P(AnyIndex, deletes_and_overwrites_wait_for_the_data) {
   EXPECT_EQ(count_below("nyc3", replica::kHeldKeys), 0U);
 }
 
+TEST_F(CutsTest, a_former_primary_serves_no_void_write) {
+  open_with_first_backup();
+  brakes_["nyc3"] = {"pack2"};
+  send_as_one_cut();
+  lose_primary();
+  set_paused("sgp1", true);
+  ASSERT_EQ(repository(), first_backup_);
+  brakes_["nyc3"] = {".godwit/conflicts/", Operation::head};  // delays the rollback
+  only_fails("");
+  set_paused("sgp1", false);
+  wait(3s);
+  ASSERT_EQ(held("sgp1", "index"), "2");
+  const ReadOptions at_target{.preference = ReadPreference::secondary};
+  EXPECT_EQ(get("index", at_target) + get("pack1", at_target), "11");
+}
+
+TEST_F(CutsTest, a_failing_catalog_makes_no_holes) {
+  open_with_first_backup();
+  brakes_["nyc3"] = {"pack", Operation::put, 1s};
+  set_paused("nyc3", true);
+  for (int number = 2; number < 40; ++number)
+    ASSERT_TRUE(put("pack" + std::to_string(number), "2"));
+  ASSERT_TRUE(run(group_->pause_failover(context_, true)));
+  set_paused("nyc3", false);
+  engine_.faults().write_error = 0.3;
+  wait(30s);
+  engine_.faults() = {};
+  wait(1min);
+  EXPECT_FALSE(world_.marks().contains("a replica records a hole"));
+  EXPECT_TRUE(status("nyc3").caught_up);
+}
+
 TEST_P(AnyIndex, a_failover_sets_an_incomplete_cut_aside) {
   open_with_first_backup();
   brakes_["nyc3"] = {"pack2"};

@@ -234,8 +234,11 @@ Task<T> ReadRouter::read(const Context& context, const std::string& key, const R
     Result<T> result = co_await hedged.run(hedge_delay(preference, order), hedges_);
     // If the primary has no such key, an object at a target is a deleted version. Discard it.
     const bool is_removed = result && wanted->versions.empty();
-    // A write that arrived after `newest` may not be committed.
-    const bool is_unconfirmed = gate_.is_enabled() && !is_wanted(result, *wanted);
+    // A write that arrived after `newest` may not be committed, and a failover voids the
+    // additional writes of earlier epochs.
+    const std::uint32_t epoch = result ? result->version.epoch : catalog::kFirstEpoch;
+    const bool may_be_void = std::max(epoch, catalog::kFirstEpoch) < node_.role.epoch();
+    const bool is_unconfirmed = (gate_.is_enabled() || may_be_void) && !is_wanted(result, *wanted);
     if (!is_removed && !is_unconfirmed && (is_final(result) || avoids_primary)) co_return result;
   }
   if (avoids_primary) co_return no_target();
