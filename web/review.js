@@ -29,8 +29,9 @@ const kActions = {
   },
 };
 
+/** Only a set-aside write has an `operation`. */
 function actionsOf({kind, operation, superseded}) {
-  if (kind !== 'set_aside') return Object.keys(kActions[kind]);
+  if (!operation) return Object.keys(kActions[kind]);
   return operation === 'other' ? ['drop'] : [superseded ? 'overwrite' : 'restore', 'drop'];
 }
 
@@ -64,7 +65,7 @@ export function Review({group}) {
                  options=${[['', 'all'], ...kinds.map((name) => [name, words(name)])]}/>
       ${canOperate && dead.length > 1 && html`<${Button} action=${() => retryAll(group, dead)}>Retry all<//>`}
     <//>
-    ${review.data?.items.some((item) => item.kind === 'set_aside') && html`<${SetAside} group=${group}/>`}
+    ${review.data?.items.some((item) => item.operation) && html`<${SetAside} group=${group}/>`}
     <${Card} id="review">${loaded(review, ({items, skipped, isTruncated}) => html`
       ${skipped.length > 0 && html`<${Notice} tone="warn">Items may be missing: no response from ${skipped.join(', ')}.<//>`}
       ${items.length === 0 ? html`<${Empty} icon="good" title="Nothing needs review"/>` : html`

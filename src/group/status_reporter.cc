@@ -46,11 +46,14 @@ void add_cut_state(const catalog::CutState& cut, TargetStatus& status) {
   status.is_torn = cut.is_torn;
 }
 
+/// Counts the set-aside writes among the `names` of archive entries, whatever their kinds.
 std::uint64_t count_set_aside(const auto& names) {
-  const auto is_set_aside = [](std::string_view name) {
-    return name.starts_with(replica::kSetAsideNames);
-  };
-  return static_cast<std::uint64_t>(std::ranges::count_if(names, is_set_aside));
+  std::set<std::pair<replica::Origin, std::string>> writes;
+  for (const std::string_view name : names) {
+    if (auto write = replica::parse_set_aside(name))
+      writes.emplace(write->origin, std::move(write->key));
+  }
+  return writes.size();
 }
 
 }  // namespace
@@ -229,7 +232,8 @@ GroupStatus StatusReporter::status() const {
     conflicts.insert(member->conflicts.begin(), member->conflicts.end());
   }
   status.set_aside = count_set_aside(conflicts);
-  if (!options_.merger) status.conflicts = conflicts.size() - status.set_aside;
+  conflicts.erase(conflicts.lower_bound(replica::kSetAsideNames), conflicts.end());
+  if (!options_.merger) status.conflicts = conflicts.size();
   // Several nodes may hold the same write, so their counts cannot be added.
   for (const replica::RemoteReplica* const remote : options_.remote)
     status.set_aside = std::max(status.set_aside, remote->report().set_aside);

@@ -114,9 +114,26 @@ asio::awaitable<void> add_conflicts(const Context& context, const replica::Roles
   }
 }
 
-/// Returns the name of the archive entry whose ID is "set_aside/`rest`".
-std::string set_aside_name(const std::string& rest) {
-  return std::string(replica::kSetAsideNames) + rest;
+/// Returns the name of the archive entry of `write`.
+std::string entry_name(const replica::SetAside& write) {
+  const std::string key = replica::set_aside_key(write);
+  return key.substr(key.find(replica::kSetAsideNames));
+}
+
+/// Returns the ID of `write`. Stores may disagree on the kind of a put, so its ID names no kind.
+std::string set_aside_id(replica::SetAside write) {
+  if (write.is_put()) write.kind = replica::SetAside::Kind::put;
+  return id_of(ReviewKind::set_aside, entry_name(write).substr(replica::kSetAsideNames.size()));
+}
+
+/// Returns the names that the entry of the item `id` can have, starting with the most restrictive.
+std::vector<std::string> entry_names(const std::string& id) {
+  using Kind = replica::SetAside::Kind;
+  const std::string name = std::string(replica::kSetAsideNames) + id.substr(id.find('/') + 1);
+  const auto write = replica::parse_set_aside(name);
+  if (!write || !write->is_put()) return {name};
+  return {entry_name({write->origin, Kind::superseded, write->key}),
+          entry_name({write->origin, Kind::manual, write->key}), name};
 }
 
 /// Sets the fields of `item` that depend on the kind of `write`. `row` is the key's state.
@@ -143,21 +160,22 @@ Task<void> add_set_aside(const Context& context, const ReplicaSet& replicas, Mem
   const auto after = resume_point(query, ReviewKind::set_aside, "");
   const bool is_skipped = std::ranges::count(page.skipped, member.name()) > 0;
   if (!after || is_skipped || !replicas.roles().has_primary) co_return Result<void>();
-  const std::string start = set_aside_name(*after);
-  const auto entries = co_await conflicts_of(context, member, start, query.most);
+  const std::string start = std::string(replica::kSetAsideNames) + *after;
+  // The previous page's last entry can sort after its own ID.
+  const auto entries =
+      co_await conflicts_of(context, member, start, std::max(query.most, query.most + 1));
   if (!entries) page.skipped.push_back(member.name());
   if (!entries) co_return Result<void>();
   for (const replica::Archived& entry : *entries) {
     const auto write = replica::parse_set_aside(entry.name);
-    if (!write) continue;
-    ReviewItem item{
-        .id = id_of(ReviewKind::set_aside, entry.name.substr(replica::kSetAsideNames.size())),
-        .kind = ReviewKind::set_aside,
-        .key = std::string(catalog::client_key_of(entry.key)),
-        .store = member.name(),
-        .size = entry.size,
-        .written = write->origin.time.wall(),
-        .since = entry.kept_since};
+    if (!write || set_aside_id(*write) <= query.start_after) continue;
+    ReviewItem item{.id = set_aside_id(*write),
+                    .kind = ReviewKind::set_aside,
+                    .key = std::string(catalog::client_key_of(entry.key)),
+                    .store = member.name(),
+                    .size = entry.size,
+                    .written = write->origin.time.wall(),
+                    .since = entry.kept_since};
     GODWIT_CO_TRY(const catalog::Entry row,
                   co_await replicas.home().replica->entry_of(context, item.key));
     describe_set_aside(*write, row.record, item);
@@ -297,12 +315,14 @@ Task<void> resolve_conflict(const Context& context, group::GroupInterface& group
 Task<void> resolve_set_aside(const Context& context, group::GroupInterface& group, Group& stores,
                              const std::string& id, ReviewAction action,
                              const objects::FindBucket& find) {
-  const std::string name = set_aside_name(id.substr(id.find('/') + 1));
   const auto mode = action == ReviewAction::overwrite ? objects::ReplayMode::forced
                                                       : objects::ReplayMode::requested;
-  const std::vector<Member*> members = stores.replicas().members();
+  std::vector<std::pair<std::string, Member*>> places;
+  for (const std::string& name : entry_names(id)) {
+    for (Member* const member : stores.replicas().members()) places.emplace_back(name, member);
+  }
   Result<void> result = not_listed(id);
-  for (Member* const member : members) {
+  for (const auto& [name, member] : places) {
     if (member->health.health() == Health::unhealthy) {
       if (!result && std::ranges::count(member->conflicts, name) > 0)
         result = fail(Code::unavailable, fmt::format("store '{}' is unreachable", member->name()));
@@ -317,11 +337,12 @@ Task<void> resolve_set_aside(const Context& context, group::GroupInterface& grou
       stores.replicas().failures().report({"drop a set-aside write", member->name()}, done);
     } else {
       result = std::move(done);
+      if (!result && result.error().code() == Code::precondition_failed) break;
+      const auto write = replica::parse_set_aside(name);
+      if (result && write && write->kind == replica::SetAside::Kind::superseded)
+        stores.count_resolved_conflict();
     }
   }
-  const auto write = replica::parse_set_aside(name);
-  if (result && write && write->kind == replica::SetAside::Kind::superseded)
-    stores.count_resolved_conflict();
   co_return result;
 }
 

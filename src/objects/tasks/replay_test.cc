@@ -74,6 +74,20 @@ TEST_F(ReplayTest, each_voided_write_is_listed_once_until_it_is_resolved) {
   EXPECT_EQ(group_->status().set_aside, 0U);
 }
 
+TEST_F(ReplayTest, a_put_that_two_stores_have_judged_differently_is_one_item) {
+  using Kind = replica::SetAside::Kind;
+  start(DivergedWrites::review);
+  scribble("sgp1", replica::set_aside_key({{1, {7}}, Kind::put, "k"}), "lost");
+  scribble("nyc3", replica::set_aside_key({{1, {7}}, Kind::superseded, "k"}), "lost");
+  reopen();
+  ASSERT_EQ(review().size(), 1U);
+  EXPECT_THAT(review({.start_after = review().at(0).id}), IsEmpty());
+  EXPECT_EQ(group_->status().set_aside, 1U);
+  EXPECT_FALSE(act(ReviewAction::restore, "k"));
+  EXPECT_TRUE(act(ReviewAction::drop, "k"));
+  EXPECT_THAT(review(), IsEmpty());
+}
+
 TEST_F(ReplayTest, only_an_overwrite_replaces_a_later_write) {
   start(DivergedWrites::review);
   diverge();
