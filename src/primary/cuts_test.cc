@@ -135,6 +135,24 @@ TEST_F(CutsTest, a_former_primary_serves_no_void_write) {
   EXPECT_EQ(get("index", at_target) + get("pack1", at_target), "11");
 }
 
+TEST_F(CutsTest, a_former_primary_rejoins_with_a_write_that_it_cannot_read) {
+  open_with_first_backup();
+  outages_["nyc3"] = Outage::refuses;
+  ASSERT_TRUE(put("bad", "1"));
+  outages_["sgp1"] = Outage::refuses;
+  wait(1min);
+  only_fails("sgp1");
+  wait(10s);
+  if (group_->primary() == "sgp1") lose_primary();
+  outages_["sgp1"] = Outage::hides_bad;
+  wait(2min);
+  EXPECT_EQ(status("sgp1").standing, Standing::in_sync);
+  EXPECT_EQ(get("bad") + held("sgp1", "bad"), "not_found1");
+  only_fails("");
+  wait(20min);
+  EXPECT_THAT(reviewed_keys(), ElementsAre("bad"));
+}
+
 TEST_F(CutsTest, a_failing_catalog_makes_no_holes) {
   open_with_first_backup();
   brakes_["nyc3"] = {"pack", Operation::put, 1s};

@@ -5,6 +5,7 @@
 
 #include "primary/role/write_fence.h"
 #include "replica/format/cut_record.h"
+#include "replica/format/marker.h"
 #include "replica/format/origin.h"
 #include "replica/format/protection_record.h"
 #include "replica/format/version_attributes.h"
@@ -96,6 +97,24 @@ Task<void> keep_locked_version(const Context& context, const Member& primary, re
   const auto source = replica::Fetcher::Source::of(peer, row);
   co_return co_await primary.replica->applier().set_aside(context, row,
                                                           replica::Acknowledged::possibly, source);
+}
+
+/// Sets `row` aside. Errors: those of the stores, with Reason::key_rejected if `peer` keeps
+/// refusing to give this one body while it serves another.
+Task<void> set_leftover_aside(const Context& context, const Member& primary, replica::Peer& peer,
+                              const catalog::FeedEntry& row, replica::Acknowledged acknowledged) {
+  constexpr int kMaxRefusals = 3;
+  const auto source = replica::Fetcher::Source::of(peer, row);
+  const GetOptions whole;
+  for (int refusals = 1;; ++refusals) {
+    auto kept = co_await primary.replica->applier().set_aside(context, row, acknowledged, source);
+    if (kept || !replica::is_refusal(kept.error()) ||
+        primary.replica->cuts().core().is_own(kept.error()))
+      co_return kept;
+    if (!co_await peer.store().get(context, replica::kMarkerKey, whole)) co_return kept;
+    if (refusals == kMaxRefusals)
+      co_return fail(std::move(kept).error().with(Reason::key_rejected));
+  }
 }
 
 }  // namespace
@@ -298,11 +317,14 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
       continue;
     const auto acknowledged =
         may_be_acknowledged(row) ? replica::Acknowledged::possibly : replica::Acknowledged::never;
-    const auto source = replica::Fetcher::Source::of(peer, row);
     const Result<void> kept =
-        co_await primary.replica->applier().set_aside(context, row, acknowledged, source);
-    // The refused body of a failed request must not keep its store from rejoining.
-    if (!kept && (may_be_acknowledged(row) || !replica::is_refusal(kept.error()))) co_return kept;
+        co_await set_leftover_aside(context, primary, peer, row, acknowledged);
+    // One refused body must not keep its store from rejoining. If that store cannot read the body,
+    // it keeps the object behind a hole until it can archive the object.
+    const bool may_skip =
+        !kept && (kept.error().reason() == Reason::key_rejected ||
+                  (!may_be_acknowledged(row) && replica::is_refusal(kept.error())));
+    if (!kept && !may_skip) co_return kept;
     node_.group.replicas().failures().report({"archive a failed write", primary.name()}, kept);
     if (has_lost) continue;
     const std::string key(catalog::client_key_of(row.key));
