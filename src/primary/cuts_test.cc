@@ -184,6 +184,21 @@ TEST_P(AnyIndex, a_failover_sets_an_incomplete_cut_aside) {
   EXPECT_EQ(held("pack1") + held("pack2") + held("index"), "1|1|--|-|-1|1|-");
 }
 
+TEST_F(CutsTest, a_hole_ahead_of_the_cut_is_listed_when_its_body_returns) {
+  open_with_first_backup();
+  outages_["nyc3"] = Outage::denies_bad;
+  brakes_["nyc3"] = {"pack2"};
+  ASSERT_TRUE(put("pack2", "2"));
+  ASSERT_TRUE(put("bad_pack", "2"));
+  wait(3s);
+  lose_primary();
+  EXPECT_EQ(repository(), first_backup_);
+  brakes_["nyc3"] = {};
+  only_fails("");
+  wait(1min);
+  EXPECT_THAT(reviewed_keys(), ElementsAre("bad_pack", "pack2"));
+}
+
 TEST_P(AnyIndex, a_failover_finishes_a_sealed_cut) {
   open_with_first_backup();
   brakes_["nyc3"] = {"index"};

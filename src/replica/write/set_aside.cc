@@ -42,6 +42,33 @@ Task<bool> has_lost_bucket(const Context& context, const ReplicaCore& core, cons
   co_return epoch_of_incarnation(incarnation_in(record->content->value)) > entry.origin.epoch;
 }
 
+Task<void> put_empty_entry(const Context& context, Store& store, std::string entry_key,
+                           const std::string& key) {
+  PutOptions options;
+  prepare_archive_copy(key, options);
+  ViewBody body{ByteSpan()};
+  const Upload upload{.body = &body, .size = 0};
+  GODWIT_CO_CHECK(co_await store.put(context, entry_key, upload, options));
+  co_return Result<void>();
+}
+
+/// Returns the key of an unlisted note that `write` was voided while no store could give its body.
+std::string missing_body_note(const catalog::Dot& write) {
+  return spare_key(write, ".godwit/missing");
+}
+
+/// Returns false if the primary has voided `write` without its body, or does not respond.
+asio::awaitable<bool> has_primary_found_body(const Context& context, const ReplicaCore& core,
+                                             catalog::Dot write) {
+  const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
+  Store& archive = primary == core.peers.end() ? core.store : (*primary)->store();
+  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  const std::string key = missing_body_note(write);
+  const auto note = co_await head_if_exists(bounded, archive, key);
+  core.report("look for a set-aside write", note);
+  co_return note && !*note;
+}
+
 }  // namespace
 
 bool SetAsideWrites::awaits_replay() const {
@@ -83,6 +110,8 @@ Task<bool> SetAsideWrites::add_hidden(const Context& context, Peer& peer,
   if (!entry) co_return true;
   Store& archive = core_.is_target() ? peer.store() : core_.store;
   bool is_kept = holds(offer.record.hidden, loser.dot);
+  const bool is_own_write = own && own->id == loser.dot;
+  if (is_kept && is_own_write) is_kept = co_await has_primary_found_body(context, core_, loser.dot);
   if (!is_kept) {
     GODWIT_CO_TRY(is_kept, co_await has_set_aside(context, archive, *entry));
   }
@@ -95,8 +124,8 @@ Task<bool> SetAsideWrites::add_hidden(const Context& context, Peer& peer,
     GODWIT_CO_CHECK(
         co_await fetcher_.archive_version(context, key, loser, spare_key(loser.dot, key)));
   }
-  if (is_kept || !own || own->id != loser.dot) co_return is_kept;
-  // The primary has not judged this write, and never will once the write is hidden.
+  if (is_kept || !is_own_write) co_return is_kept;
+  // The primary has not listed this write, and never will once the write is hidden.
   if (entry->kind == SetAside::Kind::put) entry->kind = SetAside::Kind::manual;
   if (entry->is_put() && last_change(offer.record) > entry->origin)
     entry->kind = SetAside::Kind::superseded;
@@ -190,15 +219,15 @@ Task<void> SetAsideWrites::keep(const Context& context, const std::string& row_k
     const auto copied = co_await fetcher_.fetch(context, request, first);
     const bool has_no_data =
         is_not_found(copied) || (!copied && copied.error().reason() == Reason::hole);
-    if (has_no_data) core_.report("set a write aside", copied);
-    if (!copied && !has_no_data) kept = std::unexpected(copied.error());
+    if (has_no_data) {
+      core_.report("set a write aside", copied);
+      kept = co_await put_empty_entry(context, core_.store, missing_body_note(version->dot),
+                                      entry.key);
+    } else if (!copied) {
+      kept = std::unexpected(copied.error());
+    }
   } else {
-    PutOptions options;
-    prepare_archive_copy(entry.key, options);
-    ViewBody body{ByteSpan()};
-    const Upload upload{.body = &body, .size = 0};
-    const auto put = co_await core_.store.put(context, entry_key, upload, options);
-    if (!put) kept = std::unexpected(put.error());
+    kept = co_await put_empty_entry(context, core_.store, entry_key, entry.key);
   }
   ++changes_;
   co_return kept;
