@@ -60,6 +60,19 @@ Task<Bucket> bucket_for_replay(const Context& context, group::GroupInterface& gr
   co_return bucket;
 }
 
+/// Fails if `entry` is an S3 version, and the failover has also undone its bucket's versioning. The
+/// replay would lose the version's lock, and the key's next replay would destroy the version.
+Task<void> check_keeps_version(const Context& context, group::GroupInterface& group,
+                               const std::string& key, const ObjectInfo& entry) {
+  const replica::Label label = replica::Label::parse(entry.label);
+  if (label.id.empty() || label.is_null) co_return Result<void>();
+  GODWIT_CO_TRY(const auto policy, co_await group.local_view().versioning(context, key));
+  if (policy.state != replica::Versioning::off) co_return Result<void>();
+  co_return fail(Error(Code::precondition_failed,
+                       fmt::format("the bucket of '{}' no longer has versioning", key))
+                     .with_hint("enable versioning first, or use `review overwrite`"));
+}
+
 /// Writes `entry` with its metadata, its checksum and its lock.
 Task<void> replay_put(const Context& context, const Object& object, const GetResult& entry,
                       WriteParams options) {
@@ -142,6 +155,8 @@ Task<void> replay(const Context& context, group::GroupInterface& group, group::M
 
   GODWIT_CO_TRY(const Bucket folder,
                 co_await bucket_for_replay(context, group, keeper, *write, mode));
+  if (mode != ReplayMode::forced)
+    GODWIT_CO_CHECK(co_await check_keeps_version(context, group, write->key, entry.object.info));
   Object object{folder, write->key};
   if (find) {
     GODWIT_CO_TRY(const std::optional<Bucket> bucket, co_await find(write->key));

@@ -155,5 +155,18 @@ TEST_F(ReplayTest, versions_are_replayed_from_the_oldest) {
   EXPECT_EQ(items(), "delete deleted, ");
 }
 
+TEST_F(ReplayTest, a_version_is_not_restored_without_versioning) {
+  start(DivergedWrites::review);
+  const replica::VersioningPolicy policy{.state = replica::Versioning::enabled};
+  ASSERT_TRUE(put(replica::policy_key(""), policy.to_text()));
+  wait(5s);
+  diverge();
+  bring_back();
+  ASSERT_TRUE(remove(replica::policy_key("")));  // as if the failover had undone the policy too
+  wait(5s);
+  EXPECT_FALSE(act(ReviewAction::restore, "new"));
+  EXPECT_EQ(review({.prefix = "new"}).size(), 2U) << items();
+}
+
 }  // namespace
 }  // namespace godwit::group
