@@ -176,8 +176,11 @@ Task<void> add_set_aside(const Context& context, const ReplicaSet& replicas, Mem
                     .size = entry.size,
                     .written = write->origin.time.wall(),
                     .since = entry.kept_since};
-    GODWIT_CO_TRY(const catalog::Entry row,
+    GODWIT_CO_TRY(catalog::Entry row,
                   co_await replicas.home().replica->entry_of(context, item.key));
+    if (row.position == 0) {  // the store that has the entry retains the key's tombstone
+      GODWIT_CO_TRY(row, co_await member.replica->entry_of(context, item.key));
+    }
     describe_set_aside(*write, row.record, item);
     page.items.push_back(std::move(item));
   }

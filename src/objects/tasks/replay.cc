@@ -150,8 +150,12 @@ Task<void> replay(const Context& context, group::GroupInterface& group, group::M
                        .with_hint("repeat the change if it is needed, and drop the item"));
   }
   GODWIT_CO_CHECK(check_user_key(write->key));
-  if (write->kind == SetAside::Kind::superseded && mode != ReplayMode::forced)
-    co_return changed_since_failover(write->key);
+  // Only `keeper` retains the tombstones for its entries, and it may no longer be the primary.
+  GODWIT_CO_TRY(const catalog::Entry row, co_await keeper.replica->entry_of(context, write->key));
+  const bool is_superseded =
+      write->kind == SetAside::Kind::superseded ||
+      (write->is_put() && replica::last_change(row.record).epoch > write->origin.epoch);
+  if (is_superseded && mode != ReplayMode::forced) co_return changed_since_failover(write->key);
 
   GODWIT_CO_TRY(const Bucket folder,
                 co_await bucket_for_replay(context, group, keeper, *write, mode));

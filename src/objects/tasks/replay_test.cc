@@ -102,6 +102,31 @@ TEST_F(ReplayTest, only_an_overwrite_replaces_a_later_write) {
   EXPECT_EQ(review({.kind = ReviewKind::conflict}).at(0).size, std::string_view("later").size());
 }
 
+TEST_F(ReplayTest, a_later_delete_supersedes_a_put_for_as_long_as_the_put_is_listed) {
+  start(DivergedWrites::review);
+  diverge();
+  bring_back();
+  ASSERT_TRUE(put("new", "later") && remove("new"));
+  wait(1min);
+  ASSERT_TRUE(move({.to = "sgp1"}));
+  wait(1min);
+  EXPECT_TRUE(review({.prefix = "new"}).at(0).is_superseded);
+  EXPECT_FALSE(act(ReviewAction::restore, "new"));
+  EXPECT_EQ(get("new"), "not_found");
+}
+
+TEST_F(ReplayTest, a_later_delete_marker_supersedes_a_put_without_a_tombstone) {
+  start(DivergedWrites::review);
+  const replica::VersioningPolicy policy{.state = replica::Versioning::enabled};
+  ASSERT_TRUE(put(replica::policy_key(""), policy.to_text()));
+  ASSERT_TRUE(move({.to = "nyc3"}));
+  ASSERT_TRUE(put("k", "later") && remove("k"));
+  wait(1min);
+  scribble("nyc3", replica::set_aside_key({{1, {7}}, replica::SetAside::Kind::put, "k"}), "lost");
+  EXPECT_FALSE(act(ReviewAction::restore, "k"));
+  EXPECT_EQ(get("k"), "not_found");
+}
+
 TEST_F(ReplayTest, puts_are_replayed_automatically_however_late) {
   start(DivergedWrites::replay);
   diverge();

@@ -3,7 +3,31 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/state/archive.h"
+
 namespace godwit::replica {
+namespace {
+
+/// Returns true if a tombstone may be the only proof that a set-aside put in this store is
+/// superseded. Cost: one page of a listing.
+Task<bool> does_review_need_tombstones(const Context& context, ReplicaCore& core) {
+  constexpr std::size_t kMaxExamined = 999;
+  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  const std::string start(kSetAsideNames);
+  GODWIT_CO_TRY(const auto page, co_await list_archive(bounded, core.store, start, kMaxExamined));
+  if (page.size() == kMaxExamined) co_return true;
+  for (const Archived& entry : page) {
+    const auto write = parse_set_aside(entry.name);
+    if (!write || !write->is_put() || write->kind == SetAside::Kind::superseded) continue;
+    const std::string key(catalog::client_key_of(entry.key));
+    GODWIT_CO_TRY(const catalog::Entry row, co_await core.catalog.find_latest(context, key));
+    if (row.record.versions.empty() && last_change(row.record).epoch > write->origin.epoch)
+      co_return true;
+  }
+  co_return false;
+}
+
+}  // namespace
 
 Task<void> TombstoneCollector::collect(const Context& context) {
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
@@ -11,7 +35,11 @@ Task<void> TombstoneCollector::collect(const Context& context) {
   if (!have_all_reported) co_return Result<void>();
   const auto is_in_goal = [this](catalog::ReplicaId peer) { return feed_ends_.contains(peer); };
   if (!std::ranges::all_of(peers, is_in_goal)) goal_ = settled_;  // a peer is new or has a new ID
-  if (goal_ > settled_ && has_reached_goal()) settled_ = goal_;
+  if (goal_ > settled_ && has_reached_goal()) {
+    GODWIT_CO_TRY(const bool are_needed, co_await does_review_need_tombstones(context, core_));
+    if (peers != core_.peer_ids()) co_return Result<void>();
+    if (!are_needed) settled_ = goal_;
+  }
   GODWIT_CO_TRY(const catalog::FeedPosition waiting, co_await drop(context, peers));
   // Keep an earlier goal until it is reached: under constant writes, the feed ends keep moving.
   if (waiting == 0 || goal_ > settled_) co_return Result<void>();

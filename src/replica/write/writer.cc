@@ -218,6 +218,21 @@ std::shared_ptr<const PushedObject> object_to_push(const ReplicaCore& core, std:
                                                            .body = std::move(bytes)});
 }
 
+/// Returns true if the history of `key` ends with a client's delete marker from an epoch after that
+/// of `origin`. The marker outlasts the key's tombstone.
+Task<bool> has_later_marker(const Context& context, ReplicaCore& core, const std::string& key,
+                            Origin origin) {
+  bool is_later = false;
+  const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& entry) {
+    const catalog::Version& newest = *labelled(entry.record);
+    is_later = Label::of(newest).is_marker && origin_of_version(newest).epoch > origin.epoch;
+    return kv::WalkStep{.stops = true};
+  };
+  const std::string prefix = catalog::history_name(key, "");
+  GODWIT_CO_CHECK(co_await core.catalog.walk_history(context, prefix, prefix, visit));
+  co_return is_later;
+}
+
 }  // namespace
 
 Task<Written> Writer::put(const Context& context, const ClientWrite& request,
@@ -337,7 +352,13 @@ Task<Held> Writer::prepare(const Context& context, const ClientWrite& request) {
     GODWIT_CO_TRY(const catalog::Entry row, co_await core_.catalog.find_latest(context, key));
     if (!replay->may_replace(row.record, row.position))
       co_return unmet_precondition(core_.store, key);
-    if (replay->is_forced) GODWIT_CO_CHECK(co_await archive_current(context, held));
+    if (replay->is_forced) {
+      GODWIT_CO_CHECK(co_await archive_current(context, held));
+    } else if (row.record.versions.empty()) {
+      GODWIT_CO_TRY(const bool is_deleted,
+                    co_await has_later_marker(context, core_, key, replay->origin));
+      if (is_deleted) co_return unmet_precondition(core_.store, key);
+    }
   }
   if (!expected) co_return held;
   if (core_.catalog.self().holes > 0) {
