@@ -51,9 +51,11 @@ Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArg
       continue;
     }
     for (const ServiceJson& store : list_of(page, "skipped")) {
-      session.output().error(Error(
-          Code::unavailable, fmt::format("{} of {} is unreachable, so its conflicts are not listed",
-                                         store.get<std::string>(), group)));
+      session.output().error(
+          Error(Code::unavailable,
+                fmt::format(
+                    "{} of {} is unreachable, so its set-aside writes and conflicts are not listed",
+                    store.get<std::string>(), group)));
       list.is_complete = false;
     }
     co_return Result<void>();
@@ -163,7 +165,9 @@ Result<void> check_arguments(const ReviewArguments& a) {
   if (a.action == "overwrite")
     return check_consent(a.yes, a.dry_run, "overwrite replaces newer objects");
   if (a.action != "drop") return {};
-  return check_consent(a.yes, a.dry_run, "drop removes the selected items from all stores");
+  return check_consent(a.yes, a.dry_run,
+                       "drop discards archived writes permanently; only for a `removal` item does "
+                       "it delete a current object");
 }
 
 Task<int> run_review(Session& session, const ReviewArguments& a) {

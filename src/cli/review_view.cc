@@ -100,6 +100,11 @@ std::string set_aside_table(const SetAsideFolders& folders) {
 }  // namespace
 
 std::string review_view(const ServiceJson& items, const std::string& prefix) {
+  if (items.empty() && !prefix.empty()) {
+    return fmt::format(
+        "No item matches the prefix '{}'. For S3 objects, a prefix starts with the bucket.\n",
+        prefix);
+  }
   if (items.empty()) return "Nothing needs review.\n";
   std::vector<std::vector<std::string>> rows = {
       {"GROUP", "KIND", "STORE", "SINCE", "SIZE", "ID", "REASON"}};

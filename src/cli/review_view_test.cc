@@ -28,6 +28,7 @@ std::string chosen_ids(ReviewAction action, const std::vector<std::string>& name
 
 TEST(ReviewView, lists_items_and_the_actions_for_their_kinds) {
   EXPECT_EQ(review_view(ServiceJson::array()), "Nothing needs review.\n");
+  EXPECT_TRUE(review_view(ServiceJson::array(), "a/").starts_with("No item matches the prefix"));
   ServiceJson item = review_item("dead_letter", "b", "k");
   item["next_try"] = "soon";
   EXPECT_EQ(review_view(ServiceJson::array({item})),

@@ -232,6 +232,21 @@ std::string recovery_point_text(const ServiceJson& report) {
   return fmt::format("  Recovery point: {}, the last complete cut.\n", text_of(report, "last_cut"));
 }
 
+/// Describes what a failover undoes if the writes cannot be listed.
+std::string unlisted_loss_text(const ServiceJson& report) {
+  std::string text;
+  if (const std::uint64_t lacking = count_of(report, "lacking"); lacking > 0) {
+    text = fmt::format("  At risk: {} that {} is known to lack, and possibly more.\n",
+                       counted(lacking, "write"), text_of(report, "to"));
+  }
+  const bool has_recovery_point = report.contains("last_cut") && !report.value("torn", false);
+  return text + fmt::format(
+                    "  NOT EXACT: this node cannot determine which writes only {} has.\n"
+                    "  {} disappear, even if they were acknowledged.\n",
+                    text_of(report, "from"),
+                    has_recovery_point ? "Writes after the recovery point" : "These writes");
+}
+
 /// Counts the objects on target `name` that differed from the primary in the last full comparison.
 std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   for (const ServiceJson& target : targets_of(group)) {
@@ -359,12 +374,12 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
         from, to);
   }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
+    text += unlisted_loss_text(report);
     if (is_stale) return text;
+    text += fmt::format("  If {} returns, they are set aside for review.\n", from);
+    if (text_of(group, "mode") == "async" || report.contains("last_cut")) return text;
     return text + fmt::format(
-                      "  NOT EXACT: this node cannot determine which writes only {0} has.\n"
-                      "  If {0} returns, they are set aside for review.\n"
-                      "  Writes acknowledged as semi_sync or sync are also on a target{1}.\n",
-                      from,
+                      "  Writes acknowledged as semi_sync or sync are also on a target{}.\n",
                       group.value("may_degrade", false) ? ", unless it fell behind unnoticed" : "");
   }
   text += missing_keys_text(report, group) + risk_of(report, group);

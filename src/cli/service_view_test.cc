@@ -251,6 +251,16 @@ TEST(MoveView, shows_the_recovery_point_unless_the_successor_is_torn) {
   EXPECT_TRUE(move_view(report, unreachable).contains("b IS TORN"));
 }
 
+TEST(MoveView, says_that_an_async_failover_undoes_acknowledged_writes) {
+  ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"exact", false}};
+  report["lacking"] = 3;
+  report["last_cut"] = "2026-11-21T05:00:00Z";
+  const std::string text = move_view(report, ServiceJson{{"mode", "async"}});
+  EXPECT_TRUE(text.contains("3 writes that b is known to lack")) << text;
+  EXPECT_TRUE(text.contains("after the recovery point disappear")) << text;
+  EXPECT_FALSE(text.contains("also on a target")) << text;
+}
+
 TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   ServiceJson report{{"from", "a"},     {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
                      {"backfilled", 5}, {"exact", false}, {"dry_run", true}};

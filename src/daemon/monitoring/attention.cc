@@ -183,6 +183,11 @@ std::vector<Attention> target_problems(const TargetStatus& target, const GroupSt
   const ProblemSubject at{config.name, target.name};
   auto found = delivery_problem(at, target);
   if (found && found->is(Problem::away) && !status.primary.empty()) {
+    // After a restart, this node cannot count the set-aside writes of an unreachable store.
+    if (status.set_aside > 0 || status.epoch > 1) {
+      found->remedy.push_back(
+          {"it may hold the only copy of writes that a failover has set aside"});
+    }
     found->remedy.push_back(
         {"if the store is lost", command_for(config, "targets replace " + target.name)});
   }

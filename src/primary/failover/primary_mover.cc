@@ -380,8 +380,11 @@ Task<replica::Peer*> PrimaryMover::choose_candidate(const Context& context,
     objections.push_back(fmt::format("{} {}", store->name(), objection));
   }
   if (full != nullptr) co_return full;
-  co_return fail(Code::unavailable,
-                 fmt::format("no target can become primary: {}", fmt::join(objections, "; ")));
+  co_return fail(
+      Error(Code::unavailable,
+            fmt::format("no target can become primary: {}", fmt::join(objections, "; ")))
+          .with_hint(
+              "`godwit status` shows each store; `godwit targets resume NAME` ends a pause"));
 }
 
 /// Returns the targets, with the most complete and up-to-date first. Priority breaks ties.
