@@ -35,6 +35,20 @@ bool is_unrelated_to_source(const Error& error) {
          error.code() == Code::cancelled || error.code() == Code::timed_out;
 }
 
+/// Returns true if the feed of `store` has a change from before `epoch` beyond the position
+/// `after`.
+Task<bool> has_older_change(const Context& context, replica::Replica& store,
+                            catalog::FeedPosition after, std::uint32_t epoch) {
+  const auto is_older = [epoch](const catalog::FeedEntry& row) {
+    return predates(row.record, epoch) && !replica::overtakes_cuts(row);
+  };
+  for (catalog::FeedPage page{.end = after}; !page.is_last;) {
+    GODWIT_CO_TRY(page, co_await store.read_feed(context, page.end, kFeedPageSize));
+    if (std::ranges::any_of(page.offers, is_older)) co_return true;
+  }
+  co_return false;
+}
+
 }  // namespace
 
 bool CutFollower::is_listed_in(const std::vector<std::string>& stores) const {
@@ -149,8 +163,14 @@ Task<catalog::FeedPage> CutFollower::read_for_cut(const Context& context,
   const catalog::ReplicaState& self = member_.replica->self();
   const catalog::FeedPosition ahead_after = self.last;
   // The first cut of an epoch must include the primary's answer to this store's own changes.
-  const bool is_answered = self.cut.timeline->epoch == epoch_ || epoch_ == catalog::kFirstEpoch ||
-                           catalog::position_of(self.read_by, peer_.self().id) >= own_end_;
+  bool is_answered = self.cut.timeline->epoch == epoch_ || epoch_ == catalog::kFirstEpoch;
+  const catalog::FeedPosition judged = catalog::position_of(self.read_by, peer_.self().id);
+  if (!is_answered && !is_ahead && judged >= own_end_) {
+    // A merge can have moved such a change to the end of the feed.
+    GODWIT_CO_TRY(const bool has_moved,
+                  co_await has_older_change(context, *member_.replica, judged, epoch_));
+    is_answered = !has_moved;
+  }
   GODWIT_CO_TRY(catalog::FeedPage page, co_await read_feed(context, after));
   if (must_prepare()) co_return page;
   GODWIT_CO_CHECK(queue_.check_page(page, after));
