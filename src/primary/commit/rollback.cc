@@ -321,9 +321,9 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
         co_await set_leftover_aside(context, primary, peer, row, acknowledged);
     // One refused body must not keep its store from rejoining. If that store cannot read the body,
     // it keeps the object behind a hole until it can archive the object.
-    const bool may_skip =
-        !kept && (kept.error().reason() == Reason::key_rejected ||
-                  (!may_be_acknowledged(row) && replica::is_refusal(kept.error())));
+    const bool is_expendable = !may_be_acknowledged(row) || row.record.versions.empty();
+    const bool may_skip = !kept && (kept.error().reason() == Reason::key_rejected ||
+                                    (is_expendable && replica::is_refusal(kept.error())));
     if (!kept && !may_skip) co_return kept;
     node_.group.replicas().failures().report({"archive a failed write", primary.name()}, kept);
     if (has_lost) continue;

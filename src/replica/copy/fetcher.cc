@@ -316,6 +316,10 @@ Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
       if (source.row.key == request.key) source.replica->recheck(request.key);
       continue;
     }
+    // A lost store must not hide the refusal of the source, which calls for a hole.
+    if (is_refusal(last) && copied.error().retry() == Retry::later &&
+        copied.error().outcome() == Outcome::not_applied && !core_.is_own(copied.error()))
+      continue;
     last = std::move(copied).error();
     // Stop if the local store rejects the key: another source would only mask that error.
     const bool is_final =

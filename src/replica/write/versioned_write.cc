@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/format/hole_record.h"
 #include "replica/format/protection_record.h"
 #include "replica/format/version_attributes.h"
 
@@ -34,6 +35,16 @@ Task<catalog::StoredObject> put_value(const Context& context, const ReplicaCore&
   const Upload upload{.body = &body, .size = value.size()};
   GODWIT_CO_TRY(PutResult put, co_await core.store.put(context, key, upload, options));
   co_return catalog::StoredObject{value.size(), std::move(put.etag)};
+}
+
+/// Returns the hole `key` if it hides an object that has yet to be archived.
+Task<std::optional<catalog::Hole>> unarchived_hole(const Context& context, ReplicaCore& core,
+                                                   const Holes& holes, const std::string& key) {
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(context, key));
+  if (!entry.stored.is_hole()) co_return std::nullopt;
+  GODWIT_CO_TRY(catalog::Hole hole, co_await holes.find(context, key));
+  if (hole.leftover != kUnarchivedLeftover) co_return std::nullopt;
+  co_return hole;
 }
 
 }  // namespace
@@ -95,15 +106,18 @@ Task<void> VersionedWrite::find_current() {
 
 /// Makes the catalog agree with the store on the key, and ends in-doubt writes of its versions.
 Task<void> VersionedWrite::resolve_in_doubt() {
-  const auto* const again = std::get_if<Rewrite>(&request_.operation);
-  if (again != nullptr || !core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
+  const bool is_rewrite = is_any<Rewrite>(request_.operation);
+  if (is_rewrite || !core_.keeps_versions_of(key_)) {  // otherwise, the Writer has done this
     GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
     const ReconcileOptions options{.matched = &matched_};
     const auto reconciled = co_await replica_.reconciler.reconcile(context_, held_, options);
-    // An unreadable object at the key must not block the rollback of an older version.
-    const bool spares_key = again != nullptr && !again->version.empty();
-    if (!reconciled && !(spares_key && is_refusal(reconciled.error())))
-      co_return std::unexpected(reconciled.error());
+    if (!reconciled) {
+      // An unreadable object behind a hole must not block a rollback, which leaves it there.
+      GODWIT_CO_TRY(const auto hole,
+                    co_await unarchived_hole(context_, core_, replica_.holes, key_));
+      if (!is_rewrite || !hole || !is_refusal(reconciled.error()))
+        co_return std::unexpected(reconciled.error());
+    }
   }
   const std::set<std::string> in_doubt = replica_.intents.in_doubt_keys();
   for (const std::string& key : in_doubt) {
@@ -263,9 +277,19 @@ Task<Written> VersionedWrite::delete_version(const DeleteVersion& request, Hybri
 
 Task<void> VersionedWrite::rewrite(const std::string& id) {
   if (id.empty()) {
+    GODWIT_CO_TRY(const auto hole, co_await unarchived_hole(context_, core_, replica_.holes, key_));
+    if (hole && current_ && kind_of(key_).is_user_data) {
+      LocalWrite write = step(current_->time);
+      write.content = content_of_copy(*current_, Label::of(*current_));
+      co_return co_await replica_.holes.write(context_, held_, write, current_object_.size,
+                                              hole->cause, hole->leftover);
+    }
     if (!current_) {
       GODWIT_CO_TRY(const catalog::Entry old, co_await core_.catalog.find_latest(context_, key_));
       write_.origin_epoch = last_change(old.record).epoch;
+      if (hole)
+        co_return co_await replica_.holes.write(context_, held_, write_, 0, hole->cause,
+                                                hole->leftover);
       GODWIT_CO_CHECK(co_await replica_.intents.remove(context_, held_, write_));
       co_return Result<void>();
     }
