@@ -35,6 +35,11 @@ bool is_unrelated_to_source(const Error& error) {
          error.code() == Code::cancelled || error.code() == Code::timed_out;
 }
 
+/// Returns false for a full catalog, which deleting objects early would not help.
+bool is_store_full(const replica::ReplicaCore& core, const Error& error) {
+  return error.code() == Code::no_space && core.is_own(error);
+}
+
 /// Returns true if the feed of `store` has a change from before `epoch` beyond the position
 /// `after`.
 Task<bool> has_older_change(const Context& context, replica::Replica& store,
@@ -103,7 +108,7 @@ Task<void> CutFollower::prepare(const Context& context) {
     }
   }
   if (!prepared) cut_.error = prepared.error();
-  if (!prepared && prepared.error().code() == Code::no_space && cuts_.state().is_sealed)
+  if (!prepared && is_store_full(core_, prepared.error()) && cuts_.state().is_sealed)
     is_making_room_ = true;
   own_end_ = member_.replica->self().last;
   is_prepared_ = prepared.has_value();
@@ -263,6 +268,8 @@ Task<replica::Applied> CutFollower::admit(const Context& context, const catalog:
     if (replaced_at != 0 && is_current() && !is_ahead && !replica::is_not_found(admitted))
       admitted = co_await cuts_.admit(context, peer_, offer, admission);
   }
+  if (!admitted && is_store_full(core_, admitted.error()) && !cut_.full_since)
+    cut_.full_since = core_.world.mono_now();
   if (admitted && *admitted) co_return **std::move(admitted);
   if (!admitted && replaced_at == 0) co_return std::unexpected(std::move(admitted).error());
   const catalog::FeedEntry* const queued = queue_.find(offer.key);
@@ -374,8 +381,8 @@ void CutFollower::advance(const Context& context, TaskGroup& tasks,
 
 /// Gives up on cuts if the store stays full, and deletes or overwrites are waiting.
 void CutFollower::watch_space() {
-  const bool is_full =
-      queue_.is_store_full() || (cut_.error && cut_.error->code() == Code::no_space);
+  const bool is_full = (queue_.is_store_full() && cut_.full_since) ||
+                       (cut_.error && is_store_full(core_, *cut_.error));
   if (!is_full) return cut_.full_since.reset();
   const MonoTime now = core_.world.mono_now();
   if (!cut_.full_since) cut_.full_since = now;
