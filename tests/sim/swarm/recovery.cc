@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 
 namespace godwit::swarm {
@@ -164,6 +165,12 @@ class SubjectReigns {
 
 using SubjectList = std::vector<SubjectReigns*>;
 
+/// Returns true if `bounds` reach further back than `others`. The last failover counts most.
+bool is_wider(const Points& bounds, const Points& others) {
+  return std::ranges::lexicographical_compare(std::views::reverse(bounds),
+                                              std::views::reverse(others));
+}
+
 /// Searches for the latest recovery points that explain some subjects. When a subject objects, the
 /// search skips all points that this subject cannot tell from the rejected ones.
 ///
@@ -183,17 +190,10 @@ class PointSearch {
  private:
   /// Completes `points_`. If that is impossible, returns bounds down to which it stays impossible.
   [[nodiscard]] std::optional<Points> extend() {
-    const Lineage lineage(failovers_, points_);
-    Points bounds(failovers_.size(), Lineage::kBeforeRun);
-    const auto objector = std::ranges::find_if_not(
-        subjects_, [&](SubjectReigns* subject) { return subject->is_explained(lineage); });
-    if (objector != subjects_.end()) {
-      std::rotate(subjects_.begin(), objector, objector + 1);  // the subject often objects again
-      subjects_.front()->bound(lineage, bounds);
-      return bounds;
-    }
+    if (std::optional<Points> objection = widest_objection()) return objection;
     const std::size_t next = points_.size();
     if (next == failovers_.size()) return check_archive();
+    Points bounds(failovers_.size(), Lineage::kBeforeRun);
     points_.push_back(failovers_[next].time);
     while (points_.back() >= failovers_[next].oldest_point && steps_left_ > 0) {
       --steps_left_;
@@ -204,6 +204,20 @@ class PointSearch {
     }
     points_.pop_back();
     return bounds;
+  }
+
+  /// Returns the widest bounds among the subjects that object to `points_`, if any does.
+  /// A busy subject tells many points apart, so its bounds would make the search try them all.
+  [[nodiscard]] std::optional<Points> widest_objection() const {
+    const Lineage lineage(failovers_, points_);
+    std::optional<Points> widest;
+    for (SubjectReigns* const subject : subjects_) {
+      Points bounds(failovers_.size(), Lineage::kBeforeRun);
+      subject->bound(lineage, bounds);
+      if (widest && !is_wider(bounds, *widest)) continue;
+      if (!subject->is_explained(lineage)) widest = std::move(bounds);
+    }
+    return widest;
   }
 
   /// Like `extend`, for complete points, which must lose only archived puts.
@@ -218,7 +232,7 @@ class PointSearch {
     return std::nullopt;
   }
 
-  SubjectList subjects_;
+  const SubjectList subjects_;
   const Failovers& failovers_;
   const Archive archive_;
   Points points_;

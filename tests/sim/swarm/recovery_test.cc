@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <set>
+#include <string>
 #include <utility>
 
 #include "sim/swarm/judge.h"
@@ -159,6 +160,23 @@ TEST_F(RecoveryTest, the_final_reads_reveal_the_points_of_three_failovers) {
   EXPECT_EQ(rule(), "");
   history_.back().response.versions.clear();
   EXPECT_EQ(rule(), kNeverExisted);
+}
+
+TEST_F(RecoveryTest, a_busy_key_does_not_exhaust_the_search_for_an_early_loss) {
+  put("quiet", "lost");
+  fail_over();
+  put("early", "kept");
+  int writes = 0;
+  for (int reign = 1; reign <= 6; ++reign) {
+    for (int i = 0; i < 5; ++i) put("busy", std::to_string(++writes));
+    put("late", std::to_string(reign));
+    fail_over();
+  }
+  see("busy", std::to_string(writes));
+  see("early", "kept");
+  see("late", "6");
+  see("quiet", "");
+  EXPECT_EQ(rule(), "");
 }
 
 TEST_F(RecoveryTest, the_faults_limit_the_loss) {
