@@ -113,6 +113,13 @@ Task<Landing::Plan> Landing::make_plan(const Context& context, const Member& pri
     donors.emplace(std::pair(theirs->timeline->epoch, theirs->timeline->end), store);
   }
   for (const auto& [end, donor] : donors) plan.donors.push_back(donor);
+  // This store was promoted before it learned that it may stream again. The failover gives up no
+  // commit, so the keys that are ahead stay, as they do at any in-sync target of these modes.
+  const auto& state = role_.state();
+  const bool keeps_commits = replicas_.options().mode != Mode::async && state.inherits_commits &&
+                             !state.is_forced && state.forced_epoch != state.epoch;
+  if (keeps_commits && !cut.is_rebuilt && plan.complete == nullptr)
+    plan.complete = primary.replica.get();
   // Requests wait for this scan, which only matters if keys are set aside.
   if (cut.is_rebuilt && plan.complete == nullptr &&
       !primary.replica->cuts().core().options.replays_diverged_writes)

@@ -141,7 +141,8 @@ Task<void> HeldChanges::apply(const Context& context, std::string key,
   GODWIT_CO_TRY(const Held held, co_await locks_.acquire(context, key));
   GODWIT_CO_TRY(std::optional<HeldChange> change, co_await log_.find(context, key));
   if (!change || !core_.catalog.self().cut.is_sealed) co_return Result<void>();
-  // The ETag is that of the primary's store, and this replica is now the source.
+  // The mark and the ETag are the primary's, and this replica is now the source.
+  change->offer.own.reset();
   if (!change->offer.stored.is_hole()) change->offer.stored.etag.clear();
   if (change->staged_etag) log_.expect_objects();
   const Result<Applied> applied = co_await install(context, *change);
@@ -255,8 +256,12 @@ Task<void> HeldChanges::drop_if_outdated(const Context& context, Peer& primary,
     if (!theirs.record.context.covers(version->dot)) {
       core_.world.mark("the body of an incomplete cut is set aside");
       const Fetcher::Lent lent(fetcher_, change);
-      const Result<void> archived =
-          co_await applier_.set_aside(context, offer, Acknowledged::possibly);
+      // The write needed a target, and a later primary has all that any target acknowledged.
+      const bool has_failed = core_.options.mode != Mode::async && !core_.roles.may_lack_commits &&
+                              !core_.is_target() && change.epoch < core_.roles.epoch && offer.own &&
+                              offer.own->id == version->dot && offer.own->is_tentative();
+      const auto acknowledged = has_failed ? Acknowledged::never : Acknowledged::possibly;
+      const Result<void> archived = co_await applier_.set_aside(context, offer, acknowledged);
       // The former primary has the body too, and one key must not keep this store from working.
       if (!archived && !is_refusal(archived.error()) && archived.error().code() != Code::no_space)
         co_return archived;

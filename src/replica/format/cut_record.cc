@@ -35,8 +35,10 @@ std::string body_key(std::string_view folder, const catalog::Dot& write) {
 }
 
 std::string HeldChange::encode() const {
-  const std::string row =
-      catalog::encode(catalog::Entry{offer.record, offer.position, offer.stored});
+  const std::string row = catalog::encode(catalog::Entry{.record = offer.record,
+                                                         .position = offer.position,
+                                                         .stored = offer.stored,
+                                                         .own = offer.own});
   return std::apply([&](const auto&... fields) { return pack(row, fields...); },
                     plain_fields(*this));
 }
@@ -50,6 +52,7 @@ Result<HeldChange> HeldChange::decode(std::string_view text) {
   GODWIT_TRY(catalog::Entry entry, catalog::decode_entry(row));
   change.offer.record = std::move(entry.record);
   change.offer.position = entry.position;
+  change.offer.own = entry.own;
   change.offer.stored = std::move(entry.stored);
   return change;
 }
