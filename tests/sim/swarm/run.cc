@@ -374,8 +374,29 @@ class Run {
     }
   }
 
+  /// Returns true if `failover` may have gone back to a hole for the version that `read` asks for,
+  /// after a lost write had destroyed that version's body at the former primary.
+  [[nodiscard]] bool may_land_on_hole(const Request& read, const Failover& failover) const {
+    const auto reaches_refusing_store = [&](const Operation& each) {
+      return each.epoch == failover.epoch && each.origin.ends_with(">" + refusal_.store);
+    };
+    const auto may_destroy_body = [&](const Operation& each) {
+      const Request& write = each.request;
+      if (write.bucket != read.bucket || write.key != read.key || each.start > failover.time ||
+          each.end < std::max(refusal_.start, failover.oldest_point))
+        return false;
+      if (write.verb == Verb::remove_version)
+        return read.version.empty() || read.version == write.version;
+      const auto& created = each.response.versions;
+      return write.verb <= Verb::remove && (created.empty() || created.front().id == kNullId) &&
+             (read.version.empty() || read.version == kNullId);
+    };
+    return std::ranges::any_of(client_.history(), reaches_refusing_store) &&
+           std::ranges::any_of(client_.history(), may_destroy_body);
+  }
+
   /// Returns true if an injected fault that has not healed explains the failure of a final request.
-  [[nodiscard]] bool is_explained(const Operation& failed) const {
+  [[nodiscard]] bool is_explained(const Operation& failed) {
     const Request& request = failed.request;
     // A write that the survivors cannot commit blocks the reads of its subject.
     const auto blocks = [&](const Operation& write) {
@@ -387,6 +408,9 @@ class Run {
     if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
         !failed.got("ServiceUnavailable"))
       return false;
+    if (!failed.is_write() &&
+        std::ranges::any_of(failovers(), std::bind_front(&Run::may_land_on_hole, this, request)))
+      return true;
     // The only good copy can be unreadable, or can have been in a store that is gone.
     const bool is_holder_lost = !disaster_.victim().empty() && disaster_.victim() != refusal_.store;
     return refusal_.calls == RefusalRule::Calls::reads || is_holder_lost;
