@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replica/format/bucket_record.h"
+#include "replica/format/protection_record.h"
 #include "replica/format/version_attributes.h"
 
 namespace godwit::replica {
@@ -12,6 +13,13 @@ namespace {
 bool is_client_state(const std::string& key) {
   return kind_of(catalog::client_key_of(key)).is_user_data || catalog::is_protection(key) ||
          key.starts_with(kTagRecords);
+}
+
+/// Returns true if `record`, the current version of `key`, holds the lock of an object's version.
+bool holds_version_lock(const std::string& key, const std::optional<catalog::Version>& record) {
+  if (!record || !record->content) return false;
+  const auto subject = parse_lock_subject(record->content->value);
+  return subject && key.starts_with(lock_records_of(subject->key));
 }
 
 /// Returns true if `store` has an entry for the write. The kind of a put's entry depends on when
@@ -184,6 +192,9 @@ SetAsideWrites::Planned SetAsideWrites::plan_tombstone(const Context& context,
   if (epoch == 0) co_return std::nullopt;
   SetAside entry{{epoch, HybridTime{row.position}}, SetAside::Kind::change, row.key};
   GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, row.key));
+  // Only the cleanup after a version's delete removes a lock record. If that delete is void too, it
+  // has its own entry.
+  if (holds_version_lock(row.key, core_.winner(own.record.versions))) co_return std::nullopt;
   bool matters = !own.record.versions.empty();
   if (const auto older = parse_version_key(row.key)) {
     GODWIT_CO_TRY(const auto key, co_await core_.catalog.find_latest(context, older->key));
