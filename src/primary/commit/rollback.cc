@@ -99,6 +99,12 @@ Task<void> keep_locked_version(const Context& context, const Member& primary, re
                                                           replica::Acknowledged::possibly, source);
 }
 
+/// Returns false for a delete, and for a replaced version that only `keep_versions` has kept.
+bool has_body_to_review(const catalog::FeedEntry& row) {
+  if (catalog::kind_of(row.key).is_in_history) return labelled(row.record) != nullptr;
+  return !row.record.versions.empty();
+}
+
 /// Sets `row` aside. Errors: those of the stores, with Reason::key_rejected if `peer` keeps
 /// refusing to give this one body while it serves another.
 Task<void> set_leftover_aside(const Context& context, const Member& primary, replica::Peer& peer,
@@ -321,7 +327,7 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
         co_await set_leftover_aside(context, primary, peer, row, acknowledged);
     // One refused body must not keep its store from rejoining. If that store cannot read the body,
     // it keeps the object behind a hole until it can archive the object.
-    const bool is_expendable = !may_be_acknowledged(row) || row.record.versions.empty();
+    const bool is_expendable = !may_be_acknowledged(row) || !has_body_to_review(row);
     const bool may_skip = !kept && (kept.error().reason() == Reason::key_rejected ||
                                     (is_expendable && replica::is_refusal(kept.error())));
     if (!kept && !may_skip) co_return kept;
