@@ -230,6 +230,8 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
   Node* const successor = running_node_of(cluster_.primary());
   if (now() >= end || successor == nullptr || third == cluster_.primary()) co_return;
   if (running_node_of(third) == nullptr) co_return;
+  // The store may have fallen behind during the reign. Only `catch_up_failover` promotes it then.
+  if (crashes && successor->group->role().state().member(third).is_behind()) co_return;
   world_.mark("a successor is replaced before the former primary returns");
   if (!crashes) co_return co_await move_primary(*successor, {.to = third, .patience = 2s});
   story_.add("kill of the successor " + successor->name);
