@@ -61,6 +61,21 @@ bool is_work_of_a_store(const LocalNode& node, const replica::Peer& peer,
   });
 }
 
+/// Returns true if the leftover `row` is a write of `peer` that needed a target, and the primary
+/// has read all other stores without finding it. After a second failover, `may_lack_commits` cannot
+/// tell this, because it waits for `peer` as for any target.
+bool has_reached_no_target(const LocalNode& node, Takeover& takeover, const replica::Peer& peer,
+                           const catalog::FeedEntry& row) {
+  const GroupState& state = node.role.state();
+  if (!row.own || !row.own->is_tentative() || predates(row.record, state.forced_epoch))
+    return false;
+  const std::vector<replica::Peer*> unmerged = takeover.unmerged();
+  if (unmerged.size() != 1 || unmerged.front() != &peer) return false;
+  return std::ranges::all_of(state.members, [&node](const MemberState& member) {
+    return node.group.replicas().peer(member.name) != nullptr;
+  });
+}
+
 /// Returns the changes of `peer` that belong together with `offer`, in the order of their steps.
 Task<std::vector<catalog::FeedEntry>> related_rows(const Context& context, const Member& primary,
                                                    replica::Peer& peer,
@@ -151,7 +166,8 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, 
     node_.world.mark("a returning store stands in for a lost target");
   } else {
     for (const catalog::FeedEntry& row : leftovers) {
-      if (!has_commits || may_be_lost_protection(row))
+      const bool has_failed = has_reached_no_target(node_, takeover_, peer, row);
+      if (!has_commits || (may_be_lost_protection(row) && !has_failed))
         GODWIT_CO_CHECK(co_await replay_lock(context, primary, peer, row));
     }
     GODWIT_CO_CHECK(co_await roll_back(context, primary, peer, leftovers));
