@@ -120,6 +120,17 @@ bool has_body_to_review(const catalog::FeedEntry& row) {
   return !row.record.versions.empty();
 }
 
+/// Returns true if `row` makes a version current that a client has deleted in a later epoch.
+Task<bool> revives_deleted_version(const Context& context, const Member& primary,
+                                   const catalog::FeedEntry& row) {
+  const catalog::Version* const version = labelled(row.record);
+  if (version == nullptr || !catalog::kind_of(row.key).is_user_data) co_return false;
+  const std::string name = replica::version_key(row.key, replica::version_id(*version));
+  GODWIT_CO_TRY(const catalog::Entry copy, co_await primary.replica->entry_of(context, name));
+  co_return copy.record.versions.empty() &&
+      replica::last_change(copy.record).epoch > epoch_of_write(row);
+}
+
 /// Sets `row` aside. Errors: those of the stores, with Reason::key_rejected if `peer` keeps
 /// refusing to give this one body while it serves another.
 Task<void> set_leftover_aside(const Context& context, const Member& primary, replica::Peer& peer,
@@ -337,8 +348,13 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
     if (has_lost && older && own.record.versions.empty() &&
         replica::last_change(own.record).epoch > epoch_of_write(row))
       continue;
-    const auto acknowledged =
+    auto acknowledged =
         may_be_acknowledged(row) ? replica::Acknowledged::possibly : replica::Acknowledged::never;
+    // A target's copy does not tell whether its write failed, but a deleted version is no loss.
+    if (!row.own && takeover_.may_be_committed(row)) {
+      GODWIT_CO_TRY(const bool is_deleted, co_await revives_deleted_version(context, primary, row));
+      if (is_deleted) acknowledged = replica::Acknowledged::never;
+    }
     const Result<void> kept =
         co_await set_leftover_aside(context, primary, peer, row, acknowledged);
     // One refused body must not keep its store from rejoining. If that store cannot read the body,
