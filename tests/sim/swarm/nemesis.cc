@@ -43,6 +43,15 @@ void Nemesis::watch_primary() {
   const Duration takeover = 2s + 4 * cluster_.options().coordinator_delay;
   if (cluster_.stores().size() > 2 && now() + takeover > victim_returns_)
     are_failovers_clean_ = false;
+  // A target's copy that outlasts the takeover does not tell whether its write was acknowledged.
+  for (Node& node : cluster_.nodes()) {
+    if (!node.is_up || !node.group) continue;
+    for (const group::Member* const member : node.stores().replicas().members()) {
+      const bool is_source = node.group->role().state().member(member->name()).is_in_sync();
+      if (is_source && member->replica->is_target() && !member->replica->status().pending.empty())
+        are_failovers_clean_ = false;
+    }
+  }
   if (!plan_.has(Ingredient::slow_transfers)) return;
   // A slow copy can keep the commits that a primary has inherited from its targets until the next
   // failover. Its successor then has every commit only after it has read the former primary.
