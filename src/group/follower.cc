@@ -93,6 +93,26 @@ Context context_for_copy(const Context& context, const catalog::FeedEntry& offer
                               std::chrono::seconds(offer.stored.size / kMinBytesPerSecond));
 }
 
+/// Returns true if another target may have committed a write that precedes `push`, and that
+/// `replica` lacks.
+bool may_lack_commit_before(replica::Replica& replica, const replica::Push& push) {
+  const replica::ReplicaCore& core = replica.cuts().core();
+  return core.options.mode == Mode::semi_sync && core.peers.size() > 1 &&
+         replica.self().clock.of(push.write.replica) + 1 < push.write.counter;
+}
+
+/// Returns true if `offer` would replace a version that is not in the history of `replica`.
+Task<bool> replaces_unkept_version(const Context& context, replica::Replica& replica,
+                                   const catalog::FeedEntry& offer) {
+  constexpr auto kFinished = replica::Pending::left_out;
+  GODWIT_CO_TRY(const auto own, co_await replica.record_of(context, offer.key, kFinished));
+  const auto current = replica.cuts().core().winner(own.versions);
+  if (!current || !is_news(offer.record, own)) co_return false;
+  const std::string older = replica::version_key(offer.key, replica::version_id(*current));
+  GODWIT_CO_TRY(const auto kept, co_await replica.record_of(context, older, kFinished));
+  co_return kept.versions.empty();
+}
+
 /// Updates the statistics of `member` and emits the events for an applied change.
 void count_applied(Member& member, Events& events, WallTime now, const catalog::FeedEntry& offer,
                    const replica::Applied& applied) {
@@ -516,6 +536,13 @@ Task<replica::Holding> Follower::accept(const Context& context, const replica::P
   }
   if (push.history)
     GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key, push.history));
+  // A push omits the committed history, which may so far have reached only another target.
+  if (push.history && may_lack_commit_before(*member_.replica, push)) {
+    GODWIT_CO_TRY(const bool needs_history,
+                  co_await replaces_unkept_version(context, *member_.replica, push.entry));
+    if (needs_history)
+      GODWIT_CO_CHECK(co_await replicate_history(context, context, push.entry.key));
+  }
   const replica::PushInbox::Listed listed(applier_.pushes(), push);
   GODWIT_CO_CHECK(co_await replicate_now(context, push.entry, replica::KeyHistory::applied));
   GODWIT_CO_TRY(const replica::Holding holding, co_await applier_.holding_of(context, push));
