@@ -9,6 +9,7 @@
 #include "sim/swarm/dice.h"
 #include "sim/swarm/operation.h"
 #include "store/layers/forwarding.h"
+#include "store/objects.h"
 #include "store/s3/s3_errors.h"
 
 namespace godwit::swarm {
@@ -68,7 +69,11 @@ class RefusingStore final : public ForwardingStore {
                                             : "a store refuses to write an object");
     const s3::ErrorResponse response{rule_.status,
                                      rule_.status == 403 ? "AccessDenied" : "Refused"};
-    return fail(s3::to_error(response, {}).at(location_of(*this, operation, key)));
+    Error error = s3::to_error(response, {}).at(location_of(*this, operation, key));
+    // As in the S3 client, not even a server error leaves the outcome of a read unknown.
+    const std::string_view name = operation;
+    if (name == "get" || name == "head") error = std::move(error).with(Outcome::not_applied);
+    return fail(std::move(error));
   }
 
   World& world_;
