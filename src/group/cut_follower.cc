@@ -29,6 +29,15 @@ void complete_contexts(catalog::FeedPage& page) {
     offer.record.context = seen(offer.record, page.clock);
 }
 
+/// Returns true if a target whose row is `own` will never need another target's `offer` again.
+bool may_pass_over(const catalog::FeedEntry& offer, const catalog::KeyState& own) {
+  if (is_news(offer.record, own.record)) return false;
+  if (is_delete(offer)) return own.record.context.covers(offer.record.context);
+  // A joining store can have an object whose tombstone is gone. The primary repeats the delete when
+  // it reads the offer, which this target must still be able to do if it is promoted first.
+  return own.position != 0;
+}
+
 /// Returns true if `error` proves that a copy did not fail because its source was replaced.
 bool is_unrelated_to_source(const Error& error) {
   return error.code() == Code::no_space || error.code() == Code::throttled ||
@@ -230,10 +239,10 @@ Task<void> CutFollower::until_arrived(const Context& context, const catalog::Fee
     bool has_arrived = replica.self().clock.covers(page.clock);
     if (has_arrived && offer == page.offers.end()) break;
     if (has_arrived) {
-      GODWIT_CO_TRY(const auto own,
-                    co_await replica.record_of(context, offer->key, replica::Pending::left_out));
-      has_arrived = !is_news(offer->record, own) &&
-                    (!is_delete(*offer) || own.context.covers(offer->record.context));
+      const catalog::VersionVector clock = replica.self().clock;  // must not be newer than the row
+      GODWIT_CO_TRY(auto own, co_await replica.committed_state(context, offer->key));
+      own.record.context = seen(own.record, clock);
+      has_arrived = may_pass_over(*offer, own);
     }
     if (has_arrived) ++offer;
     if (!has_arrived) GODWIT_CO_CHECK(co_await replica.wait_for_commit(context, kCutRetryDelay));
