@@ -27,9 +27,9 @@ inline constexpr Duration kUnboundedStaleness = Duration::max();
 /// target, which the configured primary also is after a switchover or failover. In a group without
 /// a primary, those settings must keep their defaults.
 struct StoreConfig {
-  std::string name;    ///< unique within the group; cannot be changed later
-  std::string url;     ///< s3://, file://, rocksdb://, memory:, or a path
-  std::string region;  ///< 1 to 64 characters from a-z, 0-9, '-', '_' and '.'
+  std::string name = {};    ///< unique within the group; cannot be changed later
+  std::string url = {};     ///< s3://, file://, rocksdb://, memory:, or a path
+  std::string region = {};  ///< 1 to 64 characters from a-z, 0-9, '-', '_' and '.'
 
   int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; excluded from `min_sync_replicas`
@@ -47,8 +47,8 @@ struct StoreConfig {
   /// such as "08:00,1MiB 19:00,off".
   std::string bandwidth = "off";
 
-  StoreSecrets secrets;
-  std::shared_ptr<ItemStore> store;  ///< an application-defined store; replaces `url`
+  StoreSecrets secrets = {};
+  std::shared_ptr<ItemStore> store = {};  ///< an application-defined store; replaces `url`
   /// For a store that another node serves: the URL of that node's peer endpoint (its
   /// `NodeLink::listen`). Replaces `url`.
   std::string node = {};
@@ -62,12 +62,12 @@ using ReplicaTarget = StoreConfig;
 /// Settings for node-to-node replication, in a group whose stores are served by several nodes.
 struct NodeLink {
   /// "ADDRESS:PORT" on which this node serves its stores to other nodes. Empty: do not listen.
-  std::string listen;
+  std::string listen = {};
   /// The secret shared by all nodes of the group. If empty, `listen` must be a local address. To
   /// rotate the token, list several, one per line: this node accepts all and sends the first.
-  std::string token;
-  std::string certificate_file;  ///< PEM chain; empty: plain HTTP, for a private network
-  std::string key_file;          ///< PEM; empty: the key is in `certificate_file`
+  std::string token = {};
+  std::string certificate_file = {};  ///< PEM chain; empty: plain HTTP, for a private network
+  std::string key_file = {};          ///< PEM; empty: the key is in `certificate_file`
   /// PEM. If set, other nodes must present a certificate from one of these CAs, and this node
   /// presents `certificate_file` to them.
   std::string client_ca_file = {};
@@ -76,10 +76,10 @@ struct NodeLink {
 /// The etcd cluster through which the nodes of a primary-replica group agree on the primary.
 struct EtcdConfig {
   /// "http://HOST:2379" URLs; one reachable endpoint is enough. Empty: no automatic failover.
-  std::vector<std::string> endpoints;
+  std::vector<std::string> endpoints = {};
   std::string prefix = "/godwit";  ///< the group's key is PREFIX/GROUP/state
-  std::string user;                ///< empty if etcd requires no authentication
-  std::string password;
+  std::string user = {};           ///< empty if etcd requires no authentication
+  std::string password = {};
   std::string certificate_file = {};  ///< PEM client certificate, if etcd requires one
   std::string key_file = {};          ///< PEM; empty: the key is in `certificate_file`
 };
@@ -92,6 +92,10 @@ struct GroupSettings {
   std::string data_dir;
   std::string region;  ///< this process's region, for ReadPreference::nearest; optional
   Topology topology = Topology::primary_replica;
+  /// Reads the stores directly and writes nothing, so that any number of machines can read beside
+  /// the writer. Needs neither `name` nor `data_dir`. Reads are eventually consistent, and calls
+  /// that would change the group fail. Only for primary_replica, and not for RocksDB stores.
+  bool read_only = false;
   NodeLink nodes;        ///< only if several nodes serve the stores
   EtcdConfig etcd = {};  ///< only for primary_replica with several nodes
   /// The witness, which replaces `etcd`: a bucket at another location than the nodes, with

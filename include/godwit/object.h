@@ -12,15 +12,15 @@ namespace godwit {
 
 /// The metadata that a writer attaches to an object. An empty string means an absent field.
 struct Metadata {
-  std::string content_type;
-  std::string cache_control;
-  std::string content_disposition;
-  std::string content_encoding;
-  std::string content_language;
-  std::string expires;                      ///< an HTTP date, stored verbatim
-  std::string storage_class;                ///< store-specific; not compared between stores
-  std::map<std::string, std::string> user;  ///< names in lower case
-  std::map<std::string, std::string> tags;
+  std::string content_type = {};
+  std::string cache_control = {};
+  std::string content_disposition = {};
+  std::string content_encoding = {};
+  std::string content_language = {};
+  std::string expires = {};                      ///< an HTTP date, stored verbatim
+  std::string storage_class = {};                ///< store-specific; not compared between stores
+  std::map<std::string, std::string> user = {};  ///< names in lower case
+  std::map<std::string, std::string> tags = {};
 
   bool operator==(const Metadata&) const = default;
 };

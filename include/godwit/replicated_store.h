@@ -24,12 +24,12 @@
 namespace godwit {
 
 struct WriteOptions {
-  Metadata metadata;
+  Metadata metadata = {};
   /// Compare-and-set: the write fails with precondition_failed unless the primary holds the
   /// expected version. Costs one extra request to the primary.
-  std::optional<Expected> expected;
-  std::optional<Mode> mode;  ///< default: the group's mode
-  std::string region = {};   ///< multi-primary: region to write to; empty: the local region
+  std::optional<Expected> expected = {};
+  std::optional<Mode> mode = {};  ///< default: the group's mode
+  std::string region = {};        ///< multi-primary: region to write to; empty: the local region
   /// Multi-primary only: backdates the put to this time. If the key already has a version with the
   /// same or a later time, that version stays and the receipt reports `superseded`. Deletes keep no
   /// timestamp, so a put after a delete always applies.
@@ -51,19 +51,19 @@ struct WriteOptions {
 };
 
 struct ReadOptions {
-  std::optional<ReadPreference> preference;  ///< default: the group's read preference
+  std::optional<ReadPreference> preference = {};  ///< default: the group's read preference
   /// A session token from a receipt. The read returns this version or a newer one, and fails with
   /// `unavailable` if no store has either. Needed only if another process made the write.
-  std::optional<Version> at_least;
+  std::optional<Version> at_least = {};
   /// Reads only from the store with this name, even if its copy is older than an acknowledged
   /// write. Empty: choose a store by `preference`.
   /// Additional errors: invalid_argument for an unknown store (not_found always refers to the
   /// object); precondition_failed for a paused target.
-  std::string from;
-  std::string region;  ///< the reader's region; empty: `ReplicationConfig::region`
+  std::string from = {};
+  std::string region = {};  ///< the reader's region; empty: `ReplicationConfig::region`
   /// The part of the body to read. May extend past the end of the object.
   /// Additional errors: invalid_argument if the range contains no byte of the object.
-  std::optional<ByteRange> range;
+  std::optional<ByteRange> range = {};
   Bytes max_bytes = Bytes{256} << 20;  ///< size limit for a body that is read into memory
   Duration timeout{};                  ///< 0: `ReplicationConfig::call_timeout`
   std::string request_id = {};         ///< see `WriteOptions::request_id`
@@ -85,8 +85,8 @@ struct Object {
 };
 
 struct ListRange {
-  std::string prefix;       ///< key prefix; empty: all keys
-  std::string start_after;  ///< exclusive; empty: start at the first key
+  std::string prefix = {};       ///< key prefix; empty: all keys
+  std::string start_after = {};  ///< exclusive; empty: start at the first key
 };
 
 /// The result of `full_sync`. The counts include client writes replicated in the meantime.

@@ -127,8 +127,8 @@ enum class Extra : std::uint8_t { keep, remove };
 /// Thresholds for the `lag_exceeded` and `queue_exceeded` events. An event fires once per target,
 /// and fires again only after the value has dropped to half the threshold.
 struct AlertLimits {
-  std::optional<Duration> lag;   ///< default: `max_replication_lag`
-  std::uint64_t queue = 10'000;  ///< writes queued for one target
+  std::optional<Duration> lag = {};  ///< default: `max_replication_lag`
+  std::uint64_t queue = 10'000;      ///< writes queued for one target
 };
 
 /// How the role returns to the configured primary after a failover.
@@ -222,7 +222,7 @@ struct Receipt {
 
 /// The precondition of a compare-and-set write.
 struct Expected {
-  std::optional<Version> version;  ///< the primary's version; absent: the key must not exist
+  std::optional<Version> version = {};  ///< the primary's version; absent: the key must not exist
 };
 
 /// The two ways in which another store becomes the primary.
@@ -234,7 +234,7 @@ enum class MoveKind : std::uint8_t {
 /// Options for `ReplicatedStore::move_primary`.
 struct MoveOptions {
   MoveKind kind = MoveKind::switchover;
-  std::string to;        ///< the target to promote; empty: the best candidate
+  std::string to = {};   ///< the target to promote; empty: the best candidate
   bool dry_run = false;  ///< report the result without changing anything
   /// True for godwit's own failovers and failbacks, which abort if too few other stores respond.
   bool automatic = false;

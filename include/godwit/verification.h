@@ -54,7 +54,7 @@ using ProgressSink = std::function<void(const WorkProgress&)>;
 struct VerifyOptions {
   VerifyLevel level = VerifyLevel::checksum;
   Duration timeout = std::chrono::hours(1);
-  std::string prefix;           ///< restricts the comparison to this key prefix; empty: all keys
+  std::string prefix = {};      ///< restricts the comparison to this key prefix; empty: all keys
   std::stop_token stop = {};    ///< cancels the operation; the report then has `cancelled`
   std::string request_id = {};  ///< see `WriteOptions::request_id`
   ProgressSink progress = {};   ///< called on the calling thread
@@ -110,7 +110,7 @@ struct RepairOptions {
   /// target's objects, because so many extras suggest that the primary has lost data.
   std::optional<std::uint64_t> max_delete = {};
   Duration timeout = std::chrono::hours(1);
-  std::string prefix;           ///< see `VerifyOptions::prefix`
+  std::string prefix = {};      ///< see `VerifyOptions::prefix`
   std::stop_token stop = {};    ///< cancels; differences found are still fixed, none deleted
   std::string request_id = {};  ///< see `WriteOptions::request_id`
   ProgressSink progress = {};   ///< see `VerifyOptions::progress`

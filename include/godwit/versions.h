@@ -27,7 +27,7 @@ struct ObjectVersion {
 
 /// Selects the keys and the state to restore. Set exactly one of `at` and `version`.
 struct RestoreOptions {
-  std::string key;         ///< the key, or with `is_prefix` a key prefix (empty: all keys)
+  std::string key = {};    ///< the key, or with `is_prefix` a key prefix (empty: all keys)
   bool is_prefix = false;  ///< requires `at`
   std::optional<WallTime> at = {};
   std::string version = {};  ///< ObjectVersion::id
@@ -57,8 +57,8 @@ struct RestoreReport {
 
 /// Selects older versions to delete before they expire, for `godwit prune versions`.
 struct PurgeOptions {
-  std::string prefix;  ///< only versions of keys with this prefix; empty: all keys
-  WallTime before{};   ///< only versions that were overwritten or deleted by this time
+  std::string prefix = {};  ///< only versions of keys with this prefix; empty: all keys
+  WallTime before{};        ///< only versions that were overwritten or deleted by this time
   bool dry_run = false;
   /// `PurgeReport::next` from the previous call; empty for the first call.
   std::string start_after = {};
