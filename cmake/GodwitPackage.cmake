@@ -13,8 +13,9 @@ else()
   install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} OPTIONAL)
 endif()
 # `cmake --install` also installs the libraries, so building a program must build its library too.
-# Each library consists of objects that the program needs anyway.
-add_dependencies(godwit godwit_archive)
+if(NOT GODWIT_SANITIZE)  # Nobody installs those builds, and their libraries are very large.
+  add_dependencies(godwit godwit_shared godwit_archive)
+endif()
 add_dependencies(godwit-pg godwit_postgres_archive)
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)
 install(DIRECTORY ${GENERATED}/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)

@@ -15,6 +15,8 @@ set(CMAKE_FIND_USE_CMAKE_SYSTEM_PATH OFF)
 set(bundled ${GODWIT_CONDA}/shared/lib)
 set(CMAKE_EXE_LINKER_FLAGS_INIT
     "-nostdlib++ -static-libgcc ${bundled}/libstdc++.so.6 ${bundled}/libgcc_s.so.1 -Wl,-rpath-link,${bundled}")
+# libgodwit.so shares the C++ library with its application, because exceptions pass between them.
+set(CMAKE_SHARED_LINKER_FLAGS_INIT ${CMAKE_EXE_LINKER_FLAGS_INIT})
 set(CMAKE_MODULE_LINKER_FLAGS_INIT
     "-static-libstdc++ -static-libgcc -Wl,-rpath-link,${bundled} -s")
 # Dependencies of the static libraries.

@@ -6,7 +6,7 @@ if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   set(CMAKE_CXX_STANDARD 23)
   set(CMAKE_UNITY_BUILD ON)
   include(${CMAKE_CURRENT_SOURCE_DIR}/../cmake/GodwitHardening.cmake)
-  find_package(godwit REQUIRED)
+  find_package(godwit REQUIRED COMPONENTS static)
   add_library(godwit_postgres ALIAS godwit::postgres)
 endif()
 set(PYBIND11_FINDPYTHON ON)
@@ -16,7 +16,7 @@ endif()
 find_package(pybind11 2.10 REQUIRED)
 
 pybind11_add_module(godwit_python NO_EXTRAS native/answers.cc native/convert.cc native/errors.cc native/files.cc native/module.cc native/own_log.cc native/own_store.cc)
-target_link_libraries(godwit_python PRIVATE godwit::godwit)
+target_link_libraries(godwit_python PRIVATE godwit::static)
 # Do not export the symbols of the static libraries to other modules.
 target_link_options(godwit_python PRIVATE -Wl,--exclude-libs,ALL)
 set_target_properties(godwit_python PROPERTIES

@@ -91,7 +91,7 @@ def test_systemd_accepts_the_unit(prefix):
 def test_building_the_program_also_builds_the_installed_library(build):
     # scripts/demo builds only the target `godwit`, and an installation must work afterwards.
     inputs = run("ninja", "-C", build, "-t", "inputs", "godwit").splitlines()
-    assert "libgodwit.a" in inputs
+    assert "libgodwit.a" in inputs and "libgodwit.so" in inputs
     assert not [path for path in inputs if path.startswith("pg/")]
 
 
@@ -146,12 +146,23 @@ def test_external_project_builds_against_the_installed_library(prefix, tmp_path)
         shutil.copy(ROOT / "examples" / name, source)
     options = [
         f"-DCMAKE_PREFIX_PATH={prefix}",
-        f"-DCMAKE_CXX_COMPILER={require('clang++-19')}",
+        f"-DCMAKE_CXX_COMPILER={require('g++')}",
         "-DEXAMPLE=replicated_store.cc",
     ]
     run("cmake", "-S", source, "-B", build, "-G", "Ninja", *options)
     run("cmake", "--build", build)
     run(build / "outside")
+
+
+def test_gcc_builds_an_example_with_pkg_config_and_without_warnings(prefix):
+    require("g++")
+    run(ROOT / "packaging/try_library.sh", prefix)
+
+
+def test_the_shared_library_exports_only_public_names(prefix):
+    symbols = run("nm", "--dynamic", "--defined-only", prefix / "lib/libgodwit.so")
+    assert " _ZN6godwit15ReplicatedStore4open" in symbols
+    assert not re.findall(r" _ZNK?(?:5boost|3fmt|8nlohmann|6godwit4node).*", symbols)
 
 
 def test_public_headers_include_no_private_header(prefix):
