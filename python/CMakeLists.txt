@@ -15,7 +15,7 @@ if(NOT DEFINED Python_EXECUTABLE AND EXISTS /usr/bin/python3)
 endif()
 find_package(pybind11 2.10 REQUIRED)
 
-pybind11_add_module(godwit_python NO_EXTRAS native/answers.cc native/convert.cc native/errors.cc native/files.cc native/module.cc native/own_log.cc native/own_store.cc)
+pybind11_add_module(godwit_python NO_EXTRAS native/answers.cc native/convert.cc native/errors.cc native/files.cc native/module.cc native/own_log.cc native/own_store.cc native/sigterm.cc)
 target_link_libraries(godwit_python PRIVATE godwit::static)
 # Do not export the symbols of the static libraries to other modules.
 target_link_options(godwit_python PRIVATE -Wl,--exclude-libs,ALL)

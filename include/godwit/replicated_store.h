@@ -174,10 +174,10 @@ class ReplicatedStore {
   /// the next open.
   ///
   /// Waits for each target while that target receives data. Gives up on a target that is paused,
-  /// unhealthy or full, or has made no progress for its `sync_timeout` (30 s in a group without a
+  /// failing or full, or has made no progress for its `sync_timeout` (30 s in a group without a
   /// primary; at least 10 minutes for a server-side copy). Attempts that keep failing are no
   /// progress. Calls in flight are cancelled once no target is awaited and none has made progress
-  /// for 10 s. `limit` and `stop` end the wait early.
+  /// for 10 s. A target that only throttles is awaited. `limit` and `stop` end the wait early.
   /// Errors: precondition_failed if already closed; a catalog error, after which the next open may
   /// repeat some work. The store is closed in either case.
   [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit = {},

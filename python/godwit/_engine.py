@@ -6,6 +6,7 @@ import asyncio
 import atexit
 import multiprocessing.util
 import os
+import signal
 import threading
 import weakref
 from collections.abc import Callable, Iterator
@@ -15,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
+from . import _native
 from .errors import GodwitError
 
 T = TypeVar("T")
@@ -105,6 +107,23 @@ async def in_background(call: Callable[[], T]) -> T:
     return result
 
 
+def _close_when_terminated() -> None:
+    """Makes SIGTERM close the stores before it ends this worker, unless the signal has a handler.
+
+    The normal end of `with multiprocessing.Pool()` sends that signal, and waits for the workers.
+    """
+
+    def watch(pipe: int) -> None:
+        os.read(pipe, 1)
+        try:
+            _native.close_all()
+        finally:
+            os.kill(os.getpid(), signal.SIGTERM)
+
+    if (pipe := _native.defer_sigterm()) is not None:
+        threading.Thread(target=watch, args=[pipe], name="godwit-sigterm", daemon=True).start()
+
+
 class Lazy(Generic[T]):
     """A native object that is opened on first use, and reopened on first use after `close`.
 
@@ -157,6 +176,7 @@ class Lazy(Generic[T]):
                     if multiprocessing.parent_process():  # A forked worker skips `atexit`.
                         at_end = multiprocessing.util.Finalize(None, self.close, exitpriority=0)
                         closing.callback(at_end.cancel)
+                        _close_when_terminated()
                     self._closing = closing.pop_all()
                 self._process = os.getpid()
                 self.opened = opened

@@ -235,3 +235,9 @@ class Job:
 
     def status(self) -> str: ...  # the C++ JobStatus as JSON
     def wait(self, timeout: float = 300) -> str: ...  # raises if the job failed
+
+def defer_sigterm() -> int | None:
+    """Returns a pipe that the next SIGTERM makes readable, or None if the signal has a handler."""
+
+def close_all() -> None:
+    """Closes every ReplicatedStore of this process, and refuses all later calls."""

@@ -22,6 +22,7 @@
 #include "files.h"
 #include "godwit/replication_manager.h"
 #include "own_log.h"
+#include "sigterm.h"
 
 namespace godwit::python {
 namespace {
@@ -284,6 +285,8 @@ class NativeReplicatedStore {
   static void close_all() {
     for (NativeReplicatedStore* store : std::set(open_stores())) {
       if (!open_stores().contains(store) || !store->process_.is_here()) continue;
+      // Another thread may drop the last reference during the close.
+      const py::object held = py::cast(store, py::return_value_policy::reference);
       try {
         store->close(std::nullopt);
       } catch (py::error_already_set& thrown) {
@@ -537,8 +540,9 @@ class NativeReplicatedStore {
     } else if (CallsPython::is_here()) {
       return {};  // the running close may be waiting for this thread
     }
-    Result<CloseReport> left = wait_until_closed();
-    if (is_first && !CallsPython::is_here()) {
+    Result<CloseReport> left = wait_until_closed(limit);
+    // Any of the closing threads may end the process. `close_all` flushes before it refuses calls.
+    if (!CallsPython::is_here() && !InFlightCall::refused()) {
       const InFlightCall call;
       const py::gil_scoped_release released;
       answers_->flush();  // The warning about a backlog must precede an `os._exit`.
@@ -551,7 +555,9 @@ class NativeReplicatedStore {
 
  private:
   /// Waits for `closing_`. Ctrl-C ends the wait for copies, and is raised once the store is closed.
-  Result<CloseReport> wait_until_closed() {
+  /// `limit` ends that wait too, even if another thread has begun the close with a longer limit.
+  Result<CloseReport> wait_until_closed(std::optional<Duration> limit) {
+    const auto start = std::chrono::steady_clock::now();
     const auto closing = closing_;
     if (closing.wait_for(Duration::zero()) == std::future_status::ready) return closing.get();
     const InFlightCall call;
@@ -564,6 +570,7 @@ class NativeReplicatedStore {
     };
     std::optional<py::error_already_set> interrupt;
     while (!has_ended()) {
+      if (limit && std::chrono::steady_clock::now() - start >= *limit) stop_waiting();
       if (interrupt || PyErr_CheckSignals() == 0) continue;
       interrupt.emplace();
       stop_waiting();
@@ -741,7 +748,9 @@ PYBIND11_MODULE(_native, module) {
       .def("stop_waiting", &Group::stop_waiting)
       .def("close", &Group::close, "drain_for"_a = py::none());
 
-  py::module_::import("atexit").attr("register")(py::cpp_function(&Group::close_all));
+  module.def("defer_sigterm", [] { return value_of(defer_sigterm()); });
+  module.def("close_all", &Group::close_all);
+  py::module_::import("atexit").attr("register")(module.attr("close_all"));
 }
 
 }  // namespace godwit::python

@@ -2,11 +2,14 @@
 
 import os
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from godwit import GodwitError
+from godwit.backup import ReplicationManager, S3Client
 from godwit.stores import get_store
-from godwit.stores.replication import ReplicaTarget
+from godwit.stores.replication import ReplicaHealth, ReplicaTarget
 from helpers import FOREVER, logged, run_python
 from support.fake_s3 import FakeS3, drop_request, hold_until, refuse
 from support.wait import eventually
@@ -146,6 +149,45 @@ def test_ctrl_c_ends_the_wait(home, s3, cleanup, ending):
     assert "KeyboardInterrupt" in stderr and "'t' lacks 1 write" in stderr, stderr
 
 
+def begin_close(store, cleanup):
+    """Returns the future of a close without a limit, once that close has begun on another thread."""
+    engine = store._keeper()
+    closing = cleanup.enter_context(ThreadPoolExecutor()).submit(store.close)
+    cleanup.callback(engine.stop_waiting)
+    with pytest.raises(GodwitError, match="closed"):
+        eventually(lambda: not engine.status())
+    return closing
+
+
+def test_close_waits_for_a_target_that_throttles_even_its_health_checks(s3, cleanup, open_store):
+    s3.rules.append(lambda request: refuse(503, "SlowDown"))
+    target = ReplicaTarget("t", bucket_of(s3), "r", sync_timeout_seconds=FOREVER)
+    store = open_store(target)
+    store.save(b"1", id="dump")
+    eventually(lambda: target.health is ReplicaHealth.UNHEALTHY)
+    closing = begin_close(store, cleanup)
+    s3.rules.clear()
+    assert closing.result().drained and ids_in(s3) == ["dump"]
+
+
+def test_a_limit_also_ends_the_close_of_another_thread(s3, cleanup, open_store):
+    hang_copies(s3, cleanup)
+    store = open_store(ReplicaTarget("t", bucket_of(s3), "r", sync_timeout_seconds=FOREVER))
+    store.save(b"1", id="dump")
+    closing = begin_close(store, cleanup)
+    assert store.close(0).backlogs == closing.result().backlogs == {"t": 1}
+
+
+async def test_backup_managers_at_different_endpoints_share_no_state(home):
+    for stage in ("staging", "production"):
+        clients = [S3Client(f"file://{home}/{stage}", bucket_name=region, region=region) for region in "ab"]
+        manager = ReplicationManager(*clients)
+        await manager.replicate_backup(await clients[0].upload(b"1", stage))
+        await manager.stop()
+        assert (home / stage / "b" / stage).exists()
+    assert len(os.listdir(home / "state/godwit")) == 2
+
+
 def test_a_repeated_close_repeats_the_backlog(s3, cleanup, open_store):
     hang_copies(s3, cleanup)
     store = open_store(bucket_of(s3))
@@ -156,7 +198,12 @@ def test_a_repeated_close_repeats_the_backlog(s3, cleanup, open_store):
 
 @pytest.mark.skipif("ASAN_OPTIONS" in os.environ, reason="ASan's locks do not survive a fork")
 @pytest.mark.parametrize("is_down", [False, True], ids=["finishes", "reports"])
-def test_a_forked_worker_closes_its_store(home, s3, is_down):
+@pytest.mark.parametrize(
+    "start",
+    ["fork.Process(target=work).start()", "with fork.Pool(1) as pool: pool.apply(work)"],
+    ids=["process", "pool"],
+)
+def test_a_forked_worker_closes_its_store(home, s3, is_down, start):
     s3.bytes_per_second = 200_000
     s3.rules.append(lambda request: is_down and refuse(403, "AccessDenied"))
     program = f"""
@@ -168,9 +215,9 @@ def test_a_forked_worker_closes_its_store(home, s3, is_down):
             config = godwit.ReplicationConfig(targets=[godwit.ReplicaTarget("t", bucket, "r")])
             store = godwit.ReplicatedStore("primary", config)
             store.save(bytes(100_000), id="dump")
-        multiprocessing.get_context("fork").Process(target=work).start()
+        fork = multiprocessing.get_context("fork")
     """
-    stderr = run_python(program, cwd=home).stderr
+    stderr = run_python(program, start, cwd=home).stderr
     if is_down:
         assert "'t' lacks 1 write" in stderr, stderr
     else:

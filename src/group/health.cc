@@ -42,6 +42,13 @@ bool HealthTracker::is_broken() const {
   return is_fault(last_write_) || (health_ == Health::unhealthy && is_fault(requests_));
 }
 
+bool HealthTracker::is_throttled() const {
+  const auto throttles = [](const Result<void>& result) {
+    return !result && result.error().code() == Code::throttled;
+  };
+  return !is_broken() && (throttles(requests_) || throttles(last_write_));
+}
+
 Result<void> HealthTracker::check() const {
   const Result<void>& ended = requests_ ? last_write_ : requests_;
   const Result<void>& worst = progress_ ? ended : progress_;

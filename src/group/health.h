@@ -23,6 +23,8 @@ class HealthTracker {
   [[nodiscard]] bool fails_writes() const { return !last_write_; }
   /// Returns true if the store is unhealthy, and not merely throttled or full.
   [[nodiscard]] bool is_broken() const;
+  /// Returns true if the store's only fault is that it has asked godwit to slow down.
+  [[nodiscard]] bool is_throttled() const;
   [[nodiscard]] Health health() const {
     return fails_writes() || !progress_ ? Health::unhealthy : health_;
   }

@@ -62,11 +62,6 @@ class ProgressWatch {
   bool is_futile_ = false;  ///< all attempts keep failing, so their bytes are no progress
 };
 
-bool is_out_of_service(const TargetStatus& store) {
-  return store.state == State::paused || store.state == State::failed ||
-         store.health == Health::unhealthy;
-}
-
 /// Decides how long a closing group waits.
 class Drain {
  public:
@@ -137,6 +132,14 @@ class Drain {
     co_return co_await (*remote)->copied_bytes(bounded);
   }
 
+  /// A store that throttles fails its health checks, but has only asked godwit to retry later.
+  [[nodiscard]] bool is_out_of_service(const TargetStatus& store) const {
+    if (store.state == State::paused || store.state == State::failed) return true;
+    if (store.health != Health::unhealthy) return false;
+    const auto member = replicas_.find(store.name);
+    return !member || !(*member)->health.is_throttled();
+  }
+
   /// Returns how long `target` is awaited after its last progress.
   [[nodiscard]] Duration allowed_stall(const TargetStatus& target) const {
     if (target.caught_up || target.state == State::paused) return {};
@@ -154,7 +157,8 @@ class Drain {
   [[nodiscard]] bool is_blocked(const TargetStatus& target) const {
     if (target.active > 0) return false;
     const std::vector<TargetStatus> stores = session_.stores().status().targets;
-    if (target.dead_letters == 0 && std::ranges::none_of(stores, is_out_of_service)) return false;
+    const auto is_out = [this](const TargetStatus& store) { return is_out_of_service(store); };
+    if (target.dead_letters == 0 && std::ranges::none_of(stores, is_out)) return false;
     const auto member = replicas_.find(target.name);
     if (!member)
       return target.lag == Duration() ||

@@ -38,7 +38,7 @@ class ReplicationManager:
 
     Pending work is stored in `data_dir` and resumes after a restart. Only one process at a time can
     use a `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, named after the two
-    buckets.
+    buckets and their endpoints.
 
     Awaiting a method before `start` starts the manager. Lag above the threshold is logged as a
     warning. Deleted or replaced backups can be restored for the `keep_versions` period; see
@@ -67,7 +67,7 @@ class ReplicationManager:
         secondary["workers"] = max_concurrent_replications
         self._config: GroupSpec = {
             "name": name,
-            "data_dir": os.fspath(data_dir) or state_dir(name),
+            "data_dir": os.fspath(data_dir) or _data_dir_of(name, primary_client, secondary_client),
             "primary": primary_client.spec(self._primary),
             "targets": [secondary],
             "max_replication_lag": replication_lag_threshold_seconds,
@@ -391,6 +391,12 @@ def _compare(store: ReplicatedStore, timeout: float) -> tuple[dict[str, Any], li
     differ = bool(findings or target["tasks"] or target["dead_letters"])
     known = {"is_consistent": False if differ else None, "lag_ms": target["lag_ms"], "error": error}
     return known, findings
+
+
+def _data_dir_of(name: str, *clients: S3Client) -> str:
+    """Returns the default data_dir. Buckets at different endpoints can have the same names."""
+    urls = " ".join(sorted(client.url for client in clients))
+    return state_dir(f"{name}-{hashlib.sha256(urls.encode()).hexdigest()[:12]}")
 
 
 def _name_of(*clients: S3Client) -> str:

@@ -218,12 +218,13 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         """Finishes the pending copies and closes the store. A later call reopens the store.
 
         Waits as long as copies make progress, but at most `drain_for` seconds if given. Gives up on
-        a target that is paused, unhealthy or full, or has made no progress for its
+        a target that is paused, failing or full, or has made no progress for its
         `sync_timeout_seconds`. Ctrl-C ends the wait. Remaining work is returned, logged as a
         warning, and resumed at the next open. The end of a `with` block, garbage collection and a
         normal exit close the store in the same way.
 
-        Raises `GodwitError` if the local state cannot be saved. Thread-safe.
+        Raises `GodwitError` if the local state cannot be saved. Thread-safe: concurrent calls
+        share one close, which ends at the earliest of their limits.
         """
         return close(self._keeper, self._keeper.opened, drain_for)
 
