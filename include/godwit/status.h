@@ -294,4 +294,12 @@ struct ReplicationMetrics {
 /// `replica_success_rates` per target, and `average_replication_time_ms`.
 [[nodiscard]] std::string to_json(const ReplicationMetrics& metrics);
 
+/// Returns a group's metrics in the Prometheus text format (version 0.0.4), with the names and
+/// labels of the daemon's `/metrics`. A non-empty `alias` adds four series per target, named
+/// `alias` followed by lag_seconds, queue_size, success and total. Thread-safe.
+/// REQUIRES: `alias` is empty, or a valid start of a metric name other than "godwit_".
+[[nodiscard]] std::string to_prometheus(const GroupStatus& status,
+                                        const ReplicationMetrics& metrics,
+                                        const std::string& alias = {});
+
 }  // namespace godwit

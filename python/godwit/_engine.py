@@ -135,6 +135,7 @@ class Lazy(Generic[T]):
 
     def __init__(self, open: Callable[[ExitStack], T]) -> None:
         self.opened: T | None = None
+        self.was_closed = False  # at least once
         self._open = open
         self._lock = threading.Lock()
         self._closing = ExitStack()
@@ -154,6 +155,10 @@ class Lazy(Generic[T]):
             return self.opened
         with self._leaving():
             return interruptible(self._now)
+
+    def unless_closed(self) -> T | None:
+        """Returns the object, and opens it if necessary, but never reopens it after `close`."""
+        return self.opened if self.was_closed else self()
 
     @contextmanager
     def _leaving(self) -> Iterator[None]:
@@ -190,6 +195,6 @@ class Lazy(Generic[T]):
             self._is_unwanted = True
             return
         with self._lock:
-            self.opened = None
+            self.opened, self.was_closed = None, True
             atexit.unregister(self.close)
             self._closing.close()

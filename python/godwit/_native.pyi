@@ -222,6 +222,7 @@ class ReplicatedStore:
     # Checks every store, and returns the error of each store or None. Takes up to 10 s.
     def probe(self) -> dict[str, GodwitError | None]: ...
     def metrics(self) -> str: ...  # the C++ ReplicationMetrics as JSON
+    def prometheus(self, alias: str = "") -> str: ...  # the result of the C++ to_prometheus
     def replication_status(self) -> str: ...  # ReplicationStatus as JSON; also works after close()
     def events(self) -> builtins.list[str]: ...  # Event
     def on_event(self, handler: Callable[[str], None]) -> int: ...  # runs on a dedicated thread

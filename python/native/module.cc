@@ -500,6 +500,11 @@ class NativeReplicatedStore {
     ReplicatedStore& store = this->store();
     return to_json(without_gil([&] { return store.metrics(); }));
   }
+  std::string prometheus(const std::string& alias) {
+    ReplicatedStore& store = this->store();
+    const GroupStatus group = without_gil([&] { return store.status(); });
+    return to_prometheus(group, without_gil([&] { return store.metrics(); }), alias);
+  }
   std::string replication_status() {
     process_.check();
     ReplicationManager manager(*store_);
@@ -741,6 +746,7 @@ PYBIND11_MODULE(_native, module) {
       .def("status", &Group::status)
       .def("probe", &Group::probe)
       .def("metrics", &Group::metrics)
+      .def("prometheus", &Group::prometheus, "alias"_a = "")
       .def("replication_status", &Group::replication_status)
       .def("events", &Group::events)
       .def("on_event", &Group::on_event, "handler"_a)

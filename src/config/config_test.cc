@@ -461,6 +461,7 @@ TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {
   EXPECT_TRUE(says(group.stores.at(0).url, "sgp1.digitaloceanspaces.com"));
   EXPECT_EQ(group.stores.at(0).secrets.at("secret_key"), "HIDDEN");
   EXPECT_EQ(group.alerts.lag, Duration(120s));
+  EXPECT_EQ(config.api.metrics_alias, "genesis_replication_");
   ASSERT_EQ(group.stores.size(), 2U);
   EXPECT_EQ(group.stores.at(1).region, "nyc3");
   EXPECT_EQ(group.stores.at(1).workers, 7U);

@@ -129,6 +129,7 @@ Result<void> add_group_of_environment(World& world, Config& config) {
   GODWIT_CHECK(apply_variable(world, "REPLICATION_RETRY_MAX", group, attempts));
   GODWIT_CHECK(apply_variable(world, "REPLICATION_LAG_THRESHOLD", group, lag));
   config.detect[group.name] = detection_for(config, *group.alerts.lag);
+  if (config.api.metrics_alias.empty()) config.api.metrics_alias = "genesis_replication_";
   config.groups.push_back(std::move(group));
   return {};
 }

@@ -1,5 +1,6 @@
 godwit_add_library(node
-  SOURCES admin.cc engine.cc event_pump.cc item_objects.cc json_shapes.cc locations.cc membership.cc
+  SOURCES admin.cc engine.cc event_pump.cc item_objects.cc json_shapes.cc locations.cc
+          group_metrics.cc membership.cc
           objects.cc plan.cc public_bucket.cc reports.cc session.cc settings.cc store_opener.cc
           catalog_home.cc offline.cc vault.cc witness_opener.cc
           drain.cc group_config.cc hosting.cc

@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "daemon/common/console.h"
-#include "daemon/common/metrics_writer.h"
+#include "daemon/common/process_metrics.h"
 #include "daemon/common/serve.h"
 #include "daemon/common/shapes.h"
 #include "pg_daemon/attention.h"

@@ -1,14 +1,14 @@
 #include "pg_daemon/metrics.h"
 
-#include "daemon/common/metrics_writer.h"
+#include "daemon/common/process_metrics.h"
 #include "pg_daemon/attention.h"
 
 namespace godwit::pg {
 namespace {
 
-using daemon::Kind;
-using daemon::label;
-using ClusterMetric = daemon::Metric<patroni::Status>;
+using prometheus::Kind;
+using prometheus::label;
+using ClusterMetric = prometheus::Metric<patroni::Status>;
 
 struct ClusterSample {
   std::string name;
@@ -25,7 +25,7 @@ const std::vector<ClusterMetric>& cluster_metrics() {
        "WAL bytes that no standby has received; absent if unknown.",
        [](S s) {
          const auto bytes = wal_at_risk(s);
-         return bytes ? double(*bytes) : daemon::kUnknown;
+         return bytes ? double(*bytes) : prometheus::kUnknown;
        }},
       {"godwit_postgres_sessions", Kind::gauge, "Client sessions through this node.",
        [](S s) { return double(s.proxy.sessions); }},
@@ -46,8 +46,8 @@ const std::vector<ClusterMetric>& cluster_metrics() {
   return metrics;
 }
 
-void add_clusters(daemon::MetricsWriter& out, const std::vector<ClusterSample>& inputs) {
-  daemon::Labeled<patroni::Status> clusters;
+void add_clusters(prometheus::MetricsWriter& out, const std::vector<ClusterSample>& inputs) {
+  prometheus::Labeled<patroni::Status> clusters;
   out.begin("godwit_postgres_served", Kind::gauge, "0 while this node's proxy is not listening.");
   for (const auto& [name, status, is_served] : inputs) {
     out.value(label("cluster", name), is_served ? 1 : 0);
@@ -68,7 +68,7 @@ void add_clusters(daemon::MetricsWriter& out, const std::vector<ClusterSample>& 
     for (const postgres::ServerStatus& server : cluster->servers.servers) {
       if (!server.lag) continue;
       out.value(fmt::format("{},{}", labels, label("server", server.name)),
-                daemon::seconds(*server.lag));
+                prometheus::seconds(*server.lag));
     }
   }
 }
@@ -84,7 +84,7 @@ std::string metrics_text(Service& service) {
                        .status = served.cluster ? served.cluster->status() : patroni::Status(),
                        .is_served = served.cluster != nullptr});
   }
-  daemon::MetricsWriter out;
+  prometheus::MetricsWriter out;
   daemon::add_process(out, "godwit_postgres_",
                       {.is_ready = service.is_ready(), .connections = service.connections()});
   daemon::add_problems(out, "godwit_postgres_", "cluster", problems);

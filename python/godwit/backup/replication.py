@@ -215,6 +215,15 @@ class ReplicationManager:
             "last_error": last_error,
         }
 
+    def prometheus_metrics(self) -> str:
+        """Returns the metrics in the Prometheus text format, named as in the daemon's `/metrics`.
+
+        Includes the four series `genesis_replication_*`. Starts the manager if it has not been used
+        yet, which blocks and can raise. Returns "" while the manager is stopped. Thread-safe.
+        """
+        store = self._store.unless_closed()
+        return store.prometheus("genesis_replication_") if store else ""
+
     @property
     def max_concurrent_replications(self) -> int:
         """The maximum number of concurrent copies. Changes take effect immediately."""

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/common/metrics_writer.h"
+#include "daemon/common/process_metrics.h"
 #include "daemon/common/serve.h"
 #include "daemon/monitoring/attention.h"
 #include "daemon/monitoring/metrics_text.h"

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "daemon/changes/s3_events.h"
 #include "daemon/common/console.h"
-#include "daemon/common/metrics_writer.h"
+#include "daemon/common/process_metrics.h"
 #include "daemon/common/serve.h"
 #include "daemon/front/merge.h"
 #include "http/url.h"
@@ -324,11 +324,12 @@ Task<Reply> GroupCall::metrics() {
     GODWIT_CO_TRY(texts[shard], co_await read_all(*response.body, kMaxShardResponse));
   }
   const ShardsObservation seen = co_await observe_shards(context_, group_);
-  MetricsWriter own;
+  prometheus::MetricsWriter own;
   add_problems(own, "godwit_", "group", seen.problems);
-  own.begin("godwit_shard_open", Kind::gauge, "1 if this node serves the shard, otherwise 0.");
+  own.begin("godwit_shard_open", prometheus::Kind::gauge,
+            "1 if this node serves the shard, otherwise 0.");
   for (std::uint32_t shard = 0; shard < shards_.count; ++shard)
-    own.value(label("shard", std::to_string(shard)), texts.contains(shard) ? 1 : 0);
+    own.value(prometheus::label("shard", std::to_string(shard)), texts.contains(shard) ? 1 : 0);
   co_return co_await send_text(request_, kMetricsMediaType, merge_metrics(texts, own.take()));
 }
 

@@ -207,6 +207,15 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
             "queue_size": json.loads(engine.replication_status())["queue_size"] if engine else 0,
         }
 
+    def prometheus_metrics(self) -> str:
+        """Returns the metrics in the Prometheus text format, named as in the daemon's `/metrics`.
+
+        Opens the store if it has not been used yet, and raises the errors of opening. Returns ""
+        while the store is closed, or without `enable_metrics`. Thread-safe.
+        """
+        engine = self._keeper.unless_closed() if self.config.enable_metrics else None
+        return engine.prometheus() if engine else ""
+
     async def start(self) -> None:
         await self._keeper.awaited()
 

@@ -7,13 +7,10 @@
 #include <vector>
 
 #include "base/public_enums.h"
-#include "daemon/common/problem_table.h"
 #include "godwit/histogram.h"
 
 // Formats metrics in the Prometheus text format.
-namespace godwit::daemon {
-
-inline constexpr const char* kMetricsMediaType = "text/plain; version=0.0.4; charset=utf-8";
+namespace godwit::prometheus {
 
 /// Formats a Prometheus label as `name="value"`, escaping the value.
 [[nodiscard]] std::string label(std::string_view name, std::string_view value);
@@ -90,14 +87,4 @@ class MetricsWriter {
   std::string text_;
 };
 
-struct ProcessState {
-  bool is_ready = false;
-  std::size_t connections = 0;
-};
-/// Writes the metrics that all daemons have. Their names start with `prefix`.
-void add_process(MetricsWriter& out, const std::string& prefix, const ProcessState& process);
-/// Writes the gauge `prefix` + "problem". `group_label` is the label for a group or a cluster.
-void add_problems(MetricsWriter& out, const std::string& prefix, std::string_view group_label,
-                  const std::vector<Attention>& problems);
-
-}  // namespace godwit::daemon
+}  // namespace godwit::prometheus

@@ -1,26 +1,14 @@
-#include "daemon/common/metrics_writer.h"
+#include "daemon/common/process_metrics.h"
 
-#include <charconv>
 #include <set>
 
 #include "base/version.h"
 
 namespace godwit::daemon {
 
-std::string label(std::string_view name, std::string_view value) {
-  std::string escaped;
-  for (const char c : value) {
-    if (c == '\\' || c == '"' || c == '\n') escaped += '\\';
-    escaped += c == '\n' ? 'n' : c;
-  }
-  return fmt::format("{}=\"{}\"", name, escaped);
-}
-
-std::string number(double value) {
-  char text[32];
-  const auto end = std::to_chars(text, text + sizeof text, value);
-  return {text, end.ptr};
-}
+using prometheus::Kind;
+using prometheus::label;
+using prometheus::MetricsWriter;
 
 void add_process(MetricsWriter& out, const std::string& prefix, const ProcessState& process) {
   out.begin(prefix + "build_info", Kind::gauge, "Always 1; the version is a label.");
