@@ -106,6 +106,11 @@ struct RepairOptions {
   /// With Extra::remove, external deletes at the primary are applied to all stores, and unmanaged
   /// objects at the target are moved to its conflict archive (godwit/review.h).
   Extra extra = Extra::keep;
+  /// Copies the objects that other programs wrote to the target, as during an outage, to the
+  /// primary. The primary keeps its role, and keeps an object that has changed there too.
+  /// Errors: invalid_argument with Extra::remove, or without a local primary and
+  /// `Detection::others_write`.
+  bool copy_back = false;
   /// If there are more extra objects than this, none are deleted. The default is half of the
   /// target's objects, because so many extras suggest that the primary has lost data.
   std::optional<std::uint64_t> max_delete = {};

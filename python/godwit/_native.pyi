@@ -213,6 +213,7 @@ class ReplicatedStore:
     # External changes to the primary.
     def replicate(self, key: str, urgent: bool = False) -> Job: ...
     def sync_all(self, timeout: float = 3600) -> str: ...  # the C++ SyncAllReport as JSON
+    def copy_back(self, target: str) -> int: ...  # see RepairOptions; counts the repaired objects
     def verify(
         self, target: str, level: Literal["listing", "checksum", "content"] = "checksum", timeout: float = 3600
     ) -> tuple[str, builtins.list[tuple[str, str]]]: ...  # VerifyReport; (kind, key) of each finding

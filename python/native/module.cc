@@ -470,6 +470,12 @@ class NativeReplicatedStore {
     const Duration patience = to_duration(timeout);
     return to_json(without_gil([&] { return manager.sync_all(patience); }));
   }
+  std::uint64_t copy_back(const std::string& target) {
+    ReplicationManager manager(store());
+    const auto report = without_gil([&] { return manager.repair(target, {.copy_back = true}); });
+    if (const auto error = report.error ? report.error : report.found.error) raise(*error);
+    return report.repaired;
+  }
   py::tuple verify(const std::string& target, const std::string& level, double timeout) {
     ReplicationManager manager(store());
     const VerifyOptions options{.level = level_of(level), .timeout = to_duration(timeout)};
@@ -742,6 +748,7 @@ PYBIND11_MODULE(_native, module) {
       .def("restore", &Group::restore, "options"_a)
       .def("replicate", &Group::replicate, "key"_a, "urgent"_a = false, py::keep_alive<0, 1>())
       .def("sync_all", &Group::sync_all, "timeout"_a = kHour)
+      .def("copy_back", &Group::copy_back, "target"_a)
       .def("verify", &Group::verify, "target"_a, "level"_a = "checksum", "timeout"_a = kHour)
       .def("status", &Group::status)
       .def("probe", &Group::probe)

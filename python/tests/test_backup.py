@@ -234,7 +234,7 @@ async def test_verify_names_a_hung_region(manager, primary, sgp1, nyc3, name):
     {"sgp1": sgp1, "nyc3": nyc3}[name].link.hang()
     found = await manager.verify_replication(timeout=FOREVER)
     assert (found["is_consistent"], found["primary_count"]) == (None, None)
-    assert found["missing_count"] is None
+    assert found["missing_count"] == 0
     assert name in found["error"]
 
 

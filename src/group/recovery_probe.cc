@@ -1,5 +1,9 @@
 #include "group/recovery_probe.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "group/ping.h"
 #include "group/probe.h"
 
@@ -7,6 +11,13 @@ namespace godwit::group {
 namespace {
 
 constexpr Duration kRecoveryProbeInterval = std::chrono::seconds(1);
+/// Covers the end of a failing health check, two successful checks, and the pauses between them.
+constexpr Duration kRecoveryTimeout = std::chrono::seconds(8);
+constexpr Duration kRecoveryPollInterval = std::chrono::milliseconds(5);
+
+bool is_marked_unhealthy(const Member* member) {
+  return member->health.health() == Health::unhealthy;
+}
 
 bool has_failed_check(const Member& member) {
   const Health health = member.health.health();
@@ -49,6 +60,27 @@ asio::awaitable<void> verify_and_probe(const Context& context, Member& member, D
   const Result<void> written = co_await write_probe_object(context, member, timeout);
   if (written || written.error().code() == Code::no_space) member.health.record_write({});
   if (written) co_await remove_probe_object(context, member, timeout);
+}
+
+asio::awaitable<void> until_any_recovered(const Context& context,
+                                          std::vector<const Member*> stores) {
+  const Context limited = context.with_timeout(kRecoveryTimeout);
+  while (!stores.empty() && std::ranges::all_of(stores, is_marked_unhealthy)) {
+    if (!co_await limited.sleep(kRecoveryPollInterval)) break;
+  }
+}
+
+Task<void> probe_accepts_copies(const Context& context, Member& member, Duration timeout) {
+  if (is_marked_unhealthy(&member) && !member.is_removed && !member.is_paused()) {
+    if (const Result<void> read = co_await probe_download(context, member, timeout); !read) {
+      const std::string message =
+          fmt::format("'{}' is unreachable: {}", member.name(), read.error().to_string());
+      co_return fail(Error(Code::unavailable, message).caused_by(read.error()));
+    }
+    const std::vector<const Member*> responding{&member};
+    co_await until_any_recovered(context, responding);
+  }
+  co_return check_accepts_copies(member);
 }
 
 }  // namespace godwit::group

@@ -14,4 +14,14 @@ namespace godwit::group {
 [[nodiscard]] asio::awaitable<void> verify_and_probe(const Context& context, Member& member,
                                                      Duration timeout);
 
+/// Waits a few seconds at most until one of `stores` is no longer unhealthy. A store that responds
+/// again needs two health checks for that.
+[[nodiscard]] asio::awaitable<void> until_any_recovered(const Context& context,
+                                                        std::vector<const Member*> stores);
+
+/// Like `check_accepts_copies`, for an explicit command, which must not fail for an outage that has
+/// ended. Contacts an unhealthy store within `timeout`, and awaits its recovery if it responds.
+[[nodiscard]] Task<void> probe_accepts_copies(const Context& context, Member& member,
+                                              Duration timeout);
+
 }  // namespace godwit::group

@@ -1,4 +1,5 @@
 // Tests external writes and deletes in the stores of a group.
+#include "repair/sync.h"
 #include "repair/verify.h"
 #include "support/primary_fixture.h"
 
@@ -298,6 +299,66 @@ TEST(LastComparison, is_cleared_only_by_a_comparison_with_enough_coverage) {
   const auto both = after_comparison(hidden, {.extra = 1, .prefix = "b/"}, {});
   EXPECT_EQ(both->differ + both->extra, 3U);
   EXPECT_EQ(both->prefix, "");
+}
+
+TEST_F(ExternalChanges, copy_back_brings_the_direct_writes_of_a_target_to_the_primary) {
+  open();
+  fill(4);
+  const Metadata outdated = metadata_at("nyc3", "k3");
+  ASSERT_TRUE(put("k3", "2"));
+  wait(3s);
+  scribble("nyc3", "new", "n");
+  scribble("nyc3", "k0", "t");
+  scribble("sgp1", "k1", "p");
+  scribble("nyc3", "k1", "t");
+  erase("sgp1", "k2");
+  scribble("nyc3", "k3", "1", outdated);
+  EXPECT_FALSE(repair_all("nyc3", {.copy_back = true}).error);
+  wait(10s);
+  EXPECT_EQ(held("new"), "n|n|n");
+  EXPECT_EQ(held("k0"), "t|t|t");
+  EXPECT_EQ(held("k1"), "p|p|p");
+  EXPECT_EQ(held("k2"), "-|1|1");
+  EXPECT_EQ(held("k3"), "2|2|2");
+  EXPECT_EQ(std::ranges::count(review(), "new", &ReviewItem::key), 0);
+  EXPECT_FALSE(has_happened(EventType::primary_moved));
+}
+
+TEST_F(ExternalChanges, a_failed_copy_back_changes_nothing_and_can_be_repeated) {
+  open();
+  ASSERT_TRUE(put("bad", "1"));
+  wait(3s);
+  scribble("nyc3", "bad", "2");
+  outages_["sgp1"] = Outage::denies_bad;
+  EXPECT_TRUE(repair_all("nyc3", {.copy_back = true}).error);
+  EXPECT_EQ(held("bad"), "1|2|1");
+  only_fails("");
+  EXPECT_FALSE(repair_all("nyc3", {.copy_back = true}).error);
+  wait(10s);
+  EXPECT_EQ(held("bad"), "2|2|2");
+}
+
+TEST_F(ExternalChanges, commands_succeed_as_soon_as_an_outage_has_ended) {
+  open();
+  const ProgressSink no_progress;
+  const auto sync_target = [&] {
+    return run(sync(context_, stores(), "nyc3", no_progress))->targets.at(0);
+  };
+  const auto pass_outage = [&] {
+    only_fails("nyc3");
+    ASSERT_TRUE(put("k", "1"));
+    wait(1min);
+    EXPECT_TRUE(sync_target().error);
+    only_fails("");
+    ASSERT_EQ(status("nyc3").health, Health::unhealthy);
+  };
+  pass_outage();
+  EXPECT_FALSE(sync_target().error);
+  EXPECT_EQ(held("k"), "1|1|1");
+  pass_outage();
+  EXPECT_FALSE(repair_all("nyc3", {}).error);
+  pass_outage();
+  EXPECT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
 }
 
 }  // namespace

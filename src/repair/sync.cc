@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "group/recovery_probe.h"
+
 namespace godwit::repair {
 namespace {
 
@@ -36,13 +38,22 @@ class Sync {
   Sync(const Context& context, Group& stores, const ProgressSink& progress)
       : context_(context), stores_(stores), progress_(progress) {}
 
-  void add(const std::string& target) {
+  asio::awaitable<void> add(std::string target) {
     SyncPart part{.report = {.target = target}};
     const auto pair = stores_.replicas().pair_of(target);
-    const auto accepted = pair ? check_accepts_copies(pair->target) : fail(Error(pair.error()));
+    Result<void> accepted;
+    if (pair) {
+      // The copies that a recovery starts count too.
+      part.copied_before = copied_to(pair->target);
+      part.bytes_before = pair->target.counts.bytes;
+      accepted = co_await probe_accepts_copies(context_, pair->target,
+                                               stores_.options().health_check_timeout);
+    } else {
+      accepted = std::unexpected(pair.error());
+    }
     if (accepted) {
-      part = {part.report, &pair->target, &pair->source, copied_to(pair->target),
-              pair->target.counts.bytes};
+      part.target = &pair->target;
+      part.source = &pair->source;
       stores_.events().emit({.type = EventType::sync_started, .target = target});
     } else {
       part.report.error = accepted.error();
@@ -152,12 +163,13 @@ Task<SyncAllReport> sync(const Context& context, Group& stores, std::string only
                        only == stores.replicas().roles().primary && stores.replicas().find(only);
   if (!only.empty() && !is_scan) {
     GODWIT_CO_CHECK(stores.replicas().pair_of(only));
-    sync.add(only);
+    co_await sync.add(only);
   }
-  for (const replica::Peer* const peer : stores.replicas().peers()) {
+  const std::vector<replica::Peer*> peers = stores.replicas().peers();
+  for (const replica::Peer* const peer : peers) {
     const auto pair = stores.replicas().pair_of(peer->name());
     const bool is_primary = !pair && pair.error().code() == Code::not_found;
-    if (only.empty() && !is_primary) sync.add(peer->name());
+    if (only.empty() && !is_primary) co_await sync.add(peer->name());
   }
   co_return co_await sync.run();
 }

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include <ranges>
+#include "group/recovery_probe.h"
+#include "repair/copy_back.h"
 #include "transfer/checkpoint.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
@@ -232,7 +234,16 @@ asio::awaitable<void> VerifyRun::examine(Difference& diff) {
             .error = checked.error(),
             .is_hole = diff.is_hole};
 
-  if (repair_ == nullptr || !diff.kind || diff.is_unmanaged || will_be_removed(diff)) co_return;
+  if (repair_ == nullptr || !diff.kind) co_return;
+  if (repair_->copy_back) {
+    const Result<bool> copied = co_await copy_back(context_, *target_.replica, source_, diff.key);
+    if (!copied) {
+      report_.error = copied.error();
+      co_return;  // A repair would replace the target's object.
+    }
+    if (*copied) diff.is_unmanaged = false;
+  }
+  if (diff.is_unmanaged || will_be_removed(diff)) co_return;
   const Result<void> repaired = co_await repair_key(diff);
   Difference after{.key = diff.key};
   const Result<void> rechecked = co_await recheck_key(after);
@@ -461,7 +472,9 @@ Task<RepairReport> verify(const Context& context, Group& stores, std::string tar
 Task<RepairReport> repair(const Context& context, Group& stores, std::string target,
                           RepairOptions options, const FindingSink& sink) {
   GODWIT_CO_TRY(const auto pair, co_await pair_to_compare(context, stores, target));
-  GODWIT_CO_CHECK(check_accepts_copies(pair.target));
+  GODWIT_CO_CHECK(
+      co_await probe_accepts_copies(context, pair.target, stores.options().health_check_timeout));
+  if (options.copy_back) GODWIT_CO_CHECK(check_may_copy_back(stores, options));
   if (options.extra == Extra::remove && stores.options().topology != Topology::primary_replica) {
     co_return fail(
         Error(Code::unsupported, "extra objects cannot be identified in a group without a primary")

@@ -155,8 +155,10 @@ class ReplicationManager:
         """
         first = await self._ask(_replicated)
         await self._first_comparison()
-        # Number of backups that the initial sync copied.
-        copied = await self._ask(_replicated) - first
+        return await self._sync(await self._ask(_replicated) - first)
+
+    async def _sync(self, copied: int) -> dict[str, int]:
+        """Syncs the target. Counts the backups that an earlier step has `copied` as replicated."""
         report = json.loads(await self._ask(lambda store: store.sync_all()))["targets"][0]
         _check_whole(report)
         copied = min(copied, report["skipped"])
@@ -171,11 +173,13 @@ class ReplicationManager:
         """Compares the two regions by checksum, for at most `timeout` seconds.
 
         Detecting an unreachable region takes up to 10 seconds. If the comparison is incomplete,
-        `error` gives the reason and unknown values are None: the per-region counts, `is_consistent`
-        unless the regions are known to differ, and `missing_count` unless some backups are known to
-        be missing.
+        `error` gives the reason and unknown values are None: the per-region counts, and
+        `is_consistent` unless the regions are known to differ. `missing_count` then counts only the
+        backups that are known to be missing, and a warning is logged.
         """
         found, findings = await self._ask(partial(_compare, timeout=timeout))
+        if "error" in found:
+            _log.warning("cannot compare the regions, so more backups may be missing than reported: %s", found["error"])
         keys: dict[str, list[str]] = {"missing": [], "extra": [], "different": []}
         for kind, key in sorted(findings):
             keys.get(kind, keys["different"]).append(key)
@@ -184,7 +188,7 @@ class ReplicationManager:
             "primary_count": found.get("primary_count"),
             "secondary_count": found.get("target_count"),
             "in_flight_count": found.get("in_flight"),
-            "missing_count": len(keys["missing"]) or (None if "error" in found else 0),
+            "missing_count": len(keys["missing"]),
             "missing_backups": keys["missing"],
             "extra_backups": keys["extra"],
             "different_backups": keys["different"],
@@ -255,25 +259,34 @@ class ReplicationManager:
         return {**report, "exact": False, "last_sync_time": synced}
 
     async def failback(self) -> dict[str, Any]:
-        """Switches back to the original primary after it has caught up."""
-        await self._first_comparison()
+        """Copies the missing backups to the original primary, and then switches back to it.
+
+        Raises `NetworkError` if a region is unreachable. After an error, the roles are unchanged.
+        """
+        if await self.active_client() is self.secondary_client:
+            await self.sync_all_backups()
         return await self._move("switchover", self._primary)
 
     async def reverse_sync_backups(self) -> dict[str, int]:
-        """Copies backups that exist only on the secondary to the primary, then fails back.
+        """Copies the backups written to the secondary during an outage to the original primary.
 
-        Use this method for backups written to the secondary during an outage. Returns the same
-        counts as `sync_all_backups`.
+        After a `failover`, also fails back. Returns the same counts as `sync_all_backups`. Raises
+        `NetworkError` if a region is unreachable. After an error, the roles are unchanged, and the
+        call can be repeated.
         """
-        if await self.active_client() is self.primary_client:
-            await self._move("switchover", self._secondary)
-        counts = await self.sync_all_backups()
-        await self.failback()
-        return counts
+        if await self.active_client() is self.secondary_client:
+            counts = await self.sync_all_backups()
+            await self._move("switchover", self._primary)
+            return counts
+        await self._first_comparison()
+        return await self._sync(await self._ask(lambda store: store.copy_back(_target(store)["name"])))
 
     async def _first_comparison(self) -> None:
-        """Waits for the initial full comparison of a new or demoted region."""
-        while not await self._ask(_was_compared):
+        """Waits for the initial full comparison of a new or demoted region.
+
+        Does not wait for an unhealthy region, which the engine's next command contacts afresh.
+        """
+        while await self._ask(_is_comparing):
             await asyncio.sleep(_PAUSE)
 
     async def _move(self, kind: Any, to: str, dry_run: bool = False) -> dict[str, Any]:
@@ -363,14 +376,15 @@ def _replicated(store: ReplicatedStore) -> int:
     return int(_target(store)["replicated"])
 
 
-def _was_compared(store: ReplicatedStore) -> bool:
-    target = _target(store)
-    if target["health"] == "unhealthy":
-        raise NetworkError(f"'{target['name']}' is unreachable: {target.get('last_error')}")
+def _is_comparing(store: ReplicatedStore) -> bool:
+    group = json.loads(store.status())
+    (target,) = group["targets"]
+    if "unhealthy" in (group["primary_health"], target["health"]):
+        return False
     if target["state"] == "failed":
         store.list(most=1)  # raises the primary's error, if the primary is at fault
         raise GodwitError(f"'{target['name']}': {target['why_failed']}")
-    return "last_comparison" in target
+    return "last_comparison" not in target
 
 
 def _check_whole(report: dict[str, Any]) -> None:

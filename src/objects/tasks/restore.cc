@@ -8,6 +8,7 @@
 
 #include "base/duration.h"
 #include "base/timestamp.h"
+#include "group/recovery_probe.h"
 #include "objects/encryption.h"
 #include "objects/versions.h"
 #include "replica/format/version_attributes.h"
@@ -428,11 +429,12 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
 
 Task<RestoreReport> restore(const Context& context, GroupInterface& group, group::Group& stores,
                             const RestoreOptions& options, FindBucket find) {
-  const Member& home = stores.replicas().home();
+  Member& home = stores.replicas().home();
   GODWIT_CO_TRY(const auto horizon,
                 co_await home.replica->history().horizon(context, options.key, options.is_prefix));
   GODWIT_CO_CHECK(check_restore(options, horizon, context.world().wall_now()));
-  GODWIT_CO_CHECK(check_accepts_copies(home));
+  GODWIT_CO_CHECK(
+      co_await probe_accepts_copies(context, home, stores.options().health_check_timeout));
   GODWIT_CO_CHECK(co_await home.replica->until(context, replica::Ready::known));
   Restore restore(context, group, stores, options, std::move(find));
   co_return co_await restore.run();
@@ -454,7 +456,8 @@ Task<DeletedPage> list_deleted(const Context& context, const group::Group& store
 
 Task<RestoreReport> undelete(const Context& context, GroupInterface& group, group::Group& stores,
                              const RestoreOptions& options, FindBucket find) {
-  GODWIT_CO_CHECK(check_accepts_copies(stores.replicas().home()));
+  GODWIT_CO_CHECK(co_await probe_accepts_copies(context, stores.replicas().home(),
+                                                stores.options().health_check_timeout));
   Restore restore(context, group, stores, options, std::move(find));
   co_return co_await restore.undelete();
 }

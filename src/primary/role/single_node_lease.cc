@@ -2,6 +2,7 @@
 #include <tuple>
 
 #include "group/ping.h"
+#include "group/recovery_probe.h"
 #include "primary/role/primary_lease.h"
 
 namespace godwit::primary {
@@ -59,9 +60,17 @@ class SingleNodeLease final : public PrimaryLease {
     // A switchover to a named store does not depend on the other targets.
     const std::string named = options.kind == MoveKind::switchover ? options.to : "";
     StoreNames unreachable = co_await node_.ping_targets(context, named);
-    if (named.empty() || !unreachable.empty()) co_return unreachable;
-    const auto member = node_.group.replicas().find(named);
-    if (member) co_await until_recovered(context, **member);
+    if (options.automatic && named.empty()) co_return unreachable;
+    // A command must not fail for an outage that has just ended.
+    std::vector<const Member*> candidates;
+    for (const Member* const member : node_.group.replicas().members()) {
+      const std::string& name = member->name();
+      const bool is_eligible = member != &primary() && !member->is_paused() &&
+                               !node_.group.replicas().role_of(name).is_read_replica;
+      const bool is_wanted = options.to.empty() || name == options.to;
+      if (is_eligible && is_wanted && !unreachable.contains(name)) candidates.push_back(member);
+    }
+    co_await group::until_any_recovered(context, std::move(candidates));
     co_return unreachable;
   }
   // All catalogs are on this node, so even an unreachable store's writes are known at failover.
@@ -99,14 +108,6 @@ class SingleNodeLease final : public PrimaryLease {
   /// Ignores the result, because a failed ping triggers the store's health check.
   asio::awaitable<void> ping(Context context, Member& member) const {
     std::ignore = co_await group::ping(context, member, node_.failover.check_timeout);
-  }
-
-  /// Waits until a store that responds again is marked healthy, which takes two health checks.
-  static asio::awaitable<void> until_recovered(const Context& context, const Member& store) {
-    const Context limited = context.with_timeout(std::chrono::seconds(5));
-    while (store.health.health() == Health::unhealthy) {
-      if (!co_await limited.sleep(std::chrono::milliseconds(5))) break;
-    }
   }
 
   const LocalNode& node_;
