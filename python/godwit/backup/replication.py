@@ -21,6 +21,7 @@ from .._native import ReplicatedStore
 from .._review import ReviewAction, ReviewItem, ReviewKind
 from .._versions import ObjectVersion, RestoreStep
 from ..errors import GodwitError, InvalidArgumentError, NetworkError
+from . import _environment
 from .metadata import BackupMetadata
 from .s3_client import S3Client
 from .status import ReplicationStatus
@@ -43,21 +44,31 @@ class ReplicationManager:
     Awaiting a method before `start` starts the manager. Lag above the threshold is logged as a
     warning. Deleted or replaced backups can be restored for the `keep_versions` period; see
     `restore`.
+
+    Omitted arguments come from the environment: the clients from `PRIMARY_BUCKET`, `PRIMARY_REGION`,
+    `PRIMARY_ENDPOINT`, their `SECONDARY_` counterparts, `DO_SPACES_KEY` and `DO_SPACES_SECRET`; the
+    others from `REPLICATION_MAX_WORKERS` (5) and `REPLICATION_LAG_THRESHOLD` (300 seconds).
+    `REPLICATION_RETRY_MAX` (8) limits the attempts of a copy. A missing or invalid variable raises
+    `InvalidArgumentError`.
     """
 
     def __init__(
         self,
-        primary_client: S3Client,
-        secondary_client: S3Client,
-        max_concurrent_replications: int = 5,
-        replication_lag_threshold_seconds: float = 300,
+        primary_client: S3Client | None = None,
+        secondary_client: S3Client | None = None,
+        max_concurrent_replications: int | None = None,
+        replication_lag_threshold_seconds: float | None = None,
         *,
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
         keep_versions: timedelta | None = None,
     ) -> None:
-        self.primary_client = primary_client
-        self.secondary_client = secondary_client
+        self.primary_client = primary_client = primary_client or _environment.client("PRIMARY")
+        self.secondary_client = secondary_client = secondary_client or _environment.client("SECONDARY")
+        if max_concurrent_replications is None:
+            max_concurrent_replications = _environment.number("REPLICATION_MAX_WORKERS", 5)
+        if replication_lag_threshold_seconds is None:
+            replication_lag_threshold_seconds = _environment.number("REPLICATION_LAG_THRESHOLD", 300.0)
         self.replication_queue = ReplicationQueue(self)
         name = name or _name_of(primary_client, secondary_client)
         same_region = primary_client.region == secondary_client.region
@@ -76,6 +87,8 @@ class ReplicationManager:
             "conflict_resolution": "primary_wins",  # so a corrupt copy never replaces the original
             "automatic_failover": False,  # backup tools would not follow a failover
         }
+        for store in (self._config["primary"], secondary):
+            store["max_retry_attempts"] = _environment.number("REPLICATION_RETRY_MAX", 8)
         self._store = Lazy(partial(_open, self._config))
         weakref.finalize(self, self._store.close)
 

@@ -75,7 +75,10 @@ class LeaderlessDB:
         the value, and the other nodes receive the value when they become reachable. Raises if no
         node accepted the write or the outcome is unknown.
 
-        A value is bytes, or any combination of dict, list, str, numbers, bool and None.
+        A value is bytes, or any combination of dict, list, str, numbers, bool and None. It may also
+        be a dataclass or an object with a `timestamp` attribute, whose attributes have those types;
+        `read` then returns a `godwit.Item` with the same attributes. The order of the writes
+        decides which value is the latest, whatever their timestamps.
         """
         check_id(key)
         body, metadata = pack(value)

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import os
 import weakref
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
+from datetime import date, time
+from decimal import Decimal
+from enum import Enum
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Protocol, TypeVar
+from uuid import UUID
 
 from .._engine import Lazy, interruptible
 from ..errors import InvalidArgumentError, NotFoundError
@@ -63,8 +69,9 @@ def pack(item: Any, id: str = "") -> tuple[str, bytes, Mapping[str, str]]:
         raise InvalidArgumentError(f"the item's own id is '{named}', not '{id}': omit id=")
     if not _id_in(data):
         data["id"] = named
+    convert = _field_as_json if is_dataclass_instance(item) else None
     try:
-        text = json.dumps(data, ensure_ascii=False, sort_keys=True, separators=(",", ":"))
+        text = json.dumps(data, ensure_ascii=False, sort_keys=True, separators=(",", ":"), default=convert)
         return named, text.encode(), {}
     except (TypeError, ValueError) as error:
         raise InvalidArgumentError(f"the item '{named}' cannot be written as JSON: {error}") from error
@@ -75,14 +82,31 @@ def check_id(id: Any) -> None:
         raise InvalidArgumentError(f"an id must be a str, not {type(id).__name__}")
 
 
+def is_dataclass_instance(value: Any) -> bool:
+    return dataclasses.is_dataclass(value) and not isinstance(value, type)
+
+
+def _field_as_json(value: Any) -> Any:
+    """Converts the common types of a dataclass's fields that JSON lacks."""
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, (Decimal, PurePath, UUID)):
+        return str(value)
+    raise TypeError(f"a field contains a {type(value).__name__}")
+
+
 def _members(item: Any) -> dict[str, Any]:
     if isinstance(item, Mapping):
         return dict(item)
     if hasattr(item, "to_dict"):
         return dict(item.to_dict())
+    if is_dataclass_instance(item):
+        return dataclasses.asdict(item)
     raise InvalidArgumentError(
-        f"{type(item).__name__} is not a valid item: pass a dict or an object with to_dict() that has "
-        "`run_id` or `id`, or bytes with id="
+        f"{type(item).__name__} is not a valid item: pass a dict, a dataclass or an object with to_dict() "
+        "that has `run_id` or `id`, or bytes with id="
     )
 
 
@@ -125,8 +149,9 @@ class Items(Generic[K]):
     def save(self, item: Any, id: str = "") -> str:
         """Stores an item, replacing any item with the same id, and returns the id.
 
-        An item is a dict or an object with to_dict(), and has a `run_id` or `id` field. Bytes
-        require the `id` argument.
+        An item is a dict, a dataclass or an object with to_dict(), and has a `run_id` or `id`
+        field. Bytes require the `id` argument. A dataclass's dates, times, decimals, paths and
+        UUIDs are stored as strings, and its enums as their values.
         """
         id, body, metadata = pack(item, id)
         self._call(lambda keeper: keeper.put(id, body, metadata))
