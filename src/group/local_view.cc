@@ -146,6 +146,8 @@ Task<bool> LocalView::is_replicated(const Context& context, const std::string& k
   });
 }
 
+const std::string& LocalView::group_name() const { return replicas_.options().group; }
+
 bool LocalView::has_several_stores() const { return replicas_.size() > 1; }
 
 bool LocalView::has_primary() const { return replicas_.roles().has_primary; }

@@ -55,6 +55,7 @@ class LocalView {
   /// `label` is the version's label, or "".
   [[nodiscard]] Task<bool> is_replicated(const Context& context, const std::string& key,
                                          HybridTime time, const std::string& label) const;
+  [[nodiscard]] const std::string& group_name() const;
   [[nodiscard]] bool has_several_stores() const;
   [[nodiscard]] bool has_primary() const;
   /// Returns true if one node orders all writes, so that the group supports conditional writes.

@@ -38,7 +38,8 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   if (spec.scheme == "file" && overload_ == OnOverload::shed) {
     spec.options.try_emplace("overload", "shed");
   }
-  GODWIT_TRY(const auto coding, in_field(member.name, coding::take_coding(spec)));
+  GODWIT_TRY(auto coding, in_field(member.name, coding::take_coding(spec)));
+  if (coding) coding->binds_keys = true;
   GODWIT_TRY(auto store, in_field(member.name, registry_.open(world_, spec)));
   // A local disk refuses no requests. The threads of its store limit the load instead.
   if (!spec.on_disk()) store = with_adaptive_limit(std::move(store));

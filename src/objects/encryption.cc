@@ -7,6 +7,8 @@
 
 #include "base/integer.h"
 #include "base/text.h"
+#include "catalog/key_kind.h"
+#include "group/local_view.h"
 #include "objects/protocol/xml.h"
 #include "objects/records/data_keys.h"
 
@@ -34,6 +36,18 @@ void toggle_checksums(const coding::MasterKey& key, transfer::Attributes& attrib
   for (transfer::Attributes::Part& part : attributes.parts) toggle(part.digest);
 }
 
+/// Returns the text that binds an envelope to the client's object, wherever a store keeps the data.
+/// The text includes the group, because a bucket that is a whole group has no prefix.
+std::string envelope_owner(const Bucket& bucket, std::string_view name) {
+  return (bucket.group->local_view().group_name() + '\0').append(catalog::client_key_of(name));
+}
+
+coding::Salt salt_in(const Envelope& envelope) {
+  coding::Salt salt{};
+  std::ranges::copy(as_bytes(envelope.sealed).first(salt.size()), salt.begin());
+  return salt;
+}
+
 Task<ObjectKey> unseal(const Bucket& bucket, const Envelope& envelope) {
   ObjectKey opened;
   if (envelope.key_id.empty()) {
@@ -47,9 +61,8 @@ Task<ObjectKey> unseal(const Bucket& bucket, const Envelope& envelope) {
       co_return key_refused("the object is encrypted: use a node with [s3] and cluster_secret");
     GODWIT_CO_TRY(opened.master, co_await bucket.data_keys->find(envelope.key_id));
   }
-  coding::EncryptionParams params;
+  const coding::EncryptionParams params{.key_id = {}, .salt = salt_in(envelope)};
   const ByteSpan sealed = as_bytes(envelope.sealed);
-  std::ranges::copy(sealed.first(params.salt.size()), params.salt.begin());
   const auto text = coding::decrypt_text(opened.master, params, sealed.subspan(params.salt.size()));
   if (!text && envelope.key_id.empty())
     co_return key_refused("the customer key differs from the key that encrypted the object");
@@ -81,8 +94,8 @@ std::string_view envelope_in(const Metadata& metadata) {
   return found == metadata.user.end() ? std::string_view() : found->second;
 }
 
-Task<ObjectKey> ObjectKey::create(const Bucket& bucket) {
-  ObjectKey created;
+Task<ObjectKey> ObjectKey::create(const Bucket& bucket, std::string_view name) {
+  ObjectKey created{.owner = envelope_owner(bucket, name)};
   if (bucket.encryption.customer_key) {
     created.master = *bucket.encryption.customer_key;
   } else if (bucket.data_keys != nullptr) {
@@ -95,18 +108,25 @@ Task<ObjectKey> ObjectKey::create(const Bucket& bucket) {
   co_return created;
 }
 
-Task<ObjectKey> ObjectKey::open(const Bucket& bucket, std::string_view envelope) {
+Task<ObjectKey> ObjectKey::open(const Bucket& bucket, std::string_view name,
+                                std::string_view envelope) {
   const Result<Envelope> parsed = Envelope::parse(envelope);
   if (!envelope.empty()) GODWIT_CO_CHECK(parsed);
   if (!parsed || (bucket.encryption.customer_key && !parsed->key_id.empty()))
     co_return key_refused("the encryption parameters do not apply to this object");
-  co_return co_await unseal(bucket, *parsed);
+  std::string expected = envelope_owner(bucket, name);
+  if (!coding::is_bound_to(salt_in(*parsed), expected))
+    co_return fail(Code::corrupted, "the object was encrypted for another group, bucket or key");
+  GODWIT_CO_TRY(ObjectKey opened, co_await unseal(bucket, *parsed));
+  opened.owner = std::move(expected);
+  co_return opened;
 }
 
 transfer::Attributes ObjectKey::seal(World& world, Envelope envelope,
                                      transfer::Attributes plain) const {
   coding::EncryptionParams params;
   world.fill_secure_random(params.salt);
+  coding::bind_salt(params.salt, owner);
   const std::string text = std::string(as_text(key.bytes)) + envelope.etag;
   if (!master.id.empty()) envelope.etag.clear();
   envelope.key_id = master.id;

@@ -32,14 +32,17 @@ struct Envelope {
 struct ObjectKey {
   coding::MasterKey master = {};
   coding::MasterKey key = {};
-  std::string etag = {};  ///< from the opened envelope
+  std::string etag = {};   ///< from the opened envelope
+  std::string owner = {};  ///< the group, bucket and key to which `seal` binds an envelope
 
-  /// Creates the key of a new object.
+  /// Creates the key of a new object. `name` includes the bucket's prefix.
   /// Errors: unsupported without a cluster secret; those of `DataKeys::active`.
-  [[nodiscard]] static Task<ObjectKey> create(const Bucket& bucket);
-  /// Opens an envelope for the request of `bucket`. Errors: invalid_argument if the request has a
-  /// wrong, missing or superfluous customer key; those of `DataKeys::find`; corrupted.
-  [[nodiscard]] static Task<ObjectKey> open(const Bucket& bucket, std::string_view envelope);
+  [[nodiscard]] static Task<ObjectKey> create(const Bucket& bucket, std::string_view name);
+  /// Opens the envelope of the object or older version `name` for the request of `bucket`.
+  /// Errors: invalid_argument if the request has a wrong, missing or superfluous customer key;
+  /// those of `DataKeys::find`; corrupted, also if the envelope belongs to another object.
+  [[nodiscard]] static Task<ObjectKey> open(const Bucket& bucket, std::string_view name,
+                                            std::string_view envelope);
 
   /// Returns the attributes to store for a plaintext with the size, parts and ETag in `envelope`: a
   /// new envelope, and the `plain` attributes with encrypted checksums.

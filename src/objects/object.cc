@@ -29,11 +29,12 @@ bool has_envelope(const Result<group::ReadResult>& read) {
 }
 
 /// Decrypts `read`, whose body holds the stored bytes of `range`, or else of the whole object.
-Task<group::ReadResult> decrypt(const Bucket& bucket, group::ReadResult read,
+Task<group::ReadResult> decrypt(const Object& object, group::ReadResult read,
                                 std::optional<EncryptedRange> range) {
   ObjectInfo& info = read.object.info;
-  GODWIT_CO_TRY(const auto opened, co_await ObjectKey::open(bucket, envelope_in(info.metadata)));
-  GODWIT_CO_CHECK(co_await reveal(bucket, info));
+  GODWIT_CO_TRY(const auto opened,
+                co_await ObjectKey::open(object.bucket, object.key, envelope_in(info.metadata)));
+  GODWIT_CO_CHECK(co_await reveal(object.bucket, info));
   const EncryptedRange whole{.size = info.size, .ends_with_source = true};
   read.object.body = decrypt_body(opened.key, std::move(read.object.body), range.value_or(whole));
   co_return read;
@@ -62,7 +63,7 @@ Task<group::ReadResult> open_after_head(const Context& context, const Object& ob
     auto read = co_await object.bucket.group->get(context, object.key, options);
     if (!read && read.error().code() != Code::invalid_argument) co_return read;
     if (!read || envelope_in(read->object.info.metadata) != envelope_in(info.metadata)) continue;
-    if (encrypted) co_return co_await decrypt(object.bucket, *std::move(read), encrypted);
+    if (encrypted) co_return co_await decrypt(object, *std::move(read), encrypted);
     if (read->object.info.size == info.size) co_return read;
   }
   co_return fail(Code::unavailable, "the object keeps changing during the read");
@@ -81,7 +82,7 @@ S3Task<Receipt> put_encrypted(const Context& context, const Object& object,
   const Bucket& bucket = object.bucket;
   GODWIT_CO_TRY(Reservation space,
                 co_await bucket.reserve(object.key, encrypted_size(*plain.size)));
-  GODWIT_CO_TRY(const ObjectKey key, co_await ObjectKey::create(bucket));
+  GODWIT_CO_TRY(const ObjectKey key, co_await ObjectKey::create(bucket, object.key));
   EncryptingBody encrypting(context.world(), key.key, 1, plain);
   const transfer::Incoming body = encrypting.incoming();
   Envelope envelope{.size = *plain.size};
@@ -145,7 +146,7 @@ Task<group::ReadResult> Object::open(const Context& context,
     if (range) options.range = ByteRange{*range->first, range->size};
     auto read = co_await bucket.group->get(context, key, options);
     if (has_envelope(read)) {
-      if (!range) co_return co_await decrypt(bucket, *std::move(read), std::nullopt);
+      if (!range) co_return co_await decrypt(*this, *std::move(read), std::nullopt);
     } else if (read || !range || read.error().code() != Code::invalid_argument) {
       co_return read;  // a store reports a range that starts past the end as invalid_argument
     }

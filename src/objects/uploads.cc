@@ -89,7 +89,7 @@ Task<std::optional<ObjectKey>> open_upload_key(const Bucket& bucket, const Uploa
   const std::string_view envelope = envelope_in(record.metadata);
   if (envelope.empty() && !bucket.encryption.customer_key && !bucket.encryption.is_requested)
     co_return std::nullopt;
-  co_return co_await ObjectKey::open(bucket, envelope);
+  co_return co_await ObjectKey::open(bucket, record.key, envelope);
 }
 
 /// Converts a client's part to its stored form, which is encrypted if the upload has a key.
@@ -327,7 +327,7 @@ S3Task<std::string> Uploads::create(const Bucket& bucket, const std::string& key
                       .lock = options.lock,
                       .attributes = options.attributes};
   if (bucket.encrypts()) {
-    GODWIT_CO_TRY(const ObjectKey created, co_await ObjectKey::create(bucket));
+    GODWIT_CO_TRY(const ObjectKey created, co_await ObjectKey::create(bucket, key));
     record.metadata.user[kEnvelopeMetadata] = created.seal(world_, {}, {}).envelope;
   }
   GODWIT_CO_CHECK(co_await table.create(id, record));

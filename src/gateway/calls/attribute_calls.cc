@@ -67,7 +67,7 @@ Reply get_attributes(const Call& call) {
     GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObjectAttributes"), object, *head));
   }
   if (head && involves_key(object.bucket, head->object.info))
-    GODWIT_CO_CHECK(co_await check_read_key(call, object.bucket, head->object.info));
+    GODWIT_CO_CHECK(co_await check_read_key(call, object, head->object.info));
   GODWIT_CO_CHECK(co_await describe_version(call, object, head));
   const ObjectInfo& info = head->object.info;
   const ConditionResult conditions = evaluate_conditions(call.request.headers, "", info);

@@ -180,7 +180,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(group::ReadResult source, map_error(std::move(read), Code::not_found, missing));
   Metadata& metadata = source.object.info.metadata;
   if (involves_key(bucket, source.object.info))
-    GODWIT_CO_CHECK(co_await ObjectKey::open(bucket, envelope_in(metadata)));
+    GODWIT_CO_CHECK(co_await ObjectKey::open(bucket, key, envelope_in(metadata)));
   metadata.user.erase(kEnvelopeMetadata);
   if (!source.object.body)
     co_return refuse(kInvalidRequest, "the range starts after the end of the source");

@@ -90,8 +90,8 @@ void confirm_envelope(const Call& call, std::string_view envelope) {
     confirm_encryption(call);
 }
 
-Task<void> check_read_key(const Call& call, const Bucket& bucket, const ObjectInfo& object) {
-  GODWIT_CO_CHECK(co_await ObjectKey::open(bucket, envelope_in(object.metadata)));
+Task<void> check_read_key(const Call& call, const Object& object, const ObjectInfo& info) {
+  GODWIT_CO_CHECK(co_await ObjectKey::open(object.bucket, object.key, envelope_in(info.metadata)));
   confirm_encryption(call);
   co_return Result<void>();
 }
@@ -99,7 +99,7 @@ Task<void> check_read_key(const Call& call, const Bucket& bucket, const ObjectIn
 Reply put_bucket_encryption(const Call& call) {
   GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
   // Refuse a default under which every write would fail.
-  GODWIT_CO_CHECK(co_await ObjectKey::create(bucket));
+  GODWIT_CO_CHECK(co_await ObjectKey::create(bucket, bucket.prefix));
   co_return co_await serve_setting(call, kEncryptionSetting);
 }
 

@@ -31,8 +31,8 @@ void confirm_envelope(const Call& call, std::string_view envelope);
 }
 /// Checks that the request can decrypt `object`, and confirms the encryption. Call before the
 /// response reveals anything about the object. Errors: see `ObjectKey::open`.
-[[nodiscard]] Task<void> check_read_key(const Call& call, const Bucket& bucket,
-                                        const ObjectInfo& object);
+[[nodiscard]] Task<void> check_read_key(const Call& call, const Object& object,
+                                        const ObjectInfo& info);
 
 [[nodiscard]] Reply put_bucket_encryption(const Call& call);
 

@@ -192,7 +192,7 @@ Reply get_object(const Call& call) {
     GODWIT_CO_CHECK(co_await authorize_by_version(call, iam("GetObject"), object, *found));
   }
   if (found && involves_key(object.bucket, found->object.info))
-    GODWIT_CO_CHECK(co_await check_read_key(call, object.bucket, found->object.info));
+    GODWIT_CO_CHECK(co_await check_read_key(call, object, found->object.info));
   GODWIT_CO_CHECK(co_await describe_version(call, object, found));
   GetResult& got = found->object;
   if (has_tag_changes(object.bucket)) {

@@ -4,12 +4,19 @@
 #include "replica/format/stamp.h"
 #include "transfer/attributes.h"
 
-/// Lets listings describe objects with server-side encryption from the catalog alone.
+/// Describes objects with server-side encryption from the catalog alone.
 namespace godwit::replica {
 
 /// Returns the envelope of `version`, or "".
 [[nodiscard]] inline std::string envelope_of(const catalog::Version& version) {
   return version.content ? transfer::decode_envelope(version.content->attributes) : std::string();
+}
+
+/// Returns true if `version` is encrypted, but the `object` in its place is plain data.
+[[nodiscard]] inline bool lacks_envelope(const ObjectInfo& object,
+                                         const catalog::Version& version) {
+  return !envelope_of(version).empty() &&
+         !object.metadata.user.contains(transfer::kEnvelopeMetadata);
 }
 
 /// See transfer::kBeforeEnvelope. An unknown ETag stays empty.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/format/envelope.h"
+
 namespace godwit::replica {
 namespace {
 
@@ -107,8 +109,9 @@ Task<void> Installer::restore(const Context& context, const Held& held,
 /// Handles a version that no store holds any more. Requires a response from every peer. Data loss
 /// must not turn into a delete while any version survives, so the first applicable rule is used:
 /// 1. A peer knows the write that replaced the version: apply that write.
-/// 2. Some store holds an older or concurrent version: the newest of them becomes current.
-/// 3. No version of the key exists anywhere: record a delete.
+/// 2. Other data has replaced an encrypted version: leave a hole, if the group has a primary.
+/// 3. Some store holds an older or concurrent version: the newest of them becomes current.
+/// 4. No version of the key exists anywhere: record a delete.
 Task<void> Installer::replace_lost(const Context& context, const Held& held, const Dot& lost,
                                    const ObjectInfo* object) {
   const std::string& key = held.key();
@@ -121,11 +124,30 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
     GODWIT_CO_CHECK(co_await install(context, held, replacement, replaced, kAnySource));
     co_return Result<void>();
   }
-  core_.lost.raise(lost);
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
-  std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
-  const bool object_survives = object && !(stamp && is_replaced(records, lost, stamp->dot));
+  const auto current = core_.winner(state.record.versions);
+  bool is_foreign = false;
+  if (object != nullptr && current && !envelope_of(*current).empty()) {
+    const bool is_ciphertext = stamp && !lacks_envelope(*object, *current);
+    if (is_ciphertext && stamp->dot == lost && object->size == state.stored.size) {
+      // The file may only have been touched. Each read authenticates its bytes.
+      const StoredObject touched{object->size, object->etag};
+      co_return co_await importer_.record_stored(held, touched);
+    }
+    is_foreign = !is_ciphertext || stamp->dot == lost;
+  }
+  if (is_foreign && core_.roles.has_primary) {
+    const Record same_versions{.versions = state.record.versions, .context = {}};
+    catalog::Hole hole{.cause = "another program has replaced the encrypted object",
+                       .leftover = object->etag};
+    co_return co_await holes_.take(context, held, same_versions, state.stored.size,
+                                   std::move(hole));
+  }
+  core_.lost.raise(lost);
+  std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
+  const bool object_survives =
+      object && !is_foreign && !(stamp && is_replaced(records, lost, stamp->dot));
   const HybridTime modified = object ? HybridTime::at(object->modified) : HybridTime();
   while (!survivors.empty()) {
     const catalog::Version newest = *core_.winner(survivors);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "replica/format/envelope.h"
 #include "replica/format/version_key.h"
 #include "replica/state/archive.h"
 #include "store/etag.h"
@@ -104,6 +105,7 @@ std::optional<Version> Reconciler::match(const std::string& key, const ObjectInf
   const auto stamp = core_.stamp(*object, key);
   if (stamp && pending == stamp->dot) return stamp->version;
   if (!expected || state.stored.gap != catalog::Gap::none) return std::nullopt;
+  if (lacks_envelope(*object, *expected)) return std::nullopt;
   const bool is_stamped = stamp && stamp->dot == expected->dot;
   // A late write with the same content has the same ETag, but may have other metadata.
   if (stamp && !is_stamped && core_.exposed.is_abandoned(key, stamp->dot)) return std::nullopt;
@@ -120,8 +122,9 @@ Task<KeyRecord> Reconciler::key_record(const Context& context, const std::string
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   const auto expected = core_.winner(state.record.versions);
   GODWIT_CO_TRY(const auto policy, co_await core_.policies.find(context, key));
-  const bool is_fixed = kind_of(key).is_immutable || (policy && policy->has_lock);
-  // Treat a change of an immutable or lockable object as damage, not as a new write.
+  const bool is_fixed = kind_of(key).is_immutable || (policy && policy->has_lock) ||
+                        (expected && !envelope_of(*expected).empty());
+  // Treat a change of an immutable, lockable or encrypted object as damage, not as a new write.
   const bool is_at_target = !importer_.accepts_writes() || (expected && is_fixed);
   const bool may_be_external = !kind_of(key).is_immutable && !intents_.was_abandoned(key);
   co_return KeyRecord{
@@ -330,12 +333,14 @@ Task<Finding> Reconciler::classify_object(const Context& context, const ObjectIn
                                           const KeyRecord& record, ReconcileOptions options) {
   FoundObject object{core_.stamp(info, info.key), info.size, info.modified};
   Finding finding = classify(object, record, trust_.copy());
+  const bool is_stripped = record.expected && lacks_envelope(info, *record.expected);
+  if (finding == Finding::recorded && is_stripped) co_return Finding::possibly_recorded;
   if (finding == Finding::unknown_write && record.expected && !trust_.copy() &&
       !is_being_rebuilt(core_.catalog, trust_)) {
-    // A forged stamp in one store must not replace a locked version in all stores.
+    // A forged stamp in one store must not replace a locked or encrypted version in all stores.
     GODWIT_CO_TRY(const bool may_be_locked,
                   co_await is_lockable(context, core_.policies, info.key));
-    if (may_be_locked) co_return Finding::replaced_write;
+    if (may_be_locked || is_stripped) co_return Finding::replaced_write;
   }
   // Another program can forge a stamp from the future, which would win every later conflict.
   const WallTime latest =

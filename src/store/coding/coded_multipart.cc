@@ -334,7 +334,7 @@ Task<UploadId> CodedMultipart::create(const Context& context, const std::string&
   GODWIT_CO_CHECK(check_not_encoded(options.metadata));
   if (!writer_.changes()) co_return co_await inner_.multipart()->create(context, key, options);
   GODWIT_CO_CHECK(check_upload_limit());
-  const UploadEncoding begun{.coding = writer_.new_coding(), .etag = options.content_etag};
+  const UploadEncoding begun{.coding = writer_.new_coding(key), .etag = options.content_etag};
   const PutOptions here = writer_.with_encoding(options, begun.coding, std::nullopt, begun.etag);
   GODWIT_CO_TRY(UploadId upload, co_await inner_.multipart()->create(context, key, here));
   const PutOptions encoding = writer_.with_encoding({}, begun.coding, std::nullopt, begun.etag);

@@ -16,6 +16,9 @@ struct CodingSpec {
   Bytes min_size = 4 * kKiB;   ///< smaller bodies are not compressed
   std::string key_file;        ///< empty disables encryption
   bool accepts_plain = false;  ///< with a key file: objects that are not encrypted are readable
+  /// Binds each new ciphertext to its key, and rejects those of other keys. Only a group sets this,
+  /// because the copy tool's keys depend on the folder that its URL names.
+  bool binds_keys = false;
 
   /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const {

@@ -316,6 +316,24 @@ TEST_F(CodedTest, an_encrypted_store_rejects_objects_that_are_not_encrypted) {
   }
 }
 
+TEST_F(CodedTest, a_group_rejects_the_ciphertext_of_another_key) {
+  CodingSpec of_group = sealed_;
+  of_group.binds_keys = true;
+  ASSERT_TRUE(put(open(sealed_), "from the copy tool"));
+  EXPECT_EQ(get(open(of_group)).value(), "from the copy tool");
+  ASSERT_TRUE(put(*store_, "secret"));
+  EXPECT_EQ(get(*store_).value(), "secret");
+  const std::string other = "other";
+  const std::string encrypted = get(*raw()).value();
+  for (const Metadata& metadata : {head(*raw())->metadata, Metadata()}) {
+    ASSERT_TRUE(run(put_object(context_, *raw(), other, encrypted, {.metadata = metadata})));
+    const auto renamed = run(open(of_group).head(context_, other));
+    ASSERT_FALSE(renamed);
+    EXPECT_EQ(renamed.error().code(), Code::corrupted);
+    EXPECT_TRUE(run(open(sealed_).head(context_, other)));
+  }
+}
+
 TEST_F(CodedTest, the_checksums_of_an_encrypted_object_are_encrypted) {
   const PutOptions options{.metadata = {.user = {{kAttributesMetadata, "5,,AAAA"}}}};
   Store& store = open(sealed_);

@@ -104,6 +104,12 @@ Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo st
     co_return fail(Error(Code::corrupted, "the store is encrypted, but this object is not")
                        .with_hint("delete the object from the store, or set plain_objects=accept"));
   }
+  if (is_encrypted && spec_.binds_keys) {
+    const Salt& salt = decoded.encoding->encryption->salt;
+    // The copy tool binds its objects to "", and a group can adopt those under any key.
+    if (!is_bound_to(salt, decoded.info.key) && !is_bound_to(salt, ""))
+      co_return damaged("it was encrypted under another name");
+  }
   if (!decoded.encoding) co_return decoded;
   decoded.info.parts.reset();
   decoded.info.part_size.reset();

@@ -59,12 +59,13 @@ int EncodingWriter::level_of(Compression compression) const {
   return chosen ? spec_.level : default_level(compression);
 }
 
-Coding EncodingWriter::new_coding() {
+Coding EncodingWriter::new_coding(const std::string& key) {
   Coding coding{.compression = spec_.compression, .level = level_of(spec_.compression)};
   if (keys_ != nullptr) {
     coding.key = keys_->active_key();
     coding.encryption = EncryptionParams{.key_id = coding.key.id};
     world_.fill_secure_random(coding.encryption->salt);
+    bind_salt(coding.encryption->salt, spec_.binds_keys ? key : "");
     world_.fill_secure_random(coding.prefix);
   }
   return coding;
@@ -159,7 +160,7 @@ EncodingWriter::Coded EncodingWriter::encode_small(std::string body, const PutOp
 
 Task<PutResult> EncodingWriter::put_small(const Context& context, const std::string& key,
                                           std::string body, const PutOptions& options) {
-  auto work = [this, body = std::move(body), &options, coding = new_coding()]() mutable {
+  auto work = [this, body = std::move(body), &options, coding = new_coding(key)]() mutable {
     return encode_small(std::move(body), options, coding);
   };
   const Coded coded = co_await run_blocking(world_, std::move(work));
@@ -175,7 +176,7 @@ Task<PutResult> EncodingWriter::put_small(const Context& context, const std::str
 Task<PutResult> EncodingWriter::put_large(const Context& context, const std::string& key,
                                           Upload upload, const PutOptions& options) {
   GODWIT_CO_TRY(std::string begun, co_await read_piece(upload, kMaxInMemoryBody));
-  Coding coding = new_coding();
+  Coding coding = new_coding(key);
   if (coding.compression != Compression::none) {
     auto shrinks = [&begun, trial = unencrypted(coding)] {
       return is_gain(begun.size(), encode_in_memory(begun, trial).size());

@@ -32,7 +32,7 @@ class EncodingWriter {
   [[nodiscard]] bool changes() const { return spec_.changes(); }
   [[nodiscard]] PartCut& part_cut() { return part_cut_; }
   /// Returns the compression and encryption parameters for a new body, with a fresh random salt.
-  [[nodiscard]] Coding new_coding();
+  [[nodiscard]] Coding new_coding(const std::string& key);
   /// Returns the parameters for resuming another process's upload: same salt, new nonce prefix.
   /// Errors: not_found if the metadata `marked` lacks encoding fields; see `extract_encoding`.
   [[nodiscard]] Result<UploadEncoding> resumed_encoding(Metadata marked);

@@ -113,6 +113,19 @@ class Cipher {
 
 MasterKey::~MasterKey() { OPENSSL_cleanse(bytes.data(), bytes.size()); }
 
+void bind_salt(Salt& salt, std::string_view name) {
+  constexpr std::size_t kHalf = sizeof(Salt) / 2;
+  const std::string text = std::string(as_text(salt).substr(0, kHalf)).append(name);
+  const Sha256Digest digest = sha256(as_bytes(text));
+  std::copy_n(digest.begin(), kHalf, salt.begin() + kHalf);
+}
+
+bool is_bound_to(const Salt& salt, std::string_view name) {
+  Salt bound = salt;
+  bind_salt(bound, name);
+  return bound == salt;
+}
+
 Result<Bytes> decrypted_size(Bytes encrypted) {
   if (encrypted < kEncryptionHeaderSize + kChunkOverhead) return decryption_failed();
   const Bytes chunks = encrypted - kEncryptionHeaderSize;

@@ -12,7 +12,7 @@
 ///
 /// An encrypted body is a header of `kEncryptionHeaderSize` bytes (magic, key ID, salt) followed by
 /// 64 KiB chunks, each encrypted with AES-256-GCM (NIST SP 800-38D). Every body has its own key,
-/// derived with HKDF-SHA256 (RFC 5869) from the master key and a random 32-byte salt. A chunk
+/// derived with HKDF-SHA256 (RFC 5869) from the master key and a unique 32-byte salt. A chunk
 /// consists of the nonce prefix, the ciphertext and the tag. The nonce is the prefix, the chunk
 /// number and a last-chunk flag. This is the STREAM construction (Hoang, Reyhanitabar, Rogaway,
 /// Vizár: Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015), segmented
@@ -27,6 +27,13 @@ inline constexpr std::size_t kKeySize = 32;
 using KeyBytes = std::array<std::byte, kKeySize>;
 using Salt = std::array<std::byte, 32>;
 using NoncePrefix = std::array<std::byte, 7>;
+
+/// Replaces the second half of a random `salt` with the first 16 bytes of the SHA-256 of its first
+/// half and `name`. Keys are derived from the salt, so nobody can bind a ciphertext to another
+/// name.
+void bind_salt(Salt& salt, std::string_view name);
+/// Returns true if `bind_salt` has bound `salt` to `name`.
+[[nodiscard]] bool is_bound_to(const Salt& salt, std::string_view name);
 
 /// A master key and its ID. The key is wiped on destruction.
 struct MasterKey {
