@@ -45,6 +45,7 @@ enum class Reason : std::uint8_t {
   path_conflict,        ///< A file or a directory is in the way of the key's path.
   server_error,         ///< The store has answered with HTTP 500.
   hole,                 ///< The object exists, but no reachable store can supply its data.
+  metadata_lost,        ///< The store is a copy that lacks the metadata of its locks and settings.
 };
 
 /// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.

@@ -82,15 +82,8 @@ Result<void> check_survivor(const std::string& url, const node::FoundMarker& mar
           .with_hint("if the store is encrypted or compressed, add those options to its URL"));
 }
 
-Result<void> check_inventory(const std::string& url, const objects::Inventory& inventory,
-                             const std::string& cluster_secret) {
-  if (inventory.lacks_metadata) {
-    return fail(
-        Error(Code::corrupted,
-              url + " has lost the metadata that holds its versions, locks and settings")
-            .with_hint(
-                "restore it with the files' times and attributes (tar --xattrs, rsync -aX)"));
-  }
+Result<void> check_cluster_secret(const objects::Inventory& inventory,
+                                  const std::string& cluster_secret) {
   if (cluster_secret.empty() || inventory.rejected.empty() || inventory.accepted > 0) return {};
   return fail(Error(Code::permission_denied,
                     "the cluster secret is wrong: it does not match " + inventory.rejected.front())
@@ -196,7 +189,7 @@ Result<Recovery> plan_recovery(const config::Starter& starter, const std::string
   recovery.placement.shards = names.shards;
   GODWIT_TRY(recovery.inventory,
              node::read_inventory(specs.front(), starter.ca_file, names, cluster_secret));
-  GODWIT_CHECK(check_inventory(url, recovery.inventory, cluster_secret));
+  GODWIT_CHECK(check_cluster_secret(recovery.inventory, cluster_secret));
   return recovery;
 }
 

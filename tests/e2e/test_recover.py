@@ -143,6 +143,7 @@ def test_recover_checks_the_store_and_the_secret_before_it_writes(godwit, ports)
     write_file(godwit.home / "wrong", b"0123456789abcdef" * 2)
     write_file(godwit.home / "plain/photos/cat.jpg")
     run_tool(godwit, "cp", "-r", "a", "stripped")
+    shutil.rmtree(godwit.home / "stripped/.godwit/attributes")
     before = sorted(godwit.home.rglob("*"))
     for arguments, code, phrase in [
             (("a",), 2, "secret is missing"),

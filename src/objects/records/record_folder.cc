@@ -143,7 +143,14 @@ void RecordFolder::set_loaded() {
 
 Task<void> RecordFolder::wait_until_loaded() {
   const Context context = group_.operation_context();
-  co_return co_await loaded_.wait_until(context, [this] { return is_loaded_; });
+  const auto has_copy = [this] { return is_loaded_; };
+  const Context briefly = context.with_timeout(kListTimeout);
+  if (co_await loaded_.wait_until(briefly, has_copy)) co_return Result<void>();
+  GODWIT_CO_CHECK(context.check());
+  // Do not keep the client waiting for a store that only an operator can repair.
+  const Result<void> refreshed = co_await refresh();
+  if (!refreshed && refreshed.error().reason() == Reason::metadata_lost) co_return refreshed;
+  co_return co_await loaded_.wait_until(context, has_copy);
 }
 
 Task<RecordFolder::Current> RecordFolder::read(const std::string& name) const {

@@ -29,8 +29,6 @@ namespace {
 struct RecordReader {
   Store& store;
   const std::string& group;
-  std::size_t stamped = 0;
-  std::size_t unstamped = 0;
   std::uint32_t epoch = 0;
 
   /// Returns the values of the records below `prefix`, by the rest of their keys.
@@ -43,8 +41,8 @@ struct RecordReader {
       if (page.empty()) co_return values;
       for (const ListEntry& entry : page) {
         GODWIT_CO_TRY(const GetResult got, co_await store.get(context, entry.key, whole));
+        GODWIT_CO_CHECK(replica::check_protection_stamped(entry.key, got.info));
         const auto stamp = replica::stamp_of(got.info.metadata, {group, entry.key});
-        ++(stamp ? stamped : unstamped);
         if (!stamp) continue;
         epoch = std::max(epoch, stamp->version.epoch);
         GODWIT_CO_TRY(std::string value,
@@ -122,7 +120,6 @@ Task<void> add_to_inventory(const Context& context, Store& store, const std::str
   const std::string data_folder = fmt::format("{}{}/", replica::kSystemKeys, kDataKeyFolder);
   GODWIT_CO_TRY(const Fields data_keys, co_await reader.read(context, data_folder));
 
-  if (reader.stamped == 0 && reader.unstamped > 0) inventory.lacks_metadata = true;
   inventory.epoch = std::max(inventory.epoch, reader.epoch);
   for (const auto& [name, record] : policies) {
     const auto policy = replica::VersioningPolicy::parse(record);

@@ -17,9 +17,7 @@ struct Inventory {
   std::map<std::string, std::vector<std::string>> buckets;
   std::vector<std::string> keys;  ///< the IDs of the access keys that the cluster secret decrypts
   std::size_t accepted = 0;       ///< the keys, policies and ACLs that match the cluster secret
-  std::vector<std::string> rejected;  ///< describes each of those that does not match
-  /// The records have lost their metadata, so a rebuilt catalog would accept none of them.
-  bool lacks_metadata = false;
+  std::vector<std::string> rejected;
   std::size_t holes = 0;    ///< the records of holes, including any that have just been filled
   std::uint32_t epoch = 0;  ///< the latest epoch in which one of the records was written
   /// The cut that the store records, or the oldest among its shards. See TargetStatus::last_cut.

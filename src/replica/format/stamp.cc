@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/crc.h"
+#include "catalog/key_kind.h"
 #include "store/object.h"
 
 namespace godwit::replica {
@@ -94,6 +95,15 @@ std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner) {
   const auto label = metadata.user.find(kLabelMetadata);
   if (label != metadata.user.end()) stamp.label = Label::parse(label->second).to_text();
   return stamp;
+}
+
+Result<void> check_protection_stamped(std::string_view key, const ObjectInfo& record) {
+  if (!catalog::is_protection(key) || record.metadata.user.contains(kStampMetadata)) return {};
+  return fail(
+      Error(Code::corrupted, fmt::format("the store has lost the metadata of {}", key))
+          .with(Reason::metadata_lost)
+          .with(Retry::never)
+          .with_hint("copy the whole store again (cp -a, tar --xattrs), or use another store"));
 }
 
 }  // namespace godwit::replica

@@ -66,4 +66,9 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp);
 /// Parses the write ID and version in `metadata`. Returns nullopt if none is valid for `owner`.
 [[nodiscard]] std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner);
 
+/// Checks that `record`, the object of the system record `key`, is not a protection that has lost
+/// its stamp. A catalog that is rebuilt from such a store would lack the protection.
+/// Errors: corrupted, with Reason::metadata_lost.
+[[nodiscard]] Result<void> check_protection_stamped(std::string_view key, const ObjectInfo& record);
+
 }  // namespace godwit::replica

@@ -268,11 +268,13 @@ Task<ExternalChange> Reconciler::undo_late_write(const Context& context, const H
 
 /// Handles a system record whose `object` (null: no object) differs from the catalog. The catalog
 /// is right, unless it is being rebuilt and the object has the ID of a write that the catalog
-/// lacks.
+/// lacks. Errors: also those of `check_protection_stamped`, if only the store knows the record.
 Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context, const Held& held,
                                                          const KeyRecord& record,
                                                          const ObjectInfo* object) {
   const auto stamp = object ? core_.stamp(*object, held.key()) : std::nullopt;
+  if (object != nullptr && !record.expected && !trust_.is_known())
+    GODWIT_CO_CHECK(check_protection_stamped(held.key(), *object));
   if (object != nullptr && !(stamp && record.seen.covers(stamp->dot))) {
     const bool is_rebuilding = is_being_rebuilt(core_.catalog, trust_);
     if (stamp && is_rebuilding && object->size <= kMaxSystemRecordSize) {

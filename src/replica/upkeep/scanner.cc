@@ -183,6 +183,8 @@ Task<void> Scanner::scan_and_count(const Context& context, const std::string& ke
     co_return Result<void>();
   }
   if (window_.is_overload(change.error())) co_return std::unexpected(change.error());
+  // The catalog must never count as complete without one of the store's protections.
+  if (change.error().reason() == Reason::metadata_lost) co_return std::unexpected(change.error());
   // One unreadable file does not abort the scan. Only reads of that key fail.
   ++report.failed;
   core_.report("scan an object", change);

@@ -2,13 +2,21 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/checksum.h"
 #include "base/crc.h"
+#include "store/file/file_key.h"
 
 namespace godwit::file {
 namespace {
 
+// A copy consists of a CRC of the rest, the file's fingerprint or `kNoFingerprint`, and the record.
 constexpr std::size_t kCrcDigits = 8;
+constexpr Xxh128Digest kNoFingerprint{};
+constexpr std::size_t kCopyHeaderSize = kCrcDigits + sizeof(Xxh128Digest);
+/// Bounds the cost of a fingerprint, which a put, a HEAD or a listing may have to compute.
+constexpr Bytes kMaxFingerprinted = 64 * kKiB;
 constexpr const char* kIntactAttribute = "user.godwit.intact";
 
 std::string with_crc(std::string_view text) {
@@ -20,7 +28,32 @@ bool is_same_time(WallTime recorded, WallTime found) {
   return found == recorded || found == std::chrono::floor<std::chrono::seconds>(recorded);
 }
 
+/// Hashes the file at `path`, or its two ends if `size` exceeds `kMaxFingerprinted`.
+/// Errors: also a retryable precondition_failed if the file has another size or mtime.
+Result<Xxh128Digest> fingerprint_of(Disk& disk, const std::string& path, Bytes size,
+                                    WallTime modified) {
+  GODWIT_TRY(const std::unique_ptr<File> file, disk.open(path, OpenMode::read));
+  std::string ends(std::min(size, kMaxFingerprinted), '\0');
+  const MutableByteSpan space = std::as_writable_bytes(std::span(ends));
+  const std::size_t tail = size > kMaxFingerprinted ? kMaxFingerprinted / 2 : 0;
+  GODWIT_CHECK(file->read_at(0, space.first(space.size() - tail)));
+  if (tail > 0) GODWIT_CHECK(file->read_at(size - tail, space.last(tail)));
+  GODWIT_TRY(const FileStat now, file->stat());
+  if (now.size != size || now.modified != modified)
+    return fail(
+        Error(Code::precondition_failed, "the file changed while it was read").with(Retry::later));
+  Xxh128 hash;
+  hash.update(space);
+  return hash.finish();
+}
+
 }  // namespace
+
+RecordCopies::RecordCopies(Disk& disk, const std::string& root, MetadataCopies wanted)
+    : disk_(disk),
+      root_(root),
+      directory_(fmt::format("{}/{}/attributes", root, kOwnDirectory)),
+      wanted_(wanted) {}
 
 Result<std::optional<Record>> RecordCopies::read(const std::string& key,
                                                  const FileStat& file) const {
@@ -30,13 +63,22 @@ Result<std::optional<Record>> RecordCopies::read(const std::string& key,
   if (!copy) return std::unexpected(copy.error());
   if ((*copy)->attribute(kIntactAttribute).value_or(std::nullopt)) return std::nullopt;
   GODWIT_TRY(const FileStat stat, (*copy)->stat());
-  if (stat.size < kCrcDigits || stat.size > kCrcDigits + kLargestAttribute) return std::nullopt;
+  if (stat.size < kCopyHeaderSize || stat.size > kCopyHeaderSize + kLargestAttribute)
+    return std::nullopt;
   std::string text(stat.size, '\0');
   GODWIT_CHECK((*copy)->read_at(0, std::as_writable_bytes(std::span(text))));
-  const std::string packed = text.substr(kCrcDigits);
-  std::optional<Record> record = text == with_crc(packed) ? decode(packed) : std::nullopt;
-  if (!record || record->size != file.size || !is_same_time(record->modified, file.modified))
-    return std::nullopt;
+  if (text != with_crc(text.substr(kCrcDigits))) return std::nullopt;
+  std::optional<Record> record = decode(text.substr(kCopyHeaderSize));
+  if (!record || record->size != file.size) return std::nullopt;
+  if (!is_same_time(record->modified, file.modified)) {
+    const std::string recorded = text.substr(kCrcDigits, sizeof(Xxh128Digest));
+    if (recorded == as_text(kNoFingerprint)) return std::nullopt;
+    GODWIT_TRY(const Xxh128Digest found,
+               fingerprint_of(disk_, root_ + "/" + key, file.size, file.modified));
+    if (recorded != as_text(found)) return std::nullopt;
+    // The middle of the file is unchecked. The old mtime voids the record's ETag and checksums.
+    if (file.size > kMaxFingerprinted) return record;
+  }
   record->modified = file.modified;
   return record;
 }
@@ -47,7 +89,14 @@ void RecordCopies::replace(const std::string& key, Record record, RecordPlace or
   const bool is_wanted = wanted_ == MetadataCopies::all || original == RecordPlace::sidecar;
   if (!is_wanted || !worth_keeping(record)) return;
   has_directory_ = true;
-  if (!write(path_of(key), with_crc(encode(record)), original)) remove(key);
+  Xxh128Digest fingerprint = kNoFingerprint;
+  // If the file is unreadable or already replaced, the copy is still valid for the file's mtime.
+  if (wanted_ == MetadataCopies::all) {
+    fingerprint = fingerprint_of(disk_, root_ + "/" + key, record.size, record.modified)
+                      .value_or(kNoFingerprint);
+  }
+  const std::string text = with_crc(std::string(as_text(fingerprint)) + encode(record));
+  if (!write(path_of(key), text, original)) remove(key);
 }
 
 Result<void> RecordCopies::write(const std::string& path, const std::string& text,

@@ -20,13 +20,17 @@ enum class RecordPlace : std::uint8_t { attribute, sidecar };
 /// the inode numbers have changed, as they do at each mount of exFAT.
 ///
 /// A copy is written after its file is published, and is never fsynced. A copy counts only if its
-/// checksum is right and its size and mtime match the file. The copy of an attribute also has an
-/// attribute of its own, and is ignored for as long as that attribute survives: a file without
-/// metadata then comes from another program. Thread-safe; all calls block.
+/// checksum is right and its size matches the file, as well as either its mtime or its fingerprint,
+/// a hash of the content that survives `cp -r`. The fingerprint covers only the ends of a large
+/// file. Such a file keeps its metadata but gets a new ETag, like a file that was edited in place.
+///
+/// The copy of an attribute also has an attribute of its own, and is ignored for as long as that
+/// attribute survives: a file without metadata then comes from another program.
+/// Thread-safe; all calls block.
 class RecordCopies {
  public:
-  RecordCopies(Disk& disk, std::string directory, MetadataCopies wanted)
-      : disk_(disk), directory_(std::move(directory)), wanted_(wanted) {}
+  /// `root` is the store's directory.
+  RecordCopies(Disk& disk, const std::string& root, MetadataCopies wanted);
 
   /// Returns the metadata of a file whose original metadata was not found, or nullopt.
   [[nodiscard]] Result<std::optional<Record>> read(const std::string& key,
@@ -42,6 +46,7 @@ class RecordCopies {
                                    RecordPlace original) const;
 
   Disk& disk_;
+  std::string root_;
   std::string directory_;
   MetadataCopies wanted_;
   mutable std::atomic<bool> has_looked_ = false;

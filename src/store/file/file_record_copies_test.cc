@@ -82,6 +82,33 @@ TEST_F(MetadataCopy, never_describes_a_file_of_another_program) {
   EXPECT_EQ(type_of(open("/b"), "deleted"), "");
 }
 
+TEST_F(MetadataCopy, is_reattached_by_content_if_the_times_are_lost) {
+  ASSERT_TRUE(put(open("/a"), "k", "own"));
+  archive("/a", "/b");
+  write("/b/k", "own", kTime + 1h);
+  EXPECT_EQ(type_of(open("/b"), "k"), "own");
+  EXPECT_EQ(open("/b").info("k")->etag, "own");
+}
+
+TEST_F(MetadataCopy, never_hides_an_edit_of_a_large_file) {
+  const Tree tree = open("/a");
+  std::string body(200 * kKiB, 'x');
+  StagingFile staged = tree.stage("k", 1).value();
+  ASSERT_TRUE(staged.file->write_at(0, as_bytes(body)));
+  PutOptions options{.metadata = {.content_type = "large"}};
+  options.content_etag = "hash";
+  options.modified = kTime;
+  ASSERT_TRUE(tree.commit(staged, "k", options));
+  archive("/a", "/b");
+  body[100 * kKiB] = 'y';
+  write("/b/k", body, kTime + 1h);
+  EXPECT_EQ(type_of(open("/b"), "k"), "large");
+  EXPECT_NE(open("/b").info("k")->etag, "hash");
+  body.back() = 'y';
+  write("/b/k", body, kTime + 1h);
+  EXPECT_EQ(type_of(open("/b"), "k"), "");
+}
+
 TEST_F(MetadataCopy, costs_no_fsync) {
   disk_.faults("/a/.godwit").sync_error = 1;
   ASSERT_TRUE(disk_.make_directory("/a/.godwit/meta", Access::shared));

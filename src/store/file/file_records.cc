@@ -15,6 +15,11 @@ constexpr const char* kClearedAttribute = "-";
 
 }  // namespace
 
+Records::Records(Disk& disk, const std::string& root, MetadataCopies copies)
+    : disk_(disk),
+      directory_(fmt::format("{}/{}/meta", root, kOwnDirectory)),
+      copies_(disk, root, copies) {}
+
 Result<std::optional<Record>> Records::read(const std::string& key, const FileStat& file,
                                             const std::optional<std::string>& attribute) const {
   if (attribute == kClearedAttribute) return read(key, file, std::nullopt);

@@ -19,11 +19,8 @@ namespace godwit::file {
 /// Thread-safe; all calls block.
 class Records {
  public:
-  /// `own_directory` is the path of `.godwit/`. Its subdirectories are created when needed.
-  Records(Disk& disk, const std::string& own_directory, MetadataCopies copies)
-      : disk_(disk),
-        directory_(own_directory + "meta"),
-        copies_(disk, own_directory + "attributes", copies) {}
+  /// `root` is the store's directory. The folders below `.godwit/` are created when needed.
+  Records(Disk& disk, const std::string& root, MetadataCopies copies);
 
   [[nodiscard]] const RecordCopies& copies() const { return copies_; }
 

@@ -214,7 +214,7 @@ Tree::Tree(Disk& disk, const TreeOptions& options)
     : root_(disk.root(options.root, links_of(options.symlinks))),
       disk_(root_->disk()),
       options_(options),
-      records_(disk_, own_path(""), options.copies),
+      records_(disk_, options.root, options.copies),
       unflushed_(disk_, own_path("unflushed"),
                  [this] { return sync_names(own_path("unflushed")); }) {}
 
