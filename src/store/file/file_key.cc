@@ -69,6 +69,7 @@ Result<void> check_key(std::string_view key) {
     if (element.empty()) return refused("a path component is empty");
     if (element == "." || element == "..") return refused("'.' and '..' are not allowed");
     if (element.size() > kMaxComponentLength) return refused("a component exceeds 255 bytes");
+    if (element.starts_with(kStagingPrefix)) return refused("the name is that of a staging file");
     if (slash == std::string_view::npos) break;
     rest.remove_prefix(slash + 1);
   }

@@ -10,6 +10,9 @@ namespace godwit::file {
 /// The internal directory in a store's root, for temporary files, uploads and metadata files.
 inline constexpr std::string_view kOwnDirectory = ".godwit";
 
+/// The start of the name of a staging file outside `kOwnDirectory`. Such a file is no object.
+inline constexpr std::string_view kStagingPrefix = ".godwit-tmp-";
+
 /// Returns true for the key of an older version, whose file may be a hard link (`Tree::link`).
 [[nodiscard]] bool may_be_link(std::string_view key);
 

@@ -29,7 +29,7 @@ struct Level {
 /// Maximum number of files per `Disk::inspect` call.
 constexpr std::size_t kLargestBatch = 256;
 
-/// The directory where fsck puts recovered files. Treated as empty if unreadable.
+/// The directory where fsck puts a file system's recovered files. Treated as empty if unreadable.
 constexpr std::string_view kLostAndFound = "lost+found/";
 
 /// The blocking directory traversal. Can resume after any entry.
@@ -101,7 +101,7 @@ class Walk {
     const Result<void> stepped = take_directory(key, page);
     if (stepped) return {};
     if (stepped.error().code() == Code::permission_denied) {
-      if (key != kLostAndFound) record_skipped(stepped.error());
+      if (name != kLostAndFound) record_skipped(stepped.error());
       return {};
     }
     const bool is_deleted = stepped.error().code() == Code::not_found;
@@ -227,6 +227,7 @@ class Walk {
     std::vector<LeftOut> left_out;
     for (const DirectoryEntry& entry : entries) {
       if (prefix.empty() && entry.name == kOwnDirectory) continue;
+      if (entry.name.starts_with(kStagingPrefix)) continue;
       GODWIT_TRY(const FileType type, type_of(prefix, entry));
       const std::string key = prefix + entry.name;
       if (type == FileType::directory && may_hold(key + "/")) {

@@ -430,15 +430,20 @@ TEST_F(FileStoreTest, a_root_that_moves_to_another_device_accepts_puts) {
   fs::remove_all(other);
 }
 
-TEST_F(FileStoreTest, a_mount_below_the_root_is_rejected_with_a_hint) {
+TEST_F(FileStoreTest, writes_to_a_file_system_below_the_root) {
   const std::string other = "/dev/shm/godwit-file-" + std::to_string(::getpid());
   fs::create_directories(other);
   fs::create_directory_symlink(other, root_ + "/mounted");
-  const auto stored = put(*open("?symlinks=follow"), "mounted/a", "1");
-  ASSERT_FALSE(stored);
-  EXPECT_EQ(stored.error().code(), Code::unsupported);
-  EXPECT_EQ(stored.error().retry(), Retry::never);
-  EXPECT_FALSE(stored.error().hint().empty());
+  for (const std::string fsync : {"always", "batch"}) {
+    const auto store = open("?symlinks=follow&fsync=" + fsync);
+    const fs::path file = fs::path(other) / fsync / "k";
+    ASSERT_TRUE(put(*store, "mounted/" + fsync + "/k", "new"));
+    fs::permissions(file, fs::perms(0640));
+    EXPECT_TRUE(put(*store, "mounted/" + fsync + "/k", "replaced"));
+    EXPECT_EQ(fs::file_size(file), 8U);
+    EXPECT_EQ(fs::status(file).permissions(), fs::perms(0640));
+    EXPECT_EQ(std::distance(fs::directory_iterator(file.parent_path()), {}), 1);
+  }
   fs::remove_all(other);
 }
 

@@ -9,6 +9,7 @@
 
 #include "store/byte_metadata.h"
 #include "store/escaping/escaped_name.h"
+#include "store/file/file_beside.h"
 #include "store/file/file_key.h"
 #include "store/permissions.h"
 
@@ -69,6 +70,13 @@ Links links_of(SymlinkPolicy symlinks) {
 
 bool may_escape(const Tree& tree, const std::string& key) {
   return tree.options().collisions == OnCollision::escape && !escaping::is_escaped_name(key);
+}
+
+/// Returns true if `staged` must be durable when its put returns. `Tree::flush` may miss a file
+/// beside its destination, because that call syncs only the root's file system.
+bool needs_own_sync(const Tree& tree, const StagingFile& staged) {
+  const Fsync fsync = tree.options().fsync;
+  return fsync == Fsync::always || (fsync == Fsync::batch && staged.is_beside);
 }
 
 /// Returns true if a regular file has exactly the path `key`.
@@ -139,6 +147,21 @@ void forget_record(const Tree& tree, const std::string& key, std::uint64_t inode
   if (is_durable) tree.records().forget(key, inode);
 }
 
+/// Makes a removal from `directory` durable. If the directory is gone too, syncs the nearest
+/// parent.
+Result<void> sync_removal(const Tree& tree, std::string directory) {
+  if (tree.options().fsync != Fsync::always) return {};
+  for (;;) {
+    Result<void> synced = tree.disk().sync_directory(directory);
+    if (synced) return {};
+    if (synced.error().code() != Code::not_found) {
+      return fail(std::move(synced).error().with(Outcome::unknown));
+    }
+    if (directory.size() <= tree.options().root.size()) return {};
+    directory = parent_of(directory);
+  }
+}
+
 /// Implements `Tree::link` from an older version to its key. Reads of a key trust the file's
 /// attribute, so the version's own record first moves to a sidecar. The reserve never refuses this
 /// step, which follows the delete of a version.
@@ -179,6 +202,7 @@ StagingFile::StagingFile(StagingFile&& other) noexcept
       spare_path(std::move(other.spare_path)),
       described(other.described),
       synced(other.synced),
+      is_beside(other.is_beside),
       model_tree(other.model_tree),
       permissions(other.permissions) {}
 
@@ -484,18 +508,19 @@ bool Tree::remove_empty_tree(const std::string& directory) const {
   return disk_.remove_directory(directory).has_value();
 }
 
-/// Checks that a file is on the root's file system, which is the only one that `flush` syncs.
-Result<void> Tree::check_device(const FileStat& staged) const {
+/// Returns true if a file is on the root's file system, which is the only one that `flush` syncs.
+Result<bool> Tree::is_on_root_device(const FileStat& staged) const {
+  if (staged.device == device_) return true;
+  GODWIT_TRY(const FileStat root, disk_.stat(path_of("")));
   // A remounted or replaced disk may have another device number. Batched writes cannot follow the
   // root to that device, because `flush` would miss the earlier files.
-  if (device_ == 0 || (staged.device != device_ && options_.fsync != Fsync::batch)) {
-    GODWIT_TRY(const FileStat root, disk_.stat(path_of("")));
-    const std::uint64_t previous = device_.exchange(root.device);
-    if (previous != 0 && previous != root.device) forget_root();
+  if (device_ != 0 && device_ != root.device) {
+    if (options_.fsync == Fsync::batch)
+      return fail(Code::unsupported, options_.root + " was remounted or replaced during the run");
+    forget_root();
   }
-  if (staged.device == device_) return {};
-  return fail(Error(Code::unsupported, "another file system is mounted here, below the root")
-                  .with_hint("use a separate store with its own file:// URL"));
+  device_ = root.device;
+  return staged.device == root.device;
 }
 
 // Fsyncs `directory` and its ancestors, since a file is durable only if its whole path is. An
@@ -551,7 +576,7 @@ Result<void> Tree::publish(StagingFile& staged, const std::string& key,
   const std::string to = path_of(key);
   GODWIT_CHECK(claim_path(staged, key, on_existing));
   staged.path.clear();
-  if (options_.fsync != Fsync::always) return {};
+  if (!needs_own_sync(*this, staged)) return {};
   Result<void> synced = sync_names(parent_of(to));
   // The outcome is unknown: readers already see the new file, but a power loss could undo it.
   if (!synced) return fail(std::move(synced).error().with(Outcome::unknown));
@@ -605,12 +630,14 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   if (options.condition == Condition::matches) {
     return fail(Code::unsupported, "a file store does not support If-Match on a put");
   }
-  const bool durable = options_.fsync == Fsync::always;
+  const bool durable = needs_own_sync(*this, staged);
   GODWIT_TRY(FileStat stat, staged.file->stat());
-  GODWIT_CHECK(check_device(stat));
+  GODWIT_TRY(const bool is_with_root, is_on_root_device(stat));
+  if (!is_with_root && options_.fsync == Fsync::batch && !durable)
+    return commit_beside(staged, key, options);
   using Synced = Unflushed::Synced;
   const bool is_batched = options_.fsync == Fsync::batch;
-  GODWIT_TRY(const Unflushed::Writing writing,
+  GODWIT_TRY(Unflushed::Writing writing,
              unflushed_.begin(is_batched ? Synced::by_flush : Synced::by_its_writer, stat.changed));
   stat.modified = options.modified.value_or(stat.modified);
   Record record{.metadata = options.metadata,
@@ -645,10 +672,28 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   const auto published = publish(staged, key, exclusive ? OnExisting::fail : OnExisting::replace);
   const bool is_unpublished = !published && published.error().outcome() == Outcome::not_applied;
   if (is_unpublished) records_.forget(key, stat.inode);
+  if (is_unpublished && published.error().code() == Code::unsupported && !staged.is_beside) {
+    writing.unlock();
+    return commit_beside(staged, key, options);
+  }
   if (!is_unpublished) records_.copies().replace(key, record, place);
   GODWIT_CHECK(published);
   if (replaced) forget_record(*this, key, replaced->inode);
   return PutResult{etag_of(stat, &record)};
+}
+
+/// Publishes a copy of a file that cannot be moved to the file system of `key`.
+Result<PutResult> Tree::commit_beside(StagingFile& staged, const std::string& key,
+                                      const PutOptions& options) const {
+  for (int attempt = 0; attempt < kMaxPublishAttempts; ++attempt) {
+    Result<StagingFile> copy = stage_beside(*this, *staged.file, key, options);
+    if (copy) return commit_path(*copy, key, options);
+    if (!is_missing(copy)) return std::unexpected(copy.error());
+    GODWIT_CHECK(check_free(*this, key));
+    const Result<void> made = make_directories(key, staged.model_tree);
+    if (!is_missing(made)) GODWIT_CHECK(made);
+  }
+  return fail(Code::unavailable, parent_of(path_of(key)) + " was removed concurrently");
 }
 
 Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
@@ -694,21 +739,6 @@ void Tree::forget_durable_dirs(const std::string& directory) const {
   durable_dirs_.erase(directory);
 }
 
-/// Makes a removal from `directory` durable. If the directory is gone too, syncs the nearest
-/// parent.
-Result<void> Tree::sync_removal(std::string directory) const {
-  if (options_.fsync != Fsync::always) return {};
-  for (;;) {
-    Result<void> synced = disk_.sync_directory(directory);
-    if (synced) return {};
-    if (synced.error().code() != Code::not_found) {
-      return fail(std::move(synced).error().with(Outcome::unknown));
-    }
-    if (directory.size() <= options_.root.size()) return {};
-    directory = parent_of(directory);
-  }
-}
-
 Result<void> Tree::remove(const std::string& key) const {
   if (may_escape(*this, key)) {
     const std::string name = escaping::escaped_name(key);
@@ -729,7 +759,7 @@ Result<void> Tree::remove_path(const std::string& key) const {
   const Result<FileStat> existing = stat(key);
   if (!existing && existing.error().code() == Code::not_found) {
     // The file is already gone, but an earlier delete may not be durable yet, so sync anyway.
-    return sync_removal(parent_of(path_of(key)));
+    return sync_removal(*this, parent_of(path_of(key)));
   }
   if (!existing) return fail(Error(existing.error()));
   GODWIT_TRY(const bool exact, has_exactly(key));
@@ -738,7 +768,7 @@ Result<void> Tree::remove_path(const std::string& key) const {
   const std::string path = path_of(key);
   const Result<void> removed = disk_.remove_file(path);
   if (!removed && removed.error().code() != Code::not_found) return removed;
-  GODWIT_CHECK(sync_removal(parent_of(path)));
+  GODWIT_CHECK(sync_removal(*this, parent_of(path)));
   forget_record(*this, key, existing->inode);
   records_.copies().remove(key);
   own_names_.prune(path.substr(0, path.rfind('/')));

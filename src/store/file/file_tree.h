@@ -64,6 +64,7 @@ struct StagingFile {
   std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
   bool described = false;  ///< the object's metadata is already written
   bool synced = false;     ///< with Fsync::batch: the data is already durable
+  bool is_beside = false;  ///< the file comes from `stage_beside`
   /// The source tree of a copy. New directories get the permissions of the same paths there. If
   /// null, the umask applies.
   const Tree* model_tree = nullptr;
@@ -169,6 +170,8 @@ class Tree {
   [[nodiscard]] Result<PutResult> commit_path(StagingFile& staged, const std::string& key,
                                               const PutOptions& options) const;
   [[nodiscard]] Result<void> remove_path(const std::string& key) const;
+  [[nodiscard]] Result<PutResult> commit_beside(StagingFile& staged, const std::string& key,
+                                                const PutOptions& options) const;
   template <class T>
   [[nodiscard]] Result<T> check_root_on_error(Result<T> result) const;
   [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key) const;
@@ -185,14 +188,13 @@ class Tree {
                                                       const Tree* model_tree) const;
   [[nodiscard]] Result<void> make_staging_directory() const;
   [[nodiscard]] Result<void> link_to_staging_directory(StagingFile& staged) const;
-  [[nodiscard]] Result<void> check_device(const FileStat& staged) const;
+  [[nodiscard]] Result<bool> is_on_root_device(const FileStat& staged) const;
   [[nodiscard]] Result<void> move(StagingFile& staged, const std::string& to,
                                   OnExisting on_existing) const;
   [[nodiscard]] Result<void> prepare_replacement(StagingFile& staged,
                                                  const FileStat& replaced) const;
   [[nodiscard]] Result<void> move_into_place(StagingFile& staged, const std::string& key,
                                              OnExisting on_existing) const;
-  [[nodiscard]] Result<void> sync_removal(std::string directory) const;
   void forget_durable_dirs(const std::string& directory) const;
 
   std::unique_ptr<Root> root_;
