@@ -14,6 +14,7 @@
 #include "config/proxy_config.h"
 #include "daemon/daemon.h"
 #include "daemon/setup.h"
+#include "daemon/surroundings.h"
 #include "world/disk.h"
 #include "world/real/real_world.h"
 
@@ -27,6 +28,10 @@ int run_until_stopped(const daemon::DaemonOptions& options, const Streams& strea
 int report_failure(const Error& error, const Streams& streams) {
   streams.err << "godwit: " << error.to_string() << "\n";
   return exit_code_of_error(error);
+}
+
+void print_notices(const std::vector<std::string>& notices, const Streams& streams) {
+  for (const std::string& notice : notices) streams.err << "godwit: " << notice << "\n";
 }
 
 int run_configured(const std::vector<std::string>& settings, const GlobalOptions& options,
@@ -58,7 +63,7 @@ Result<void> check_absent(const std::string& path) {
 Result<SavedStarter> save_setup(Result<daemon::Setup> setup, std::string path,
                                 const Streams& streams) {
   GODWIT_CHECK(setup);
-  for (const std::string& warning : setup->warnings) streams.err << "godwit: " << warning << "\n";
+  print_notices(setup->warnings, streams);
   RealWorld world;
   if (path.empty()) path = setup->generated.config.node.data_dir + "/godwit.toml";
   GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(setup->generated.text), Access::shared));
@@ -137,6 +142,7 @@ int write_starter(const config::Starter& starter, const GlobalOptions& options,
     streams.out << fmt::format("Start the daemon with: godwit run --config '{}'\n", saved->path);
   }
   print_access(*saved, options, streams);
+  print_notices(daemon::find_ports_in_use(starter), streams);
   return kDone;
 }
 
@@ -283,10 +289,11 @@ them the endpoint https://{9}.
                      config::kProxyAddress);
 }
 
-int init_cluster(const config::ClusterStarter& starter, const GlobalOptions& options,
+int init_cluster(config::ClusterStarter starter, const GlobalOptions& options,
                  const Streams& streams) {
   RealWorld world;
   const std::filesystem::path file = generated_path(options, streams);
+  print_notices(daemon::choose_detection(starter, file, streams.working_directory), streams);
   const auto nodes = config::write_cluster(world, starter, file, streams.working_directory);
   if (!nodes) return report_failure(nodes.error(), streams);
   streams.out << (options.format == Format::json ? dump(cluster_json(starter, *nodes, file)) + "\n"
@@ -316,6 +323,7 @@ class RecoverRun {
                       file_),
           access_json(saved));
     if (options_.format != Format::json) print_access(saved, options_, streams_);
+    print_notices(daemon::find_ports_in_use(starter), streams_);
     return {};
   }
 
@@ -436,6 +444,10 @@ CLI::App& add_starter_command(CLI::App& app, StandaloneCommand& chosen, const ch
       ->check(CLI::IsMember({"async", "semi_sync", "sync"}));
   command.add_option("--keep-versions", starter->keep_versions,
                      "keep overwritten and deleted objects for this long, such as 30d");
+  command.add_option(
+      "--detect-changes", starter->detect_changes,
+      "how to find other programs' changes to the primary: inotify, scan, both with a comma, or "
+      "off (default: the last choice, or on for a store that already holds data)");
   command.add_option("--listen", starter->s3_listen, "ADDRESS:PORT of the S3 endpoint")
       ->capture_default_str();
   command.add_option("--api-listen", starter->api_listen, "ADDRESS:PORT of the console and API")
@@ -652,6 +664,9 @@ Your other godwit commands find this daemon by themselves. The exit codes are th
 
 By default, a write is acknowledged when two stores hold it. With exactly two stores, writes
 continue on one store while the other is lost, and godwit status reports the single copy.
+
+If the first store already holds data, other programs may keep writing to it. godwit replicates
+their edits. A file that they delete stays on the other stores.
 
 Later starts recognise the stores in any order. To add a store or drop a lost one, change the list
 and restart. If you drop the primary, another store takes over.

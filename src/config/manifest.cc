@@ -32,6 +32,10 @@ Result<Manifest> load_manifest(Disk& disk, const std::string& data_dir) {
     if (const toml::table* const urls = file["urls"].as_table()) {
       for (const auto& [name, url] : *urls) manifest.urls.emplace(name.str(), url.value_or(""));
     }
+    if (const toml::table* const chosen = file["detect_changes"].as_table()) {
+      for (const auto& [name, methods] : *chosen)
+        manifest.detect_changes.emplace(name.str(), methods.value_or(""));
+    }
     return manifest;
   } catch (const toml::parse_error& error) {
     return fail(Error(Code::corrupted, fmt::format("{}: {}", path, error.description()))
@@ -202,6 +206,8 @@ Result<void> save_manifest(World& world, const Placement& placement) {
   const Manifest& manifest = placement.manifest;
   toml::table urls;
   for (const auto& [name, url] : manifest.urls) urls.insert(name, url);
+  toml::table detection;
+  for (const auto& [name, methods] : manifest.detect_changes) detection.insert(name, methods);
   toml::array members;
   for (const std::string& name : manifest.members) members.push_back(name);
   std::ostringstream text;
@@ -209,6 +215,7 @@ Result<void> save_manifest(World& world, const Placement& placement) {
        << toml::table{{"group", manifest.group},
                       {"primary", manifest.primary},
                       {"members", members},
+                      {"detect_changes", detection},
                       {"urls", urls}}
        << "\n";
   GODWIT_CHECK(replace_file(world.disk(), manifest_path(placement.data_dir), as_bytes(text.str()),

@@ -28,6 +28,8 @@ struct Manifest {
   /// The last URL by store name, or "" if another store now has that URL. A name is never given to
   /// a new store, which would inherit the catalog of a lost one.
   std::map<std::string, std::string> urls;
+  /// Starter::detect_changes, by the name of the primary for which it was chosen.
+  std::map<std::string, std::string> detect_changes = {};
 };
 
 struct Placement {

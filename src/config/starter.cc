@@ -55,6 +55,8 @@ std::string render_write_settings(const Starter& starter, std::size_t stores) {
   std::string text = fmt::format("mode = {}\n", toml_string(mode));
   // Otherwise the loss of either store would stop all writes.
   if (stores == 2 && mode != "async") text += "on_insufficient_acks = \"degrade\"\n";
+  if (!starter.detect_changes.empty() && starter.detect_changes != Starter::kNoDetection)
+    text += fmt::format("detect_changes = {}\n", toml_string(starter.detect_changes));
   if (starter.keep_versions.empty()) return text;
   return text + fmt::format("keep_versions = {}\n", toml_string(starter.keep_versions));
 }

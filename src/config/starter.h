@@ -12,6 +12,7 @@ namespace godwit::config {
 /// One group with a primary, and an S3 endpoint on which one access key may do everything.
 struct Starter {
   static constexpr const char* kAccessKey = "admin";
+  static constexpr const char* kNoDetection = "off";
 
   std::vector<std::string> stores;  ///< URLs or paths; the first is the primary of a new group
   std::string mode = {};            ///< empty: semi_sync, or async for a single store
@@ -20,6 +21,8 @@ struct Starter {
   std::string api_listen = ApiConfig().listen;
   std::string data_dir;      ///< if empty, see `place_stores`
   std::string ca_file = {};  ///< absolute; empty: the system's CAs
+  /// The group's `detect_changes`, or `kNoDetection`. If empty, daemon/setup.h chooses.
+  std::string detect_changes = {};
 };
 
 /// The result of `prepare_starter`.

@@ -24,7 +24,7 @@ godwit_add_library(daemon
           api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc
           front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc front/permits.cc
           front/router.cc front/tunnel.cc
-          daemon.cc setup.cc
+          daemon.cc setup.cc surroundings.cc
   DEPS base world http store store_coding repair identity gateway node config daemon_common
   LINK nlohmann_json::nlohmann_json
   TESTS changes/change_detector_test.cc changes/s3_events_test.cc

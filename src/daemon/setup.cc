@@ -6,6 +6,7 @@
 #include <array>
 #include <filesystem>
 
+#include "daemon/surroundings.h"
 #include "node/offline.h"
 #include "world/disk.h"
 #include "world/real/real_world.h"
@@ -142,16 +143,22 @@ Result<void> begin_later_epoch(const Recovery& recovery, WallTime now) {
 
 }  // namespace
 
-Result<Setup> set_up(const config::Starter& starter, const std::string& working_directory) {
+Result<Setup> set_up(config::Starter starter, const std::string& working_directory) {
   RealWorld world;
   GODWIT_TRY(const std::vector<StoreSpec> specs, parse_stores(starter, working_directory));
-  const auto stores =
-      with_markers(specs, node::read_markers(specs, starter.ca_file, kMarkerTimeout));
-  GODWIT_TRY(const config::Placement placement,
+  const auto markers = node::read_markers(specs, starter.ca_file, kMarkerTimeout);
+  const auto stores = with_markers(specs, markers);
+  GODWIT_TRY(config::Placement placement,
              config::place_stores(world, stores, given_data_dir(starter, working_directory)));
+  const bool is_new = !world.disk().stat(config::cluster_secret_path(placement.data_dir));
+  std::vector<StoreSpec> adopted;
+  for (std::size_t i = 0; i < specs.size(); ++i) {
+    const bool is_primary = placement.manifest.members[i] == placement.manifest.primary;
+    if ((is_new && is_primary) || (markers[i] && !*markers[i])) adopted.push_back(specs[i]);
+  }
   Setup setup;
-  if (std::ranges::any_of(stores, &config::GivenStore::is_marked) &&
-      !world.disk().stat(config::cluster_secret_path(placement.data_dir))) {
+  setup.warnings = choose_detection(starter, placement.manifest, adopted);
+  if (is_new && std::ranges::any_of(stores, &config::GivenStore::is_marked)) {
     setup.warnings.emplace_back(
         "the earlier data_dir was not found, so the cluster secret is new; to keep access keys, "
         "policies and encrypted objects, pass that --data-dir or use godwit recover");
@@ -204,12 +211,14 @@ Result<void> restore_vault(config::Starter& starter, const std::string& working_
   return {};
 }
 
-Result<Setup> set_up_recovery(const config::Starter& starter, const Recovery& recovery,
+Result<Setup> set_up_recovery(config::Starter starter, const Recovery& recovery,
                               const std::string& working_directory) {
   RealWorld world;
-  const config::Placement& placement = recovery.placement;
+  config::Placement placement = recovery.placement;
+  GODWIT_TRY(const std::vector<StoreSpec> specs, parse_stores(starter, working_directory));
   GODWIT_CHECK(save_cluster_secret(world.disk(), placement.data_dir, recovery));
   Setup setup;
+  setup.warnings = choose_detection(starter, placement.manifest, {specs.front()});
   GODWIT_TRY(setup.generated,
              config::prepare_starter(world, starter, placement, working_directory));
   GODWIT_CHECK(begin_later_epoch(recovery, world.wall_now()));

@@ -17,10 +17,9 @@ struct Setup {
 };
 
 /// Recognises the stores by their markers, and calls `config::prepare_starter`. If the stores omit
-/// the group's primary, another store takes over.
+/// the group's primary, another store takes over. Also calls `choose_detection`.
 /// Errors: those of `config::place_stores`, `prepare_starter` and `node::replace_absent_primary`.
-[[nodiscard]] Result<Setup> set_up(const config::Starter& starter,
-                                   const std::string& working_directory);
+[[nodiscard]] Result<Setup> set_up(config::Starter starter, const std::string& working_directory);
 
 /// A service that can be rebuilt from the first store of a `Starter`.
 struct Recovery {
@@ -43,8 +42,7 @@ struct Recovery {
                                          const std::string& working_directory);
 /// Creates `data_dir` with the secrets, but without catalogs, so that the daemon rebuilds the
 /// catalogs from the stores. Errors: those of `config::prepare_starter`.
-[[nodiscard]] Result<Setup> set_up_recovery(const config::Starter& starter,
-                                            const Recovery& recovery,
+[[nodiscard]] Result<Setup> set_up_recovery(config::Starter starter, const Recovery& recovery,
                                             const std::string& working_directory);
 
 /// Checks that `site` can serve the store of `recovery` as the primary of several new sites. Writes

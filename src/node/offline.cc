@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <tuple>
 
@@ -11,6 +12,7 @@
 #include "http/client.h"
 #include "node/store_opener.h"
 #include "node/vault.h"
+#include "replica/format/stamp.h"
 #include "store/layers/shard_view.h"
 #include "store/objects.h"
 #include "world/real/real_world.h"
@@ -90,6 +92,24 @@ Task<void> keep_value(Task<T> task, T& into) {
   co_return Result<void>();
 }
 
+Task<bool> find_foreign_object(const Context& context, Store& store) {
+  constexpr std::size_t kSampleSize = 16;
+  const auto listing = store.list({.page_size = kSampleSize});
+  // The store's own objects can fill many pages, so list the keys after them separately.
+  const auto rest = store.list({.start_after = ".godwit0", .page_size = kSampleSize});
+  const std::array listings{listing.get(), rest.get()};
+  for (Listing* const each : listings) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await each->next(context));
+    for (const ListEntry& entry : page) {
+      if (entry.key.starts_with(kOwnKeys) || entry.key.ends_with('/')) continue;
+      GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, entry.key));
+      if (object && !object->metadata.user.contains(replica::kStampMetadata)) co_return true;
+    }
+    if (page.empty() || !page.back().key.starts_with(kOwnKeys)) break;
+  }
+  co_return false;
+}
+
 Task<std::string> promote_successor(const Context& context, Coordinator& coordinator,
                                     const Lineup& lineup) {
   GODWIT_CO_TRY(const GroupSnapshot saved, co_await coordinator.read(context, lineup.group));
@@ -161,6 +181,21 @@ std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
     found.push_back(read ? FoundMarker(names[i]) : FoundMarker(std::unexpected(read.error())));
   }
   return found;
+}
+
+Result<bool> has_foreign_objects(const StoreSpec& store, const std::string& ca_file,
+                                 Duration timeout) {
+  RealWorld world;
+  bool is_found = false;
+  const auto read = [&is_found](const Context& context, Store& opened) {
+    return keep_value(find_foreign_object(context, opened), is_found);
+  };
+  std::vector<Visit> visits{{.spec = store, .read = read}};
+  const Context context = Context(world).with_timeout(timeout);
+  world.run(visit_all(context, ca_file, visits));
+  const Result<void>& listed = visits.front().result;
+  if (listed || listed.error().reason() == Reason::no_such_bucket) return is_found;
+  return std::unexpected(listed.error());
 }
 
 Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::string& ca_file,

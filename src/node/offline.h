@@ -18,6 +18,11 @@ using FoundMarker = Result<std::optional<replica::MarkerNames>>;
 [[nodiscard]] std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
                                                     const std::string& ca_file, Duration timeout);
 
+/// Returns true if another program wrote any of the first few objects of `store`. Writes nothing.
+/// Errors: store errors, except for a store that does not exist; timed_out after `timeout`.
+[[nodiscard]] Result<bool> has_foreign_objects(const StoreSpec& store, const std::string& ca_file,
+                                               Duration timeout);
+
 /// Returns the inventory of all shards of the store whose marker has `names`.
 [[nodiscard]] Result<objects::Inventory> read_inventory(const StoreSpec& store,
                                                         const std::string& ca_file,
