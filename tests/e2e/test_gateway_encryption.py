@@ -135,6 +135,45 @@ def test_damaged_ciphertext_is_never_returned_and_is_repaired(gateway):
 
 
 @pytest.mark.quick
+def test_other_data_in_place_of_an_encrypted_object_is_damage(gateway):
+    start(gateway)
+    folder, names = gateway.home / "dir", ("replaced", "overwritten", "swapped")
+    for name in names:
+        gateway.put(name, TEXT, **SSE_S3)
+    gateway.put("other", TEXT.upper(), **SSE_S3)
+    (folder / "replaced").unlink()
+    (folder / "replaced").write_bytes(b"planted")
+    (folder / "overwritten").write_bytes(b"planted")
+    shutil.copy2(folder / "other", folder / "swapped")
+    for name in names:
+        assert gateway.get(name) == TEXT
+        assert name in gateway.daemon.cli("review", expect=None).stdout
+
+
+def test_a_plain_file_in_place_of_the_only_copy_leaves_a_hole(gateway):
+    gateway.stores = {"dir": gateway.stores["dir"]}
+    gateway.start(node=f'cluster_secret = "file:{set_secrets(gateway, OLD)}"\n', group="")
+    path = gateway.home / "dir/k"
+    gateway.put("k", TEXT, **SSE_S3)
+    os.utime(path, (1, 1))
+    assert gateway.get("k") == TEXT
+    path.unlink()
+    path.write_bytes(b"planted")
+    with raises_s3_error(503, "ServiceUnavailable"):
+        gateway.get("k")
+    gateway.put("k", b"again")
+    assert gateway.get("k") == b"again"
+
+
+def test_ciphertext_is_not_decrypted_under_another_key(gateway):
+    start(gateway)
+    for name, write, key in (("s3", SSE_S3, {}), ("c", SSE_C, SSE_C)):
+        gateway.put(name, TEXT, **write)
+        shutil.copy2(gateway.home / "dir" / name, gateway.home / f"dir/public-{name}")
+        with raises_s3_error(500, "InternalError"):
+            gateway.get(f"public-{name}", **key)
+
+
 def test_only_the_right_customer_key_reads_copies_or_continues_an_upload(gateway):
     s3 = start(gateway)
     etag = gateway.put("k", TEXT, **SSE_C, Metadata={"a": "b"})["ETag"]
