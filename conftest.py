@@ -43,6 +43,8 @@ def pytest_addoption(parser):
                      help="the size of the large bucket in the console's tests (default: 1000)")
     parser.addoption("--hostile-objects", type=int, default=40,
                      help="the number of keys in test_hostile_objects.py (default: 40)")
+    parser.addoption("--full-programs", action="store_true",
+                     help="use 20 kills and 50 jobs in test_library_programs.py")
     parser.addoption("--no-servers", action="store_true",
                      help="run only the tests that need nothing but godwit and directories")
     parser.addoption("--quick", action="store_true",

@@ -1,5 +1,7 @@
 """Tests `godwit.quorum`, and compares it with the textbook LeaderlessDB class in GUIDE."""
 
+import collections
+import dataclasses
 import time
 
 import pytest
@@ -125,6 +127,18 @@ def test_falsy_values_round_trip(open_db):
         assert db.write("k", value)
         assert (db.read("k"), type(db.read("k"))) == (value, type(value))
     assert db.keys() == ["k"]
+
+
+def test_values_with_a_timestamp_keep_their_attributes(open_db):
+    db = open_db(Node(), Node(), Node())
+    fields = ["value", "timestamp"]
+    classes = dataclasses.make_dataclass("Value", fields), collections.namedtuple("Value", fields)
+    for value in (Record("Ada"), *(each("Grace", 0) for each in classes)):
+        assert db.write("k", value)
+        assert db.write("copy", db.read("k"))
+        assert (db.read("copy").value, db.read("copy").timestamp) == (value.value, value.timestamp)
+    with pytest.raises(InvalidArgumentError, match="a set cannot be stored"):
+        db.write("k", Record({1}))
 
 
 def test_weak_or_impossible_quorums_are_refused(open_db):

@@ -392,12 +392,13 @@ async def test_only_missing_backups_need_replication(guide):
     assert not await guide.names["needs_replication"](backup)
 
 
-async def test_backups_survive_the_loss_of_the_primary_region(guide, sgp1, nyc3):
+async def test_backups_survive_the_loss_of_the_primary_region(guide, sgp1, nyc3, caplog):
     await guide.run("Primary Region Failure")
     await guide.run("Failback to Primary")
     await guide.names["replicate_backup"](await guide.back_up("before.db"))
     sgp1.link.cut()
     await guide.names["failover_to_secondary"]()
+    assert "more backups may be missing" in caplog.text and "missing None" not in caplog.text
     during = await guide.back_up("during.db")
     assert during.key in nyc3.backups()
     sgp1.link.heal()

@@ -1,6 +1,7 @@
 """Tests `godwit.stores`: single stores, replication, concurrency and error messages."""
 
 import asyncio
+import dataclasses
 import datetime
 import inspect
 import os
@@ -506,3 +507,13 @@ def test_the_primary_has_a_priority_and_a_bandwidth_as_a_target(open_store, home
     store.save(b"", "empty")
     eventually(lambda: os.path.exists(f"{home}/west/empty"))
     assert not os.path.exists(f"{home}/west/large")
+
+
+def test_a_dataclass_is_an_item(directory):
+    run = dataclasses.make_dataclass("Run", ["run_id", "steps"])
+    step = dataclasses.make_dataclass("Step", ["day"])
+    with directory("runs") as store:
+        assert store.save(run("r1", [step(datetime.date(2020, 1, 2))])) == "r1"
+        assert store.get("r1") == {"run_id": "r1", "steps": [{"day": "2020-01-02"}]}
+        with pytest.raises(InvalidArgumentError, match="a field contains a set"):
+            store.save(run("r2", {1}))
