@@ -93,8 +93,9 @@ struct GroupSettings {
   std::string region;  ///< this process's region, for ReadPreference::nearest; optional
   Topology topology = Topology::primary_replica;
   /// Reads the stores directly and writes nothing, so that any number of machines can read beside
-  /// the writer. Needs neither `name` nor `data_dir`. Reads are eventually consistent, and calls
-  /// that would change the group fail. Only for primary_replica, and not for RocksDB stores.
+  /// the writer. Needs neither `name` nor `data_dir`. Reads are eventually consistent, and a store
+  /// that fails is skipped. Calls other than reads, listings, `status` and `metrics` fail with
+  /// `unsupported`. Only for primary_replica, and not for RocksDB stores.
   bool read_only = false;
   NodeLink nodes;        ///< only if several nodes serve the stores
   EtcdConfig etcd = {};  ///< only for primary_replica with several nodes

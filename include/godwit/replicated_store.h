@@ -119,7 +119,7 @@ struct CloseReport {
 ///
 /// A write is recorded in the catalog (a store's local index) before it is acknowledged, so it
 /// reaches every store even after a crash (docs/concepts/how-it-works.md). A read sees all writes
-/// acknowledged before it, unless `ReadOptions::from` is set.
+/// acknowledged before it, unless `ReadOptions::from` or `ReplicationConfig::read_only` is set.
 ///
 /// Calls have the effects, errors and costs of the underlying stores. Errors common to all calls:
 /// - invalid_argument for keys under ".godwit/", bad names and bad options, with a suggestion;

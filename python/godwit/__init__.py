@@ -59,12 +59,13 @@ def open(
     min_sync_replicas: int = 1,
     read_preference: ReadPreference | Literal["primary", "secondary", "nearest", "any"] = "primary",
     keep_versions: timedelta | None = None,
+    read_only: bool = False,
 ) -> ReplicatedStore:
     """Returns a replicated store in which `primary` accepts writes and `targets` receive copies.
 
     Each store is a URL, a path, or a result of `get_store`. Target names are permanent, and the
     first store is named "primary". Overwritten and deleted items can be restored for the
-    `keep_versions` period. See `ReplicationConfig` for more options.
+    `keep_versions` period. See `ReplicatedStore` for `read_only`, and `ReplicationConfig` for more options.
     """
     if not isinstance(targets or {}, Mapping):
         raise InvalidArgumentError('targets must be a dict of names and stores: {"west": store}')
@@ -78,4 +79,4 @@ def open(
             for target, store in (targets or {}).items()
         ],
     )
-    return ReplicatedStore(primary, config, name=name, data_dir=data_dir)
+    return ReplicatedStore(primary, config, name=name, data_dir=data_dir, read_only=read_only)

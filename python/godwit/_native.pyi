@@ -102,6 +102,7 @@ class GroupSpec(TypedDict, total=False):
     name: str
     data_dir: str
     region: str
+    read_only: bool
     topology: str
     primary: StoreSpec
     targets: list[StoreSpec]

@@ -251,6 +251,7 @@ ReplicationConfig config_of(const py::dict& spec) {
   from.take("name", config.name);
   from.take("data_dir", config.data_dir);
   from.take("region", config.region);
+  from.take("read_only", config.read_only);
   from.take_word("topology", config.topology, parse_topology);
   if (const py::object primary = from.pop("primary")) {
     config.primary = store_config_of("primary.", primary);

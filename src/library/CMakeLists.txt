@@ -1,8 +1,9 @@
 godwit_add_library(library
-  SOURCES object_store.cc pipe.cc replicated_store.cc replication_manager.cc
+  SOURCES object_store.cc pipe.cc read_only.cc replicated_store.cc replication_manager.cc
   DEPS base world kv http store store_schemes store_layers transfer repair node
   TESTS bad_input_test.cc clock_test.cc coded_group_test.cc item_objects_test.cc mishaps_test.cc
-        multi_primary_test.cc nodes_test.cc replicated_store_test.cc replication_manager_test.cc)
+        multi_primary_test.cc nodes_test.cc replicated_store_test.cc replication_manager_test.cc
+        read_only_test.cc)
 
 # These tests mostly wait for fsync, so CTest runs them as several entries in parallel.
 if(GODWIT_TESTS)

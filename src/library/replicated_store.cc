@@ -33,7 +33,8 @@ Task<Receipt> put_from_pipe(node::Session& session, std::string key, const libra
 
 Result<CloseReport> ReplicatedStore::Impl::close(std::optional<Duration> limit,
                                                  const std::stop_token& stop) {
-  auto left = library::run_unadmitted(engine, node::drain_and_close(engine, session, limit, stop));
+  auto left = library::run_unadmitted(
+      engine, reader ? reader->close() : node::drain_and_close(engine, session, limit, stop));
   if (log) log->summarize_all();
   if (left && !left->drained && session.log().wants(LogLevel::warning)) {
     session.log().write(LogLevel::warning, to_string(*left), {});
@@ -61,7 +62,9 @@ Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const Replication
   GODWIT_TRY(const GroupConfig group, to_group_config(config));
   GODWIT_CHECK(group.validate());
   auto impl = std::make_unique<Impl>(group);
-  GODWIT_CHECK(library::run(impl->engine, impl->session.open(group)));
+  if (group.read_only) impl->reader.emplace(impl->engine, group, impl->session.log());
+  GODWIT_CHECK(
+      library::run(impl->engine, impl->reader ? impl->reader->open() : impl->session.open(group)));
   return std::unique_ptr<ReplicatedStore>(new ReplicatedStore(std::move(impl)));
 }
 
@@ -98,6 +101,7 @@ Result<Receipt> ReplicatedStore::put(std::string_view key, std::string_view body
 
 Result<Receipt> ReplicatedStore::put(std::string_view key, const Source& source,
                                      std::optional<Bytes> size, const WriteOptions& options) {
+  if (impl_->reader) return library::store_is_read_only();
   GODWIT_CHECK(library::check_may_block(impl_->engine));
   const library::Pipe pipe;
   std::promise<Result<Receipt>> promise;
@@ -124,11 +128,14 @@ Result<Receipt> ReplicatedStore::remove(std::string_view key, const WriteOptions
 }
 
 Result<Object> ReplicatedStore::get(std::string_view key, const ReadOptions& options) {
+  if (impl_->reader)
+    return library::run(impl_->engine, impl_->reader->get(std::string(key), options));
   return impl_->call(node::get_object, std::string(key), options);
 }
 
 Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
                                   const ReadOptions& options) {
+  if (impl_->reader) return library::stream_object(*impl_->reader, std::string(key), sink, options);
   GODWIT_TRY(node::OpenObject object,
              impl_->call(node::open_object, std::string(key), options, std::stop_token()));
   std::vector<std::byte> chunk(node::kChunkSize);
@@ -140,6 +147,8 @@ Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
 }
 
 Result<Head> ReplicatedStore::head(std::string_view key, const ReadOptions& options) {
+  if (impl_->reader)
+    return library::run(impl_->engine, impl_->reader->head(std::string(key), options));
   return impl_->call(node::head_object, std::string(key), options);
 }
 
@@ -152,6 +161,7 @@ Result<bool> ReplicatedStore::exists(std::string_view key, const ReadOptions& op
 
 Result<void> ReplicatedStore::list(const ListRange& range, const ListSink& sink,
                                    const ReadOptions& options) {
+  if (impl_->reader) return library::list_objects(*impl_->reader, range, sink, options);
   GODWIT_TRY(const auto listing, impl_->call(node::open_listing, range, options));
   while (true) {
     GODWIT_TRY(const auto page, impl_->call(node::next_page, listing, options));
@@ -177,11 +187,15 @@ Result<void> ReplicatedStore::put_async(std::string key, std::span<const std::by
 
 Result<void> ReplicatedStore::get_async(std::string key, ReadOptions options,
                                         Callback<Object> callback) {
+  if (impl_->reader)
+    return impl_->start_task(std::move(callback), impl_->reader->get(key, options));
   return impl_->start(std::move(callback), node::get_object, std::move(key), std::move(options));
 }
 
 Result<void> ReplicatedStore::head_async(std::string key, ReadOptions options,
                                          Callback<Head> callback) {
+  if (impl_->reader)
+    return impl_->start_task(std::move(callback), impl_->reader->head(key, options));
   return impl_->start(std::move(callback), node::head_object, std::move(key), std::move(options));
 }
 
@@ -270,7 +284,9 @@ Result<void> ReplicatedStore::resume_failover() { return impl_->call(node::resum
 // Monitoring.
 
 Result<GroupStatus> ReplicatedStore::status() {
-  GODWIT_TRY(GroupStatus status, impl_->call(std::mem_fn(&node::Session::status)));
+  GODWIT_TRY(GroupStatus status, impl_->reader
+                                     ? library::run(impl_->engine, impl_->reader->status())
+                                     : impl_->call(std::mem_fn(&node::Session::status)));
   status.handler_errors += impl_->callback_errors;
   return status;
 }
@@ -278,15 +294,18 @@ Result<GroupStatus> ReplicatedStore::status() {
 Result<std::vector<StoreProbe>> ReplicatedStore::probe() { return impl_->call(node::probe); }
 
 Result<ReplicationMetrics> ReplicatedStore::metrics() {
+  if (impl_->reader) return library::run(impl_->engine, impl_->reader->metrics());
   return impl_->call([](node::Session& session) { return session.group().metrics(); });
 }
 
 Result<std::vector<Event>> ReplicatedStore::events() {
+  if (impl_->reader) return std::vector<Event>();
   return impl_->call([](node::Session& session) { return session.group().events().recent(); });
 }
 
 Result<std::uint64_t> ReplicatedStore::on_event(EventHandler handler) {
   if (!handler) return fail(Code::invalid_argument, "the event handler is empty");
+  if (impl_->reader) return library::store_is_read_only();
   return impl_->session.handlers().add(std::move(handler));
 }
 

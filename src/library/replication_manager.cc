@@ -143,6 +143,7 @@ Task<JobStatus> wait_for_job(node::Session& session, std::uint64_t number, Durat
 Result<VerifyReport> ReplicationManager::verify(std::string_view target,
                                                 const VerifyOptions& options,
                                                 const FindingSink& sink) {
+  if (store_.impl_->reader) return library::store_is_read_only();
   auto& impl = *store_.impl_;
   GODWIT_TRY(RepairReport report,
              run_comparison(impl.engine, impl.session, repair::verify, target, options, sink));
@@ -152,6 +153,7 @@ Result<VerifyReport> ReplicationManager::verify(std::string_view target,
 Result<RepairReport> ReplicationManager::repair(std::string_view target,
                                                 const RepairOptions& options,
                                                 const FindingSink& sink) {
+  if (store_.impl_->reader) return library::store_is_read_only();
   auto& impl = *store_.impl_;
   return run_comparison(impl.engine, impl.session, repair::repair, target, options, sink);
 }
@@ -159,6 +161,7 @@ Result<RepairReport> ReplicationManager::repair(std::string_view target,
 Result<SyncAllReport> ReplicationManager::sync_all(Duration timeout, const std::stop_token& stop,
                                                    const ProgressSink& progress,
                                                    std::string_view target) {
+  if (store_.impl_->reader) return library::store_is_read_only();
   SinkRelay<SyncAllReport> relay(
       store_.impl_->engine, store_.impl_->session,
       {.timeout = timeout, .request_id = "sync", .stop = stop, .progress = progress});

@@ -15,8 +15,9 @@ template <class T>
 class Handle {
  public:
   Handle() = default;
-  /// Engine thread only.
-  Handle(Session& session, std::unique_ptr<T> object)
+  /// Engine thread only. `Owner` is a Session, or has its methods `world` and `on_release`.
+  template <class Owner>
+  Handle(Owner& session, std::unique_ptr<T> object)
       : slot_(new Slot{.world = session.world(), .object = std::move(object)}) {
     slot_->on_release = session.on_release([slot = slot_.get()] { slot->object.reset(); });
   }
@@ -27,6 +28,7 @@ class Handle {
     GODWIT_ASSERT(slot_->object != nullptr);
     return slot_->object.get();
   }
+  T& operator*() const { return *operator->(); }
 
  private:
   struct Slot {

@@ -267,6 +267,21 @@ Result<void> check_with_primary(const GroupConfig& config) {
   return check_mergers(config);
 }
 
+/// Checks that the stores can be read without a catalog and without a lock.
+Result<void> check_read_only(const GroupConfig& config) {
+  if (config.topology != Topology::primary_replica) {
+    return invalid_setting("read_only", "applies only to a group with a primary",
+                           "connect to a daemon instead");
+  }
+  for (const StoreConfig& store : config.stores) {
+    if (store.node.empty() && !store.url.starts_with("rocksdb:")) continue;
+    return invalid_value(field_of(config, store),
+                         "read_only cannot use RocksDB or the store of another node",
+                         "omit this store");
+  }
+  return {};
+}
+
 /// Returns the witness, or nullopt if the group has none.
 Result<std::optional<Member>> witness_of(const GroupConfig& config) {
   if (config.coordinator.url.empty()) return std::nullopt;
@@ -330,9 +345,13 @@ Result<Member> member_of(const StoreConfig& target) {
 
 Result<Plan> make_plan(const GroupConfig& config) {
   Plan plan;
-  GODWIT_CHECK(in_field("name", check_name("a group", config.name)));
-  if (config.data_dir.empty()) return invalid_setting("data_dir", "is empty");
-  GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
+  if (config.read_only) {
+    GODWIT_CHECK(check_read_only(config));
+  } else {
+    GODWIT_CHECK(in_field("name", check_name("a group", config.name)));
+    if (config.data_dir.empty()) return invalid_setting("data_dir", "is empty");
+    GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
+  }
   GODWIT_CHECK(check_numbers(config));
   GODWIT_TRY(plan.witness, witness_of(config));
   GODWIT_CHECK(check_stores(config));

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <tuple>
@@ -24,16 +25,33 @@ template <class T>
          result.error().code() == Code::invalid_argument;
 }
 
+/// How long a read waits for a store when another store can serve the read too.
+inline constexpr Duration kUnresponsive = std::chrono::seconds(1);
+
+/// Returns how long to wait for one store before also querying the next.
+template <class Source>
+[[nodiscard]] Duration hedge_delay(ReadPreference preference, const std::vector<Source*>& order) {
+  constexpr Duration kMaxDelay = std::chrono::milliseconds(100);
+  constexpr Duration kMinDelay = std::chrono::milliseconds(2);
+  if (preference != ReadPreference::any) return kUnresponsive;
+  Duration fastest = kMaxDelay;
+  for (const Source* const store : order) {
+    const Duration average = store->read_time.value;
+    if (average > Duration::zero()) fastest = std::min(fastest, average);
+  }
+  return std::clamp(3 * fastest, kMinDelay, kMaxDelay);
+}
+
 /// A read that may query several stores. Starts a request to the next store when a store fails or
 /// has not responded within `delay`. The first final result wins, and the other requests are
-/// cancelled. `Read` has the signature Task<T>(const Context&, Member&).
+/// cancelled. `Read` has the signature Task<T>(const Context&, Source&).
 ///
 /// Source: Dean, Barroso: "The Tail at Scale", CACM 2013. Thread safety: engine executor only.
-template <class T, class Read>
+template <class T, class Read, class Source = group::Member>
 class HedgedRead {
  public:
   /// All arguments must outlive this object.
-  HedgedRead(const Context& context, const std::vector<group::Member*>& order, const Read& read)
+  HedgedRead(const Context& context, const std::vector<Source*>& order, const Read& read)
       : context_(context), order_(order), read_(read), tasks_(context.world().executor()) {}
 
   /// Performs the read; call only once. If every store fails, returns the error that arrived last.
@@ -74,7 +92,7 @@ class HedgedRead {
   }
 
   const Context& context_;
-  const std::vector<group::Member*>& order_;
+  const std::vector<Source*>& order_;
   const Read& read_;
   std::deque<CancelSource> requests_;
   CancelSource responded_;  ///< cancelled when any request finishes; reset for each new request

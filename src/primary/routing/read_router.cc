@@ -11,26 +11,10 @@
 namespace godwit::primary {
 namespace {
 
-/// How long a read waits for a store when another store can serve the read too.
-constexpr Duration kUnresponsive = std::chrono::seconds(1);
-
 constexpr int kMaxRepeatedReads = 2;
 
 std::unexpected<Error> no_target() {
   return fail(Error(Code::unavailable, "no target can serve the read now").with(Retry::later));
-}
-
-/// Returns how long to wait for one store before also querying the next.
-Duration hedge_delay(ReadPreference preference, const std::vector<Member*>& order) {
-  constexpr Duration kMaxDelay = std::chrono::milliseconds(100);
-  constexpr Duration kMinDelay = std::chrono::milliseconds(2);
-  if (preference != ReadPreference::any) return kUnresponsive;
-  Duration fastest = kMaxDelay;
-  for (const Member* const store : order) {
-    const Duration average = store->read_time.value;
-    if (average > Duration::zero()) fastest = std::min(fastest, average);
-  }
-  return std::clamp(3 * fastest, kMinDelay, kMaxDelay);
 }
 
 /// Makes `body` own the source of the token that it was opened with, so that the caller can still

@@ -52,6 +52,14 @@ def open_group(
     return engine
 
 
+def open_reader(primary: Any, config: ReplicationConfig, closing: ExitStack) -> _native.ReplicatedStore:
+    spec = group_spec(primary, config)
+    spec["read_only"] = True
+    engine = _native.ReplicatedStore(spec)
+    closing.callback(engine.close)
+    return engine
+
+
 def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
     spec: GroupSpec = {
         "primary": _primary_spec(primary),

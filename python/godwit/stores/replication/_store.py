@@ -19,7 +19,7 @@ from ...errors import GodwitError, InvalidArgumentError
 from .._items import Items, check_id, pack, unpack
 from .._store import settled
 from ._config import ReadPreference, ReplicationConfig, ReplicationMode, TargetsInUse
-from ._group import group_spec, open_group, target_spec
+from ._group import group_spec, open_group, open_reader, target_spec
 from ._metrics import ReplicationMetrics
 from ._monitor import Handler, ReplicationMonitor
 from ._target import ReplicaTarget
@@ -61,6 +61,10 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
     stored in `data_dir` and resumes at the next open. Only one process at a time can use a
     `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, derived from the
     primary's URL, or a temporary directory if any store is in memory.
+
+    With `read_only`, any number of machines can read beside the writer. Such a store needs no
+    `data_dir`, writes nothing, and reads the stores directly by `config.read_preference`, so a read
+    can return an older item. Calls that would change the group raise `GodwitError`.
     """
 
     def __init__(
@@ -70,6 +74,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         *,
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
+        read_only: bool = False,
     ) -> None:
         primary = settled(primary)
         self.primary = primary.store if isinstance(primary, ReplicaTarget) else primary
@@ -84,7 +89,8 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         config.targets = TargetsInUse(config.targets)
         handlers: list[Handler] = []
         place = settled(data_dir) if data_dir else ""
-        super().__init__(partial(open_group, primary, config, name, place, handlers))
+        open_writer = partial(open_group, primary, config, name, place, handlers)
+        super().__init__(partial(open_reader, primary, config) if read_only else open_writer)
         self.metrics = ReplicationMetrics(self._keeper if config.enable_metrics else None)
         self.monitor = ReplicationMonitor(config, self._keeper, handlers)
         for store in (primary, *config.targets):

@@ -59,7 +59,8 @@ class ReplicaTarget:
 
     health: ReplicaHealth = _seen("health")
     state: ReplicaState = _seen("state")
-    replication_lag_ms: float = _seen("replication_lag_ms")  # age of the oldest missing write
+    # The age of the oldest missing write. None if unknown, as in a store with `read_only`.
+    replication_lag_ms: float | None = _seen("replication_lag_ms")
     last_sync_time: datetime | None = _seen("last_sync_time")  # time of the last full comparison
 
     def __init__(
@@ -154,7 +155,7 @@ class ReplicaTarget:
         for target in group["targets"]:
             if target["name"] == self.name:
                 seen = target
-        is_late = seen["health"] == "healthy" and seen["lag_ms"] > self._most_lag_ms
+        is_late = seen["health"] == "healthy" and (seen["lag_ms"] or 0) > self._most_lag_ms
         last_sync = seen.get("last_sync_time")
         return {
             "health": ReplicaHealth.DEGRADED if is_late else ReplicaHealth(seen["health"]),
