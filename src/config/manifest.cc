@@ -185,6 +185,9 @@ Result<Placement> place_stores(World& world, const std::vector<GivenStore>& stor
     GODWIT_TRY(placement.data_dir, find_data_dir(world, stores));
   }
   GODWIT_TRY(placement.manifest, load_manifest(world.disk(), placement.data_dir));
+  // A new service continues the group that a library or another config has left in its first store.
+  if (placement.manifest.members.empty() && stores.front().is_marked())
+    placement.manifest.group = stores.front().group;
   return add_stores(std::move(placement), stores);
 }
 

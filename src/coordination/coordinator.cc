@@ -70,6 +70,14 @@ std::chrono::seconds patience_with(const Coordinator& coordinator) {
                     kMaxPatience);
 }
 
+std::uint32_t epoch_by_clock(std::uint32_t known, WallTime now) {
+  using namespace std::chrono;
+  constexpr seconds kMaxElapsed(2'000'000'000);  // a wrong clock must leave room for later epochs
+  const seconds elapsed = floor<seconds>(now - WallTime(sys_days(2026y / January / 1)));
+  return std::max(known + 1,
+                  static_cast<std::uint32_t>(std::clamp(elapsed, 0s, kMaxElapsed).count()));
+}
+
 Result<void> check_name(std::string_view what, std::string_view name) {
   const Result<void> checked = check_region(name);
   if (checked) return {};

@@ -154,6 +154,10 @@ class Coordinator {
 /// coordinator's latency, but from 3 to 20 seconds.
 [[nodiscard]] std::chrono::seconds patience_with(const Coordinator& coordinator);
 
+/// Returns an epoch above `known` for a process that cannot learn the group's latest epoch. The
+/// number of seconds since 2026 grows faster than any group's epoch.
+[[nodiscard]] std::uint32_t epoch_by_clock(std::uint32_t known, WallTime now);
+
 // Helpers for implementations.
 
 /// Validates a state transition: the epoch never decreases, a new primary needs a higher epoch, all

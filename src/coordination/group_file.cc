@@ -116,4 +116,14 @@ Result<GroupRecord> decode_group(std::string_view text) {
   }
 }
 
+std::string encode_group_state(const GroupState& state) { return to_json(state).dump(); }
+
+Result<GroupState> decode_group_state(std::string_view json) {
+  try {
+    return to_state(Json::parse(json));
+  } catch (const Json::exception& error) {
+    return fail(Code::corrupted, error.what());
+  }
+}
+
 }  // namespace godwit

@@ -26,4 +26,9 @@ inline constexpr Bytes kMaxGroupFileSize = kMiB;
 /// corrupted if the text is truncated, modified or of another kind.
 [[nodiscard]] Result<GroupRecord> decode_group(std::string_view text);
 
+/// Returns `state` as a JSON object, without a checksum.
+[[nodiscard]] std::string encode_group_state(const GroupState& state);
+/// Decodes the output of `encode_group_state`. Errors: corrupted.
+[[nodiscard]] Result<GroupState> decode_group_state(std::string_view json);
+
 }  // namespace godwit

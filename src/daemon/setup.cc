@@ -6,6 +6,7 @@
 #include <array>
 #include <filesystem>
 
+#include "coordination/coordinator.h"
 #include "daemon/surroundings.h"
 #include "node/offline.h"
 #include "world/disk.h"
@@ -118,16 +119,8 @@ Result<void> check_unused(Disk& disk, const Recovery& recovery) {
                   .with_hint("move that directory aside, or choose another --data-dir"));
 }
 
-/// Returns an epoch later than that of every object in a recovered store, which a rollback needs to
-/// tell new writes from old ones. Reading the epochs would cost a request per object. The number of
-/// minutes since 2026 grows faster than any group's epoch, even across repeated recoveries.
-std::uint32_t epoch_after(const objects::Inventory& inventory, WallTime now) {
-  using namespace std::chrono;
-  const minutes elapsed = floor<minutes>(now - WallTime(sys_days(2026y / January / 1)));
-  return static_cast<std::uint32_t>(std::max<std::int64_t>(inventory.epoch + 1, elapsed.count()));
-}
-
-/// Records in `data_dir` that the recovered store is the primary, and the only store in sync.
+/// Records in `data_dir` that the recovered store is the primary, and the only store in sync. The
+/// epoch is later than that of every object, which a rollback needs to tell new writes from old.
 Result<void> begin_later_epoch(const Recovery& recovery, WallTime now) {
   const auto& [data_dir, manifest, shards] = recovery.placement;
   for (Shard shard{.count = shards}; shard.index < shard.count; ++shard.index) {
@@ -136,7 +129,7 @@ Result<void> begin_later_epoch(const Recovery& recovery, WallTime now) {
         .group = manifest.group,
         .stores = manifest.members,
         .successor = manifest.primary};
-    GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_after(recovery.inventory, now)));
+    GODWIT_CHECK(node::begin_in_epoch(lineup, epoch_by_clock(recovery.inventory.epoch, now)));
   }
   return {};
 }

@@ -1,7 +1,7 @@
 godwit_add_library(group
   SOURCES body_relay.cc catch_up.cc commit_tracker.cc cut_follower.cc
           events.cc failure_detector.cc follower.cc group.cc health.cc
-          record_journal.cc target_watch.cc
+          record_journal.cc stored_names.cc target_watch.cc
           key_rw_locks.cc maintenance.cc member.cc ping.cc probe.cc quorum.cc read_path.cc
           replica_set.cc replication_queue.cc startup_check.cc status_reporter.cc status_watch.cc
           recovery_probe.cc uncopied_reader.cc write_path.cc local_view.cc streamed_puts.cc

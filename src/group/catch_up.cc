@@ -57,7 +57,9 @@ bool acts_as_seed(const ReplicaSet& replicas, const Member& member) {
   };
   if (has_peer_in(SyncStage::synced)) return false;
   if (member.replica->self().stage == SyncStage::seeding) return true;
-  if (roles.primary != member.name() || roles.epoch != 1) return false;
+  // A complete store that has only lost its catalog must not wait for unreachable stores.
+  const bool is_recalled = member.claimed_epoch == roles.epoch && member.is_marked_complete();
+  if (roles.primary != member.name() || (roles.epoch != 1 && !is_recalled)) return false;
   // A primary that has lost its data_dir looks new too, so a silent node may hold a complete copy.
   const auto has_reported = [](const replica::Peer* peer) { return peer->self().id != 0; };
   return !has_peer_in(SyncStage::seeding) &&
@@ -140,6 +142,10 @@ Task<void> CatchUp::advance() {
   replica::Replica& replica = *member_.replica;
   if (replica.has_synced()) {
     member_.lacks_keys = false;
+    co_return Result<void>();
+  }
+  if (member_.is_held) {
+    member_.lacks_keys = !member_.is_marked_complete();
     co_return Result<void>();
   }
   const bool is_seed = acts_as_seed(replicas_, member_);

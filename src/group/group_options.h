@@ -9,6 +9,7 @@
 #include "godwit/log.h"
 #include "godwit/replicated_store.h"
 #include "group/member.h"
+#include "group/stored_names.h"
 
 namespace godwit::group {
 
@@ -73,7 +74,19 @@ struct GroupOptions {
   Duration other_process_timeout{};
   std::function<void(Duration)> on_wait = {};  ///< called when `open` starts that wait
   LogSink* log = &null_log();                  ///< never null; must outlive the group
+  /// The markers hold the group's state, as primary/role/marker_keeper.h explains.
+  /// REQUIRES: the group has a primary, and this process serves all stores.
+  bool remembers_state = false;
+  StoredNames names = {};
 
+  /// Returns the group's name in its markers, stamps and records.
+  [[nodiscard]] const std::string& stored_group() const {
+    return names.group.empty() ? group : names.group;
+  }
+  /// Returns true if writes that have reached different stores all take effect in the end.
+  [[nodiscard]] bool merges_diverged_writes() const {
+    return mode == Mode::async && diverged_writes == DivergedWrites::replay;
+  }
   /// Returns true if a put fails, and is undone, when too few stores accept it.
   [[nodiscard]] bool undoes_refused_writes() const {
     return mode != Mode::async && on_insufficient_acks == OnInsufficientAcks::fail;

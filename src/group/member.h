@@ -53,6 +53,11 @@ struct Member {
   bool is_stopping = false;         ///< no new copies to this replica may start
   bool is_removed = false;          ///< removed from the group; in-flight calls may still use it
   bool is_paused_by_group = false;  ///< see MemberState::is_paused
+  // The next four fields belong to primary::MarkerKeeper.
+  bool is_held = false;      ///< the group's state is uncertain, so nothing may be replicated
+  bool is_excluded = false;  ///< the primary's marker may list this store in MarkerNote::excluded
+  bool was_behind = false;   ///< when `claimed_epoch` began
+  std::uint32_t claimed_epoch = 0;  ///< the epoch that this process has derived from the markers
   /// True while a key that this replica lacks may exist elsewhere. Set by CatchUp.
   bool lacks_keys = true;
   /// Until this time, `lacks_keys` may be true only because another store has yet to pass or fail
@@ -79,7 +84,14 @@ struct Member {
 
   [[nodiscard]] const std::string& name() const { return replica->name(); }
   /// Returns true if replication to and from this replica is paused. It still accepts writes.
-  [[nodiscard]] bool is_paused() const { return is_paused_by_group || replica->self().is_paused; }
+  [[nodiscard]] bool is_paused() const {
+    return is_paused_by_group || is_held || replica->self().is_paused;
+  }
+  /// Returns MarkerNote::is_complete, which outlasts the catalog.
+  [[nodiscard]] bool is_marked_complete() const {
+    const auto& note = replica->trust().identity().note();
+    return note && note->is_complete;
+  }
   /// Returns true if this primary has yet to return to its last complete cut.
   [[nodiscard]] bool is_landing() const {
     return !replica->is_target() && replica->self().cut.timeline;

@@ -77,7 +77,7 @@ Task<void> ReplicaSet::open(std::vector<ReplicaStore> stores) {
 /// Opens a store's replica. The Member has `is_removed` set until the caller adds it to the group.
 Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   replica::ReplicaOptions options{
-      .group = options_.group,
+      .group = options_.stored_group(),
       .name = store.name,
       .region = store.region,
       .directory = catalog_directory(options_.data_dir, options_.group, store.name),
@@ -95,7 +95,9 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .keep_versions = options_.keep_versions,
       .scrub_interval = options_.scrub_interval,
       .is_configured_primary = store.name == options_.configured_primary,
-      .is_shared = options_.is_shared};
+      .is_shared = options_.is_shared,
+      .remembers_state = options_.remembers_state,
+      .stored_name = options_.names.stored(store.name)};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
   auto progress = std::make_unique<ProgressMeter>(world_);
   store.store = with_meter(std::move(store.store), *progress);

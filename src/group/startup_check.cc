@@ -1,5 +1,7 @@
 #include "group/startup_check.h"
 
+#include <algorithm>
+
 #include "group/ping.h"
 #include "replica/trust/restored.h"
 
@@ -26,8 +28,13 @@ asio::awaitable<void> StartupCheck::read_markers(const Context& context) {
 Task<void> StartupCheck::claim_stores(const Context& context) {
   const GroupOptions& options = replicas_.options();
   const Duration timeout = options.other_process_timeout;
-  if (timeout <= Duration::zero()) co_return Result<void>();
+  if (timeout <= Duration::zero() && !options.remembers_state) co_return Result<void>();
   co_await read_markers(context);
+  // A note may name another primary than `options` does, so MarkerKeeper must decide first.
+  const bool has_notes = std::ranges::any_of(replicas_.members(), [](const Member* member) {
+    return member->replica->trust().identity().note().has_value();
+  });
+  for (Member* const member : replicas_.members()) member->is_held = has_notes;
   if (outdated_->empty()) co_return Result<void>();
   if (options.on_wait) options.on_wait(timeout + IdleTracker::kPingInterval);
   std::vector<Store*> stores;
@@ -35,8 +42,7 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
   GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, stores, timeout));
   if (is_taken) {
     co_return fail(Error(Code::precondition_failed, "the group is served by another node")
-                       .with_hint("only one process serves a store: send requests to that process "
-                                  "(such as `godwit run`), or stop it first"));
+                       .with_hint(std::string(replica::kSecondWriterHint)));
   }
   // Only log errors: the marker object is written again once the store is compared with its
   // catalog.

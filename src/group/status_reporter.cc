@@ -65,21 +65,22 @@ std::optional<WallTime> time_of_cut(const catalog::CutState& cut) {
 
 TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const {
   replica::StoreTrust& trust = member.replica->trust();
-  TargetStatus status{.name = member.name(),
-                      .region = member.replica->region(),
-                      .health = member.health.health(),
-                      .state = member.is_paused() ? State::paused : State::active,
-                      .last_error = member.health.last_error(),
-                      .counts = member.counts,
-                      .counted_since = member.counted_since,
-                      .dead_letters = member.dead_letters.size() + member.replica->self().holes,
-                      .holes = member.replica->self().holes,
-                      .in_doubt = member.replica->status().unsettled,
-                      .caught_up = trust.incomplete().empty(),
-                      .last_comparison = trust.last_comparison(),
-                      .voided_cuts = member.voided_cuts,
-                      .round_trip = member.round_trip.value,
-                      .workers = member.limits.workers};
+  TargetStatus status{
+      .name = member.name(),
+      .region = member.replica->region(),
+      .health = member.health.health(),
+      .state = member.is_paused() && !member.is_held ? State::paused : State::active,
+      .last_error = member.health.last_error(),
+      .counts = member.counts,
+      .counted_since = member.counted_since,
+      .dead_letters = member.dead_letters.size() + member.replica->self().holes,
+      .holes = member.replica->self().holes,
+      .in_doubt = member.replica->status().unsettled,
+      .caught_up = trust.incomplete().empty(),
+      .last_comparison = trust.last_comparison(),
+      .voided_cuts = member.voided_cuts,
+      .round_trip = member.round_trip.value,
+      .workers = member.limits.workers};
   if (status.last_error.empty()) status.last_error = trust.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
   if (status.last_comparison && !member.replica->readiness().knows_unmanaged) {

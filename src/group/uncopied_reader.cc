@@ -23,7 +23,7 @@ Task<std::optional<ReadResult>> UncopiedReader::get(const Context& context,
     std::optional<Version> version = got ? version_of(holder, got->info) : std::nullopt;
     if (!version) continue;
     if (replica::selects_all(options, got->info)) {
-      const replica::Owner owner{replicas_.options().group, key_};
+      const replica::Owner owner{replicas_.options().stored_group(), key_};
       verify_on_read(context.world(), *got,
                      recorded_checksum(holder.peer->store(), owner, holder.version, got->info));
     }
@@ -78,7 +78,7 @@ Task<std::vector<UncopiedReader::Holder>> UncopiedReader::find_holders(
 /// Returns the version of `object`, or nullopt if the holder's catalog lists a different object.
 std::optional<Version> UncopiedReader::version_of(const Holder& holder,
                                                   const ObjectInfo& object) const {
-  const auto stamp = replica::stamp_of(object.metadata, {replicas_.options().group, key_});
+  const auto stamp = replica::stamp_of(object.metadata, {replicas_.options().stored_group(), key_});
   const bool is_stamped = stamp && stamp->dot == holder.version.dot;
   // Trust the ETag over the write ID in the metadata: a file edited in place keeps its old ID.
   const bool is_etag_reliable = !holder.etag.empty() && !is_doubtful(object.etag);

@@ -13,6 +13,7 @@
 #include "node/store_opener.h"
 #include "node/vault.h"
 #include "replica/format/stamp.h"
+#include "replica/trust/marker_note.h"
 #include "store/layers/shard_view.h"
 #include "store/objects.h"
 #include "world/real/real_world.h"
@@ -110,6 +111,16 @@ Task<bool> find_foreign_object(const Context& context, Store& store) {
   co_return false;
 }
 
+Task<void> take_inventory(const Context& context, Store& store, const std::string& group,
+                          const std::string& cluster_secret, objects::Inventory& inventory) {
+  GODWIT_CO_CHECK(
+      co_await objects::add_to_inventory(context, store, group, cluster_secret, inventory));
+  GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));
+  if (marker && marker->note)
+    inventory.epoch = std::max(inventory.epoch, marker->note->state.epoch);
+  co_return Result<void>();
+}
+
 Task<std::string> promote_successor(const Context& context, Coordinator& coordinator,
                                     const Lineup& lineup) {
   GODWIT_CO_TRY(const GroupSnapshot saved, co_await coordinator.read(context, lineup.group));
@@ -204,7 +215,7 @@ Result<objects::Inventory> read_inventory(const StoreSpec& store, const std::str
   RealWorld world;
   objects::Inventory inventory;
   const auto read = [&](const Context& context, Store& opened) {
-    return objects::add_to_inventory(context, opened, names.group, cluster_secret, inventory);
+    return take_inventory(context, opened, names.group, cluster_secret, inventory);
   };
   std::vector<Visit> visits;
   for (Shard shard{.count = names.shards}; shard.index < shard.count; ++shard.index)

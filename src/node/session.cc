@@ -126,6 +126,12 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
   options.log = &log();
   options.is_shared = hosting_.tenure != nullptr;
+  options.remembers_state =
+      decides_primary && !options.is_shared && !plan.witness && config.etcd.endpoints.empty();
+  auto naming = options.remembers_state && is_first_open
+                    ? group::recall_names(context, options, stores)
+                    : group::load_names(world(), options);
+  GODWIT_CO_TRY(options.names, co_await std::move(naming));
   if (decides_primary)
     options.primary = is_first_open ? config.configured_primary : saved.state.primary;
   GODWIT_CO_TRY(auto base, co_await group::Group::open(context, catalogs_, std::move(options),

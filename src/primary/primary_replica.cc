@@ -104,7 +104,8 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       monitor_(node_, *lease_, gate_),
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
-      writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, outbox_, monitor_),
+      writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, outbox_, monitor_,
+              markers_),
       reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, members_, local_reads_,
              options_.read_preference),
       tasks_(world.executor()) {
@@ -138,6 +139,8 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   if (opened->options_.has_shared_coordinator && !opened->group_->options().is_shared) {
     const std::string directory = opened->group_->options().data_dir + "/coordinator";
     synced = co_await opened->saved_epoch_.open(context, directory);
+  } else if (opened->group_->options().remembers_state) {
+    synced = co_await opened->markers_.open(context, coordinator);
   } else {
     synced = co_await opened->role_.sync(context);
   }
@@ -155,12 +158,15 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   opened->tasks_.spawn(opened->failback_.run(background));
   opened->tasks_.spawn(opened->local_reads_.run(
       background, std::bind_front(&ReadRouter::progress, &opened->reads_)));
+  if (opened->group_->options().remembers_state)
+    opened->tasks_.spawn(opened->markers_.run(background));
   co_return opened;
 }
 
 Task<void> PrimaryReplica::close() {
   stopped_.cancel();
   co_await tasks_.join();
+  if (group_->options().remembers_state) co_await markers_.close();
   Result<void> closed = co_await group_->close();
   Result<void> released = co_await saved_epoch_.close();
   co_return closed ? released : closed;
@@ -170,6 +176,24 @@ Task<Receipt> PrimaryReplica::apply(const Context& context, const std::string& k
                                     replica::Operation operation, const WriteParams& options) {
   group::ClientWrite write{.key = key, .operation = std::move(operation), .options = options};
   co_return co_await writes_.write(context, write);
+}
+
+Task<group::ReadResult> PrimaryReplica::get(const Context& context, const std::string& key,
+                                            const ReadOptions& options) {
+  if (!role_.hold() || !options.from.empty()) return reads_.get(context, key, options);
+  return group_->reads().get_from(context, markers_.readable_stores(), key, options);
+}
+
+Task<Head> PrimaryReplica::head(const Context& context, const std::string& key,
+                                const ReadOptions& options) {
+  if (!role_.hold() || !options.from.empty()) return reads_.head(context, key, options);
+  return group_->reads().head_from(context, markers_.readable_stores(), key, options);
+}
+
+std::unique_ptr<Listing> PrimaryReplica::list(const ListOptions& range,
+                                              const ReadOptions& options) {
+  if (!role_.hold() || !options.from.empty()) return reads_.list(range, options);
+  return group::list_from(markers_.readable_stores(), range);
 }
 
 Heartbeat PrimaryReplica::receive(const Heartbeat& heartbeat) {

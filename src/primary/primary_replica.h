@@ -57,17 +57,11 @@ class PrimaryReplica final : public group::GroupInterface {
     return writes_.write(context, write);
   }
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const std::string& key,
-                                            const ReadOptions& options) override {
-    return reads_.get(context, key, options);
-  }
+                                            const ReadOptions& options) override;
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
-                                const ReadOptions& options) override {
-    return reads_.head(context, key, options);
-  }
+                                const ReadOptions& options) override;
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range,
-                                              const ReadOptions& options) override {
-    return reads_.list(range, options);
-  }
+                                              const ReadOptions& options) override;
   [[nodiscard]] Task<group::RecordChanges> record_changes(
       const Context& context, const group::RecordQuery& query) override {
     return reads_.record_changes(context, *this, query);
@@ -83,7 +77,7 @@ class PrimaryReplica final : public group::GroupInterface {
 
   /// See ReplicatedStore::move_primary.
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) {
-    return mover_.move(context, options);
+    return role_.hold() ? markers_.fail_over(context, options) : mover_.move(context, options);
   }
   /// Changes the store to which an automatic failback returns.
   void set_configured_primary(const std::string& store) { failback_.set_home(store); }
@@ -160,6 +154,7 @@ class PrimaryReplica final : public group::GroupInterface {
   group::FailureDetector detector_;
   const LocalNode node_;
   const std::unique_ptr<PrimaryLease> lease_;
+  MarkerKeeper markers_{node_};
   Takeover takeover_;
   Members members_{node_, *lease_, takeover_};
   Committer committer_{node_, members_};

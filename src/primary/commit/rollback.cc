@@ -190,11 +190,13 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, 
 Task<Rollback::Rows> Rollback::leftovers_in(const Context& context, const Member& primary,
                                             const replica::Peer& peer, const Rows& rows) const {
   Rows leftovers;
-  if (has_no_state(primary)) co_return leftovers;
+  if (takeover_.merges(primary, peer)) co_return leftovers;
   for (const catalog::FeedEntry& row : rows) {
     if (!predates(row.record, node_.role.epoch())) continue;
     // No reader finds a part without the record that names it.
     if (catalog::is_add_only(row.key) || catalog::kind_of(row.key).has_draft) continue;
+    if (primary.claimed_epoch == node_.role.epoch())
+      GODWIT_CO_CHECK(co_await takeover_.rebuild_key(context, row.key));
     GODWIT_CO_TRY(const catalog::Entry own, co_await row_at_primary(context, primary, row.key));
     // An object that another program has removed cannot be written again.
     if (own.stored.is_removed() || !has_unseen_write(row, own.record)) continue;

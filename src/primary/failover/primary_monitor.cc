@@ -153,6 +153,9 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
     status.refusal = blockage_;
     status.refusal->since = status.at - blocked_for;
   }
+  if (role_.hold())
+    status.refusal = {
+        .since = started_, .store = role_.primary(), .why = role_.hold()->to_string()};
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
   const std::vector<MemberState>& members = role_.state().members;

@@ -290,7 +290,7 @@ Duration Members::revoke_read_leases(const GroupState& next) {
 // Facts about the stores.
 
 const Member* Members::local_primary() const {
-  return state_.epoch == 0 ? nullptr : lease_.locate_primary().local;
+  return state_.epoch == 0 || node_.role.hold() ? nullptr : lease_.locate_primary().local;
 }
 
 /// Returns the number of acknowledgements that a commit asks for.
@@ -381,6 +381,7 @@ bool Members::has_caught_up(const std::string& store) const {
   const auto goal = progress_.catching_up.find(store);
   if (goal == progress_.catching_up.end() || !holds(store, goal->second)) return false;
   if (!replicas_.peer(store)->has_synced() || !is_merged(store) || lags(store)) return false;
+  if (const auto local = replicas_.find(store); local && (*local)->is_excluded) return false;
   if (state_.member(store).is_behind()) return true;
   return std::ranges::all_of(replicas_.options().remote, [&](const replica::RemoteReplica* other) {
     const bool is_exempt =

@@ -126,6 +126,7 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
   for (int attempt = 1;; ++attempt) {
     const Result<GroupSnapshot> stored = co_await coordinator_.read(context, options_.group);
     if (!stored) co_return fail(Error(stored.error()).with(outcome));
+    if (hold_) co_return fail(Error(*hold_).with(outcome));
     const bool predates_coordinator = options_.is_shared && !first_epoch_ && !has_swapped_ &&
                                       stored->state.epoch == 0 && state_.epoch > 0;
     if (!first_epoch_ && !predates_coordinator) first_epoch_ = std::max(stored->state.epoch, 1U);

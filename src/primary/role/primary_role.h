@@ -49,6 +49,9 @@ class PrimaryRole {
   /// Checks that a write that was pushed in `epoch` may be acknowledged.
   /// Errors: unavailable if this node knows a later epoch, whichever store is its primary.
   [[nodiscard]] Result<void> check_writer(std::uint32_t epoch) const;
+  /// Returns why the state may be outdated, if it may. Writes and `change` fail with this error.
+  [[nodiscard]] const std::optional<Error>& hold() const { return hold_; }
+  void set_hold(std::optional<Error> hold) { hold_ = std::move(hold); }
   /// Adds a store that may become the primary.
   void add_store(const std::string& store) { options_.stores.insert(store); }
   void remove_store(const std::string& store) { options_.stores.erase(store); }
@@ -128,6 +131,7 @@ class PrimaryRole {
   Coordinator& coordinator_;
   Options options_;
   GroupState state_;
+  std::optional<Error> hold_;
   MonoTime since_;
   bool has_swapped_ = false;
   std::optional<std::uint32_t> first_epoch_;  ///< that this process has read from the coordinator

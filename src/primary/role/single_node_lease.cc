@@ -34,7 +34,10 @@ class SingleNodeLease final : public PrimaryLease {
     co_return;
   }
   Heartbeat receive(const Heartbeat& /*heartbeat*/) override { return {}; }
-  Result<void> check_serving() const override { return {}; }
+  Result<void> check_serving() const override {
+    if (node_.role.hold()) return fail(Error(*node_.role.hold()));
+    return {};
+  }
   bool is_confirmed(MonoTime /*time*/) const override { return true; }
   Task<void> confirm(const Context& /*context*/, MonoTime /*time*/) override {
     co_return Result<void>();
@@ -54,7 +57,7 @@ class SingleNodeLease final : public PrimaryLease {
     return node_.detector.is_lost() || own_catalog_failure();
   }
 
-  Result<void> check_automatic_failover() const override { return {}; }
+  Result<void> check_automatic_failover() const override { return check_serving(); }
   asio::awaitable<StoreNames> unreachable_targets(const Context& context,
                                                   const MoveOptions& options) override {
     // A switchover to a named store does not depend on the other targets.
@@ -84,7 +87,7 @@ class SingleNodeLease final : public PrimaryLease {
     return node_.role.move(context, node_.role.state(), to, options);
   }
   void set_nodes(const std::vector<OtherNode*>& /*nodes*/) override {}
-  Result<void> check_targets_may_change() const override { return {}; }
+  Result<void> check_targets_may_change() const override { return check_serving(); }
   asio::awaitable<void> leave(const Context& /*context*/,
                               std::function<asio::awaitable<void>()> /*switch_over*/) override {
     co_return;

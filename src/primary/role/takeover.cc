@@ -24,8 +24,33 @@ bool may_hold_commits(const MemberState& member) {
 
 }  // namespace
 
-bool has_no_state(const Member& primary) {
-  return primary.lacks_keys || primary.replica->readiness().is_rebuilding;
+/// Returns true if the current epoch was claimed from markers that showed `peer` as behind.
+bool Takeover::was_behind(const replica::Peer& peer) const {
+  return std::ranges::any_of(replicas_.members(), [&](const Member* member) {
+    return member->replica.get() == &peer && member->was_behind &&
+           member->claimed_epoch == role_.epoch();
+  });
+}
+
+bool Takeover::merges(const Member& primary, const replica::Peer& peer) const {
+  if (primary.lacks_keys) return true;
+  // A rollback would void the deletes of the other run, which no replay repeats.
+  if (primary.claimed_epoch == role_.epoch() && replicas_.options().merges_diverged_writes())
+    return true;
+  return primary.replica->readiness().is_rebuilding &&
+         !(was_behind(peer) && primary.is_marked_complete());
+}
+
+Task<void> Takeover::rebuild_key(const Context& context, const std::string& key) const {
+  const std::vector<Member*> members = replicas_.members();
+  for (Member* const member : members) {
+    replica::Replica& store = *member->replica;
+    const bool is_needed =
+        !store.is_target() || (supplies(store, key) && !replicas_.is_unavailable(store));
+    if (is_needed && !store.readiness().is_known)
+      GODWIT_CO_CHECK(co_await store.reconcile(context, key));
+  }
+  co_return Result<void>();
 }
 
 /// Returns the stores that the primary must catch up with (sources), reset in each new epoch. A
@@ -131,6 +156,8 @@ bool Takeover::has_store_behind() const {
 bool Takeover::supplies(const replica::Peer& peer, const std::string& key) const {
   const GroupState& state = role_.state();
   const MemberState& member = state.member(peer.name());
+  // A store whose catalog is being rebuilt can offer old rows even after it has rejoined.
+  if (was_behind(peer) && !member.is_unmerged) return false;
   if (replicas_.options().mode != Mode::async)
     return member.is_in_sync() || (member.is_unmerged && state.forced_epoch != state.epoch);
   // After a failover, only Landing takes from a target that follows cuts.
@@ -141,7 +168,7 @@ bool Takeover::supplies(const replica::Peer& peer, const std::string& key) const
 /// Returns true if `entry` is from an earlier epoch, and `source` does not supply such changes.
 bool Takeover::is_leftover(const Member& primary, const Source& source,
                            const catalog::FeedEntry& entry) const {
-  return predates(entry.record, role_.epoch()) && !has_no_state(primary) &&
+  return predates(entry.record, role_.epoch()) && !merges(primary, *source.peer) &&
          !supplies(*source.peer, entry.key);
 }
 
@@ -405,8 +432,12 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     if (!lease_.node_of(peer.name()).knows_epoch) co_return Result<void>();
     GODWIT_CO_TRY(const auto end, co_await peer.read_feed(limited, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
-    source.goal = {
-        .feed = feed, .end = end.end, .clock = end.clock, .is_partial = !peer.has_synced()};
+    const bool is_rebuilt = member != nullptr && member->is_marked_complete() &&
+                            member->replica->readiness().is_scanned;
+    source.goal = {.feed = feed,
+                   .end = end.end,
+                   .clock = end.clock,
+                   .is_partial = !peer.has_synced() && !is_rebuilt};
   }
   GODWIT_CO_TRY(const Member* const primary, replicas_.find(role_.primary()));
   if (!replicas_.follower(*primary, peer).has_all_up_to(source.goal.end)) co_return Result<void>();

@@ -12,10 +12,6 @@
 
 namespace godwit::primary {
 
-/// Returns true if `primary` is still being filled, or has lost its catalog. Such a primary has no
-/// state to defend, and takes the writes of every store.
-[[nodiscard]] bool has_no_state(const Member& primary);
-
 /// Keeps a newly promoted primary from serving stale data. The new primary may lack acknowledged
 /// writes that other stores hold. Until it has copied all of those writes, the primary asks the
 /// other stores for newer versions of each key that a client reads or writes. For example:
@@ -51,6 +47,13 @@ class Takeover {
   /// GroupState::is_forced.
   [[nodiscard]] bool is_forced();
 
+  /// Returns true if `primary` has no state to defend against `peer`, and so takes all its writes.
+  /// That is so while the primary is being filled or has lost its catalog, unless the markers have
+  /// shown `peer` as behind. With replay, an `async` group also merges the runs of a program that
+  /// have reached different stores.
+  [[nodiscard]] bool merges(const Member& primary, const replica::Peer& peer) const;
+  /// Makes the catalogs that are being rebuilt know `key`. Call before a leftover is judged.
+  [[nodiscard]] Task<void> rebuild_key(const Context& context, const std::string& key) const;
   /// Returns the stores from which the primary may yet take a change of `key`.
   [[nodiscard]] std::vector<replica::Peer*> sources_of(const std::string& key);
   /// Returns true if `row`, which `peer` holds from an earlier epoch, belongs to the group's state.
@@ -99,6 +102,7 @@ class Takeover {
                                       Bytes max_size, std::vector<catalog::Version>& skipped);
   [[nodiscard]] Task<void> until_copied(const Context& context, const Member& primary,
                                         const std::string& prefix);
+  [[nodiscard]] bool was_behind(const replica::Peer& peer) const;
   [[nodiscard]] bool acknowledges_alone() const;
   [[nodiscard]] bool supplies(const replica::Peer& peer, const std::string& key) const;
   [[nodiscard]] bool is_leftover(const Member& primary, const Source& source,

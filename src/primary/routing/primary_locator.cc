@@ -17,7 +17,8 @@ Task<PrimaryLocation> PrimaryLocator::until_serving(const Context& context) {
       if (serving && (primary.local == nullptr || lease_.is_confirmed(begun))) co_return primary;
       if (serving) serving = co_await lease_.confirm(context, begun);
       if (serving) continue;  // the role may have changed during the confirmation
-      const bool gives_up = monitor_.is_failover_held() || node_.world.mono_now() >= limit;
+      const bool gives_up =
+          role_.hold() || monitor_.is_failover_held() || node_.world.mono_now() >= limit;
       if (gives_up) co_return std::unexpected(serving.error());
     }
     // Set no deadline while a switchover or failover blocks writes: each has its own timeout.

@@ -330,7 +330,7 @@ Result<std::vector<Member*>> ReadRouter::named_store(const std::string& store) c
     return fail(
         Error(Code::invalid_argument, member.error().message()).with_hint(member.error().hint()));
   }
-  if (!(*member)->is_paused()) return std::vector{*member};
+  if (!(*member)->is_paused() || (*member)->is_held) return std::vector{*member};
   return fail(Error(Code::precondition_failed, fmt::format("'{}' is paused", store))
                   .with_hint("resume the store first"));
 }

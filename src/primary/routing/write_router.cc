@@ -166,6 +166,11 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   const CommitGate::Observation observed{.epoch = role_.epoch(), .undos = gate_.undos().count()};
   const Mode mode = write.options.mode.value_or(node_.group.options().mode);
   GODWIT_CO_CHECK(co_await gate_.admit_write(context, primary, mode));
+  if (!markers_.is_recorded(Mode::async)) {
+    const Result<void> claimed = co_await markers_.until_recorded(context, Mode::async);
+    if (!claimed) node_.detector.record_write(primary, Result<Receipt>(fail(claimed.error())));
+    GODWIT_CO_CHECK(claimed);
+  }
   GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();
@@ -181,6 +186,16 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   if (!written && write.options.expected && written.error().code() == Code::precondition_failed) {
     GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
+  }
+  // The commit may rely on a standing that it has changed itself.
+  if (written && !markers_.is_recorded(mode)) {
+    const Result<void> recorded = co_await markers_.until_recorded(context, mode);
+    if (!recorded) {
+      co_return fail(
+          Error(Code::unavailable, "cannot record the group's state: " + recorded.error().message())
+              .caused_by(recorded.error())
+              .with(Outcome::applied));
+    }
   }
   co_return written;
 }

@@ -5,6 +5,7 @@
 #include "primary/commit/executor.h"
 #include "primary/commit/inherited_versions.h"
 #include "primary/outbox/primary_outbox.h"
+#include "primary/role/marker_keeper.h"
 #include "primary/role/takeover.h"
 #include "primary/routing/write_forwarder.h"
 
@@ -17,7 +18,8 @@ class WriteRouter {
   /// All arguments must outlive this object.
   WriteRouter(const LocalNode& node, PrimaryLease& lease, PrimaryLocator& locator,
               Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
-              Executor& executor, PrimaryOutbox& outbox, PrimaryMonitor& monitor)
+              Executor& executor, PrimaryOutbox& outbox, PrimaryMonitor& monitor,
+              MarkerKeeper& markers)
       : node_(node),
         role_(node.role),
         lease_(lease),
@@ -27,7 +29,8 @@ class WriteRouter {
         inherited_(inherited),
         executor_(executor),
         outbox_(outbox),
-        monitor_(monitor) {}
+        monitor_(monitor),
+        markers_(markers) {}
 
   /// Writes to the primary. If the primary fails during the call, retries at the next primary.
   [[nodiscard]] Task<Receipt> write(const Context& context, group::ClientWrite& write);
@@ -59,6 +62,7 @@ class WriteRouter {
   Executor& executor_;
   PrimaryOutbox& outbox_;
   PrimaryMonitor& monitor_;
+  MarkerKeeper& markers_;
 };
 
 }  // namespace godwit::primary

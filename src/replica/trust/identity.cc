@@ -43,6 +43,20 @@ Task<void> check_marker(const Context& context, Store& store, const std::string&
 
 }  // namespace
 
+/// Counts a call as in flight during its lifetime.
+class Identity::Call {
+ public:
+  explicit Call(Identity& identity) : identity_(identity) { ++identity_.calls_; }
+  Call(Call&&) = delete;
+  ~Call() {
+    --identity_.calls_;
+    identity_.call_ended_.notify_all();
+  }
+
+ private:
+  Identity& identity_;
+};
+
 Identity::Identity(Store& store, LastMarkers& markers, std::string group, std::string name)
     : store_(store), markers_(markers), group_(std::move(group)), name_(std::move(name)) {
   const auto latest = markers_.of(name_);
@@ -50,20 +64,35 @@ Identity::Identity(Store& store, LastMarkers& markers, std::string group, std::s
 }
 
 Task<Continuity> Identity::check(const Context& context) {
-  GODWIT_CO_TRY(const bool has_moved, co_await this->has_moved(context));
-  GODWIT_CO_TRY(number_, co_await read(context));
+  if (next_note_) GODWIT_CO_CHECK(co_await until_published(context));
+  const Call call(*this);
+  const Result<bool> moved = co_await this->has_moved(context);
+  if (!moved) is_reached_ = false;
+  GODWIT_CO_TRY(const bool has_moved, moved);
+  const Result<std::uint64_t> found = co_await read(context);
+  is_reached_ = found.has_value();
+  GODWIT_CO_TRY(number_, found);
+  if (number_ == 0) note_.reset();
   if (markers_.is_copy() && !is_marked_) co_return Continuity::ahead;
   const auto number = number_ > 0 ? std::optional(number_) : std::nullopt;
   const auto latest = markers_.of(name_);
   const Continuity continuity = has_moved ? Continuity::rolled_back : continuity_of(latest, number);
-  if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = restored_until_};
+  is_rolled_back_ = continuity == Continuity::rolled_back;
+  if (is_rolled_back_) copy_ = RestoredStore{.made = restored_until_};
+  if (copy_ && note_) note_->is_complete = false;
   if (has_moved) co_return continuity;
   // Another process took over if it wrote the latest marker object. Older markers are late PUTs.
-  const bool is_foreign = is_marked_ && writer_ != writer_id_ && latest && number_ >= latest->sent;
-  if (!is_foreign) co_return continuity;
-  co_return fail(
-      Error(Code::precondition_failed, store_.identity().url + " is now served by another process")
-          .with_hint("stop one of the two processes and restart the other"));
+  const bool is_latest =
+      (is_marked_ && latest && number_ >= latest->sent) || (published_ > 0 && number_ > published_);
+  if (!is_latest || writer_ == writer_id_) co_return continuity;
+  is_reached_ = false;
+  co_return fail(taken_over());
+}
+
+Error Identity::taken_over() const {
+  return Error(Code::precondition_failed,
+               store_.identity().url + " is now served by another process")
+      .with_hint(std::string(kSecondWriterHint));
 }
 
 bool Identity::was_ever_marked() const {
@@ -129,16 +158,19 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   etag_ = got->info.etag;
   GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kMaxMarkerSize));
   const Json json = Json::parse(text, nullptr, false);
-  GODWIT_CO_TRY(const MarkerNames names, parse_marker_names(store_, text));
+  GODWIT_CO_TRY(MarkerContents marker, parse_marker(store_, text));
   writer_ = json.value("writer", "");
   restored_until_ = restored_until(json, got->info.modified);
   if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
   if (copy_) restored_until_ = std::max(restored_until_, copy_->made);
-  GODWIT_CO_CHECK(check_marker_names(store_, names, {group_, name_}));
+  GODWIT_CO_CHECK(check_marker_names(store_, marker.names, {group_, stored_name_}));
+  if (keeps_notes_) note_ = std::move(marker.note);
   co_return json.value("number", std::uint64_t{1});
 }
 
 Task<void> Identity::mark(const Context& context, const std::optional<RestoredStore>& copy) {
+  if (next_note_) GODWIT_CO_CHECK(co_await until_published(context));
+  const Call call(*this);
   auto put = [this, &context, &copy](std::uint64_t number) {
     return this->put(context, number, copy);
   };
@@ -154,6 +186,68 @@ Task<void> Identity::claim(const Context& context) {
   const auto claimed = co_await put(context, number_ + 1, copy);
   is_marked_ = was_marked;
   GODWIT_CO_CHECK(claimed);
+  co_return Result<void>();
+}
+
+Task<void> Identity::until_published(const Context& context) {
+  return call_ended_.wait_until(context, [this] { return !next_note_; });
+}
+
+Task<void> Identity::publish(const Context& context, const MarkerNote& note) {
+  GODWIT_CO_CHECK(co_await call_ended_.wait_until(context, [this] { return calls_ == 0; }));
+  if (is_rolled_back_) co_return fail(Code::not_found, "the store has lost its latest marker");
+  if (note_ && note_->state.epoch > note.state.epoch) co_return fail(taken_over());
+  const Call call(*this);
+  next_note_ = note;
+  // A failed `check` has discarded the ETag, and a put whose response was lost has outdated it.
+  const bool has_etag = is_reached_;
+  Result<void> written;
+  if (has_etag) written = co_await rewrite(context);
+  const auto is_conflict = [](Code code) {
+    return code == Code::precondition_failed || code == Code::not_found;
+  };
+  if (!has_etag || (!written && is_conflict(written.error().code()))) {
+    written = co_await refresh_etag(context);
+    if (written) written = co_await rewrite(context);
+  }
+  next_note_.reset();
+  if (written) published_ = number_;
+  co_return written;
+}
+
+/// Writes the marker again, without vouching for a catalog that is still being rebuilt.
+Task<void> Identity::rewrite(const Context& context) {
+  const std::optional<RestoredStore> copy = copy_;
+  if (!has_marker()) {
+    auto first = [this, &context, &copy](std::uint64_t number) {
+      return put(context, number, copy);
+    };
+    NextMarker next{.store = name_, .put = std::move(first)};
+    co_return co_await markers_.mark(std::move(next));
+  }
+  const bool was_marked = is_marked_;
+  const auto written = co_await put(context, number_, copy);
+  is_marked_ = was_marked;
+  GODWIT_CO_CHECK(written);
+  co_return Result<void>();
+}
+
+/// Reads the marker's ETag. Errors: as for `publish`, if only `check` can judge the marker.
+Task<void> Identity::refresh_etag(const Context& context) {
+  const GetOptions whole;
+  GODWIT_CO_TRY(const GetResult got, co_await store_.get(context, kMarkerKey, whole));
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*got.body, kMaxMarkerSize));
+  GODWIT_CO_TRY(const MarkerNames names, parse_marker_names(store_, text));
+  GODWIT_CO_CHECK(check_marker_names(store_, names, {group_, stored_name_}));
+  const Json json = Json::parse(text);
+  const auto number = json.value("number", std::uint64_t{1});
+  const std::string writer = json.value("writer", "");
+  if (number < number_) co_return fail(Code::not_found, "the store has lost its latest marker");
+  if (writer != writer_id_ && (writer != writer_ || number > number_)) co_return fail(taken_over());
+  // A first marker counts only once `data_dir` records it, so `rewrite` must write another.
+  if (has_marker()) number_ = number;
+  etag_ = got.info.etag;
+  if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
   co_return Result<void>();
 }
 
@@ -173,10 +267,13 @@ asio::awaitable<std::string> Identity::pin_new_directory(const Context& context)
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<RestoredStore>& copy) {
   if (writer_id_.empty()) writer_id_ = fmt::to_string(context.world().random());
-  Json json = {{"format", kFormat},    {"group", group_},
-               {"target", name_},      {"number", number},
-               {"writer", writer_id_}, {"time", to_number(context.world().wall_now())}};
+  Json json = {{"format", kFormat},      {"group", group_},
+               {"target", stored_name_}, {"number", number},
+               {"writer", writer_id_},   {"time", to_number(context.world().wall_now())}};
   if (copy) json["copy"] = to_number(copy->made);
+  std::optional<MarkerNote> note = next_note_ ? next_note_ : note_;
+  if (note && copy) note->is_complete = false;
+  if (note) json["note"] = Json::parse(encode_note(*note));
   const std::string text = json.dump(2) + "\n";
   ViewBody body(as_bytes(text));
   const Upload upload{.body = &body, .size = text.size()};
@@ -202,6 +299,8 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
   etag_ = std::move(put->etag);
   number_ = number;
   copy_ = copy;
+  note_ = std::move(note);
+  is_rolled_back_ = false;
   is_marked_ = true;
   if (mount == nullptr || !pinned.empty()) co_return pinned;
   GODWIT_CO_TRY(std::string name, co_await mount->name(context));

@@ -6,7 +6,9 @@
 
 #include "coordination/last_markers.h"
 #include "replica/trust/classify.h"
+#include "replica/trust/marker_note.h"
 #include "store/objects.h"
+#include "world/condition.h"
 
 namespace godwit::replica {
 
@@ -23,11 +25,15 @@ enum class MarkerState : std::uint8_t {
 /// A store that was emptied or restored gets a marker flagged as "copy" before it is compared with
 /// its catalog, and an unflagged marker afterwards. The store therefore never appears intact after
 /// a crash during the comparison, or while someone is still deleting its objects.
-/// Thread safety: engine executor only, one call at a time.
+/// Thread safety: engine executor only. One call at a time, besides one call of `publish`.
 class Identity {
  public:
   /// Pins a directory store to its last known directory. `store` and `markers` must outlive this.
   Identity(Store& store, LastMarkers& markers, std::string group, std::string name);
+  /// Sets the store's name in its marker, if that differs from the configured name.
+  void set_stored_name(std::string name) { stored_name_ = std::move(name); }
+  /// Makes each marker carry its predecessor's note, which is otherwise dropped as outdated.
+  void keep_notes() { keeps_notes_ = true; }
 
   /// Reads the store's marker object and compares its number with the last number godwit wrote.
   /// Errors: precondition_failed if the store belongs to another group, has another name in the
@@ -53,7 +59,22 @@ class Identity {
   /// process does not count as the store's owner until `mark`. Call after `check`.
   [[nodiscard]] Task<void> claim(const Context& context);
 
+  /// Returns true if the last `check` has succeeded.
+  [[nodiscard]] bool is_reached() const { return is_reached_; }
+  /// Returns the note of the marker that was last read or written.
+  [[nodiscard]] const std::optional<MarkerNote>& note() const { return note_; }
+  /// Replaces the marker's note, and keeps the marker's number. Gives a new store its first marker.
+  /// Errors: not_found if the marker is missing or was rolled back; precondition_failed if another
+  /// process has written the marker, or the marker has a later epoch; store errors.
+  [[nodiscard]] Task<void> publish(const Context& context, const MarkerNote& note);
+
  private:
+  class Call;
+
+  [[nodiscard]] Task<void> until_published(const Context& context);
+  [[nodiscard]] Task<void> rewrite(const Context& context);
+  [[nodiscard]] Task<void> refresh_etag(const Context& context);
+  [[nodiscard]] Error taken_over() const;
   [[nodiscard]] Task<std::uint64_t> read(const Context& context);
   [[nodiscard]] Task<bool> has_moved(const Context& context);
   [[nodiscard]] asio::awaitable<std::string> pin_new_directory(const Context& context);
@@ -64,6 +85,7 @@ class Identity {
   LastMarkers& markers_;
   std::string group_;
   std::string name_;
+  std::string stored_name_ = name_;
   std::uint64_t number_ = 0;   ///< sequence number in the store's marker object; 0: no marker
   std::string etag_;           ///< the marker object's ETag
   std::string writer_;         ///< ID of the process that wrote the marker object
@@ -71,6 +93,14 @@ class Identity {
   std::optional<RestoredStore> copy_;
   std::string writer_id_;   ///< the ID that this process writes into marker objects
   bool is_marked_ = false;  ///< this process has written the store's marker object
+  bool is_reached_ = false;
+  bool is_rolled_back_ = false;  ///< from the `check` that has found this until the next marker
+  bool keeps_notes_ = false;
+  std::optional<MarkerNote> note_;
+  std::optional<MarkerNote> next_note_;  ///< set during `publish`, which excludes other calls
+  std::uint64_t published_ = 0;  ///< the number of the marker that `publish` has last written
+  std::size_t calls_ = 0;        ///< that are in flight and change the fields above
+  ConditionVariable call_ended_;
 };
 
 }  // namespace godwit::replica

@@ -25,7 +25,10 @@ StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare co
       compare_(std::move(compare)),
       recover_(std::move(recover)),
       identity_(core_.store, markers, core_.options.group, core_.options.name),
-      marked_(core_.catalog.self().last) {}
+      marked_(core_.catalog.self().last) {
+  if (!core_.options.stored_name.empty()) identity_.set_stored_name(core_.options.stored_name);
+  if (core_.options.remembers_state) identity_.keep_notes();
+}
 
 bool StoreTrust::is_outdated(Continuity continuity) const {
   // If `data_dir` has no record of the store's marker object, any sign of earlier use means the
@@ -42,6 +45,16 @@ Task<bool> StoreTrust::is_outdated(const Context& context) {
   const Context probe = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(probe));
   co_return is_outdated(continuity);
+}
+
+Task<void> StoreTrust::publish(const Context& context, const MarkerNote& note) {
+  GODWIT_CO_CHECK(co_await until_open(context));
+  // A first marker would vouch for an outdated catalog.
+  if (copy_ && !identity_.has_marker()) co_return fail(Code::not_found, "the store has no marker");
+  const Context bounded = context.with_timeout(core_.options.probe_timeout);
+  Result<void> published = co_await identity_.publish(bounded, note);
+  if (!published) report_failure();
+  co_return published;
 }
 
 Task<void> StoreTrust::renew(Outdated outdated) {

@@ -55,6 +55,10 @@ class StoreTrust {
   [[nodiscard]] Task<bool> is_outdated(const Context& context);
   /// Makes the store's previous process notice the takeover. Call right after `is_outdated`.
   [[nodiscard]] Task<void> claim(const Context& context) { return identity_.claim(context); }
+  /// Returns the state of the store's marker.
+  [[nodiscard]] const Identity& identity() const { return identity_; }
+  /// Calls `until_open`, and then Identity::publish. May run during `verify`.
+  [[nodiscard]] Task<void> publish(const Context& context, const MarkerNote& note);
   /// Gives an outdated catalog a new replica ID, so that no write ID is reused.
   [[nodiscard]] Task<void> renew(Outdated outdated);
   /// Returns true from `renew` until the catalog has been rebuilt by comparing it with the store.

@@ -174,11 +174,14 @@ SetAsideWrites::Planned SetAsideWrites::plan_version(const Context& context,
   GODWIT_CO_TRY(const bool is_homeless, co_await has_lost_bucket(context, core_, entry));
   const std::uint32_t changed_in =
       std::max(last_change(own.record).epoch, last_change(copy.record).epoch);
+  // A store that was unreachable during the rebuild can return much later.
+  const bool awaits_peers = core_.options.remembers_state && core_.options.mode != Mode::async &&
+                            !core_.catalog.self().may_vote;
   if (Label::of(version).is_marker) {
     entry.kind = SetAside::Kind::removal;
   } else if (is_homeless || changed_in > entry.origin.epoch) {
     entry.kind = SetAside::Kind::superseded;
-  } else if (own.position == 0 && trust_.is_renewed()) {
+  } else if (own.position == 0 && (trust_.is_renewed() || awaits_peers)) {
     entry.kind = SetAside::Kind::manual;  // a rebuilt catalog has no tombstones
   }
   co_return entry;
