@@ -6,7 +6,7 @@ repo_url: !ENV [GODWIT_REPOSITORY_URL, ""]
 edit_uri: ""
 strict: true
 use_directory_urls: false # The relative paths in HTML tags then work as they do in the repository.
-hooks: [scripts/docs_site.py]
+hooks: [scripts/api_reference.py, scripts/docs_site.py] # The last hook checks all links.
 
 theme:
   name: material
@@ -21,6 +21,23 @@ theme:
       scheme: slate
       primary: blue grey
       toggle: { icon: material/weather-sunny, name: Switch to light mode }
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [python] # The sources are parsed, not imported, so the site needs no build.
+          options:
+            heading_level: 3
+            filters: ["!^_"]
+            members_order: source
+            merge_init_into_class: true
+            show_if_no_docstring: true
+            show_root_full_path: false
+            show_root_heading: true
+            show_signature_annotations: true
+            show_source: false
 
 markdown_extensions:
   - pymdownx.highlight
