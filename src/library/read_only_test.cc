@@ -16,6 +16,11 @@ class ReadOnly : public StoreTest {
     config_.mode = Mode::sync;
     open();
     written_ = store_->put("k", "value", {.metadata = {.user = {{"by", "me"}}}}).value().version;
+    ASSERT_TRUE(eventually([this] {  // The writer updates the markers in the background.
+      const GroupStatus seen = open_reader().value()->status().value();
+      return seen.epoch > 0 &&
+             std::ranges::count(seen.targets, Standing::in_sync, &TargetStatus::standing) == 2;
+    }));
   }
   Result<std::unique_ptr<ReplicatedStore>> open_reader() const {
     ReplicationConfig config = config_;
@@ -97,6 +102,16 @@ TEST_F(ReadOnly, never_takes_a_lost_store_for_an_empty_one) {
   fs::remove_all(path("b"));
   EXPECT_EQ(reader->exists("k").error().code(), Code::unavailable);
   EXPECT_FALSE(fs::exists(path("p")));
+}
+
+TEST_F(ReadOnly, learns_the_primary_from_the_markers_whatever_it_calls_the_stores) {
+  config_.targets.back().name = "renamed";
+  config_.health_check_interval = 20ms;
+  const auto reader = open_reader().value();
+  ASSERT_TRUE(store_->move_primary({.to = "b"}));
+  EXPECT_TRUE(eventually([&] {
+    return reader->head("k", {.preference = ReadPreference::primary}).value().from == "renamed";
+  }));
 }
 
 TEST_F(ReadOnly, can_be_closed_during_a_streaming_read) {

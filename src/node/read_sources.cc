@@ -6,8 +6,6 @@
 #include <tuple>
 #include <utility>
 
-#include "store/objects.h"
-
 namespace godwit::node {
 namespace {
 
@@ -15,12 +13,6 @@ namespace {
 constexpr Duration kMarkerRetryInterval = std::chrono::seconds(2);
 /// Limits `health_check_interval`, because only the markers reveal a new primary.
 constexpr Duration kMaxMarkerInterval = std::chrono::seconds(30);
-
-std::unexpected<Error> has_no_marker(const ReadSource& source) {
-  return fail(Error(Code::unavailable, "no writer has used the store, or it was emptied")
-                  .at(location_of(*source.store, "get", replica::kMarkerKey))
-                  .with_hint("check its URL, or start the writer"));
-}
 
 }  // namespace
 
@@ -33,7 +25,7 @@ void ReadSources::add(const std::string& name, std::unique_ptr<Store> store) {
 }
 
 Task<void> ReadSources::start(const Context& context) {
-  for (ReadSource& source : sources_) watches_.spawn(read_marker(context, source));
+  for (ReadSource& source : sources_) watches_.spawn(check_health(context, source));
   co_await watches_.join();
   GODWIT_CO_CHECK(same_group_);
   for (ReadSource& source : sources_) watches_.spawn(watch(context, source));
@@ -58,27 +50,39 @@ asio::awaitable<void> ReadSources::watch(Context context, ReadSource& source) {
     const bool is_retry = (co_await failed_.wait_until(until_due, has_failed)).has_value();
     if (is_retry && !co_await context.sleep(std::min(interval, kMarkerRetryInterval))) co_return;
     if (!context.check()) co_return;
-    co_await read_marker(context, source);
+    co_await check_health(context, source);
   }
 }
 
-asio::awaitable<void> ReadSources::read_marker(const Context& context, ReadSource& source) {
+Task<void> ReadSources::read_marker(const Context& context, ReadSource& source) {
+  GODWIT_CO_TRY(auto marker, co_await replica::read_marker(context, *source.store));
+  source.marker.reset();
+  const auto unusable = [&source](const std::string& cause, const char* hint) {
+    return fail(Error(Code::unavailable, cause)
+                    .at({.store = source.store->identity().url})
+                    .with_hint(hint));
+  };
+  if (!marker)
+    co_return unusable("the store is new or was emptied", "check its URL, or start the writer");
+  if (group_.empty()) group_ = marker->names.group;
+  if (marker->names.group != group_) {
+    const std::string cause =
+        fmt::format("'{}' belongs to the group '{}', but another store to '{}'", source.name,
+                    marker->names.group, group_);
+    same_group_ = fail(Error(Code::invalid_argument, cause).with_hint("check the stores' URLs"));
+    co_return unusable(cause, "check its URL");
+  }
+  source.marker = std::move(marker);
+  co_return Result<void>();
+}
+
+asio::awaitable<void> ReadSources::check_health(const Context& context, ReadSource& source) {
   const Context bounded = context.with_timeout(config_.health_check_timeout);
   const MonoTime start = world_.mono_now();
-  auto marker = co_await replica::read_marker_names(bounded, *source.store);
+  const Result<void> read = co_await read_marker(bounded, source);
   if (!context.check()) co_return;
-  if (!marker) co_return report_failure(source, marker.error());
+  if (!read) co_return report_failure(source, read.error());
   source.read_time.add(world_.mono_now() - start);
-  source.marker = *std::move(marker);
-  if (!source.marker) co_return report_failure(source, has_no_marker(source).error());
-  if (group_.empty()) group_ = source.marker->group;
-  if (source.marker->group != group_) {
-    same_group_ = fail(Code::invalid_argument,
-                       fmt::format("'{}' belongs to the group '{}', but another store to '{}'",
-                                   source.name, source.marker->group, group_));
-    source.marker.reset();
-    co_return report_failure(source, same_group_.error());
-  }
   if (!std::exchange(source.health, {}) && log_.wants(LogLevel::info))
     log_.write(LogLevel::info, "a store serves reads again", {{"at", source.name}});
 }
@@ -92,18 +96,37 @@ void ReadSources::report_failure(ReadSource& source, const Error& error) {
   failed_.notify_all();
 }
 
-bool ReadSources::is_primary(const ReadSource& source) const {
-  return source.name == config_.configured_primary;
+/// Returns null if no marker has a state, as in a group with several nodes.
+const GroupState* ReadSources::newest_state() const {
+  const GroupState* newest = nullptr;
+  for (const ReadSource& source : sources_) {
+    if (!source.marker || !source.marker->note) continue;
+    const GroupState& state = source.marker->note->state;
+    if (newest == nullptr ||
+        std::tie(state.epoch, state.changes) > std::tie(newest->epoch, newest->changes))
+      newest = &state;
+  }
+  return newest;
 }
 
+bool ReadSources::is_primary(const ReadSource& source) const {
+  const GroupState* const state = newest_state();
+  if (state == nullptr) return source.name == config_.configured_primary;
+  return (source.marker ? source.marker->names.store : source.name) == state->primary;
+}
+
+/// Returns `joining` for an incomplete store, and `behind` for any other that is not in sync.
 Standing ReadSources::standing_of(const ReadSource& source) const {
-  return source.marker ? Standing::in_sync : Standing::joining;
+  if (!source.marker) return Standing::joining;
+  const GroupState* const state = newest_state();
+  if (state == nullptr) return Standing::in_sync;
+  const auto& [names, note] = *source.marker;
+  if (!note || !note->is_complete) return Standing::joining;
+  return state->member(names.store).is_in_sync() ? Standing::in_sync : Standing::behind;
 }
 
 Task<void> ReadSources::check_complete(const Context& context, ReadSource& source) {
-  GODWIT_CO_TRY(const auto marker,
-                co_await head_if_exists(context, *source.store, replica::kMarkerKey));
-  if (!marker) co_return has_no_marker(source);
+  GODWIT_CO_CHECK(co_await read_marker(context, source));
   if (standing_of(source) != Standing::joining) co_return Result<void>();
   co_return fail(Code::unavailable, fmt::format("'{}' has no complete copy yet", source.name));
 }
@@ -146,6 +169,10 @@ Result<ReadSources::Order> ReadSources::order(const ReadOptions& options) {
 
 GroupStatus ReadSources::status() const {
   GroupStatus status{.name = group_, .at = world_.wall_now()};
+  if (const GroupState* const state = newest_state()) {
+    status.primary = state->primary;  // stays if the config omits that store
+    status.epoch = state->epoch;
+  }
   for (const ReadSource& source : sources_) {
     const Health health = source.health ? Health::healthy : Health::unhealthy;
     const std::string error = source.health ? "" : source.health.error().to_string();

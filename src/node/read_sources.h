@@ -8,7 +8,7 @@
 #include "godwit/replicated_store.h"
 #include "group/member.h"
 #include "node/group_config.h"
-#include "replica/format/marker.h"
+#include "replica/trust/marker_note.h"
 #include "world/condition.h"
 #include "world/signal.h"
 
@@ -19,8 +19,8 @@ struct ReadSource {
   std::string name;
   std::string region;
   std::unique_ptr<Store> store;
-  std::optional<replica::MarkerNames> marker = {};  ///< as last read; absent: not of this group
-  Result<void> health = {};  ///< the last failure, until the marker is read again
+  std::optional<replica::MarkerContents> marker = {};  ///< as last read; only of this group
+  Result<void> health = {};  ///< the last failure, until a health check succeeds
   MovingAverage read_time = {};
 };
 
@@ -48,15 +48,17 @@ class ReadSources {
   /// Checks that `source` has had a full copy and has not been emptied, so that the absence of a
   /// key has a meaning. Costs one request. Errors: unavailable; those of the store.
   [[nodiscard]] Task<void> check_complete(const Context& context, ReadSource& source);
-  /// Moves `source` to the end of each order until its marker has been read again.
+  /// Moves `source` to the end of each order until its next health check succeeds.
   void report_failure(ReadSource& source, const Error& error);
 
   [[nodiscard]] const std::string& group() const { return group_; }
   [[nodiscard]] GroupStatus status() const;
 
  private:
-  [[nodiscard]] asio::awaitable<void> read_marker(const Context& context, ReadSource& source);
+  [[nodiscard]] Task<void> read_marker(const Context& context, ReadSource& source);
+  [[nodiscard]] asio::awaitable<void> check_health(const Context& context, ReadSource& source);
   [[nodiscard]] asio::awaitable<void> watch(Context context, ReadSource& source);
+  [[nodiscard]] const GroupState* newest_state() const;
   [[nodiscard]] Standing standing_of(const ReadSource& source) const;
 
   World& world_;
