@@ -433,6 +433,7 @@ Result<void> Reader::read_s3(const toml::table& root) {
   GODWIT_CHECK(read_table(*node, s3_keys(), "s3", config_.s3.emplace()));
   const toml::table& table = *node->as_table();
   const objects::Config& s3 = config_.s3->gateway;
+  config_.api.trusted_proxies = s3.trusted_proxies;
   if (!s3.new_buckets_in.empty() || !s3.locations.empty())
     GODWIT_CHECK(read_locations(*table.get("new_buckets_in")));
   GODWIT_CHECK(read_named(table.get(kWebhooks), "s3.webhooks", &Reader::read_webhook));

@@ -7,11 +7,11 @@
 #include <iterator>
 #include <sstream>
 
+#include "base/ip_range.h"
 #include "base/suggest.h"
 #include "base/text.h"
 #include "clock/version.h"
 #include "http/transport.h"
-#include "objects/protocol/network.h"
 #include "store/coding/coding_spec.h"
 
 namespace godwit::config {
@@ -35,7 +35,7 @@ Result<void> check_data_dir(const NodeConfig& node) {
 
 Result<void> check_trusted_proxies(const S3Config& s3) {
   for (const std::string& text : s3.gateway.trusted_proxies) {
-    if (objects::Network::parse(text)) continue;
+    if (IpRange::parse(text)) continue;
     return fail(
         Error(Code::invalid_argument, fmt::format("'{}' is not an IP address or a range", text))
             .with_hint("such as 10.0.0.0/24"));
@@ -369,7 +369,8 @@ Keys<S3Config> s3_keys() {
   const auto proxies =
       key("trusted_proxies", GODWIT_FIELD(gateway.trusted_proxies),
           "addresses or CIDR ranges of the reverse proxies whose `X-Forwarded-For` and "
-          "`X-Forwarded-Proto` count in bucket policies");
+          "`X-Forwarded-Proto` identify the client for policies, login limits and logs, "
+          "also at the port of the API");
   const auto listen = key("listen", GODWIT_FIELD(listen), "ADDRESS:PORT");
   const auto connections = key(
       "max_connections", GODWIT_FIELD(max_connections),

@@ -1,5 +1,5 @@
 godwit_add_library(gateway
-  SOURCES protocol/auth.cc protocol/checksums.cc protocol/chunk_decoder.cc protocol/client_origin.cc
+  SOURCES protocol/auth.cc protocol/checksums.cc protocol/chunk_decoder.cc
           protocol/form.cc protocol/object_headers.cc protocol/payload.cc protocol/presign.cc
           protocol/request.cc protocol/version_xml.cc protocol/xml.cc
           admission/admission_control.cc admission/download.cc admission/fair_pool.cc
@@ -12,7 +12,7 @@ godwit_add_library(gateway
           forwarder.cc gateway.cc
   DEPS base world http store store_s3 transfer group objects identity
   LINK nlohmann_json::nlohmann_json
-  TESTS protocol/auth_test.cc protocol/chunk_decoder_test.cc protocol/client_origin_test.cc
+  TESTS protocol/auth_test.cc protocol/chunk_decoder_test.cc
         protocol/xml_test.cc
         gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc gateway_web_test.cc
   TEST_DEPS primary gateway_client store_layers store_memory)

@@ -88,8 +88,7 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const objects::Group& 
                           is_write ? CancelToken() : exchange.abandoned());
   ViewBody buffered(as_bytes(body->begun));
   ChainedBody streamed(as_bytes(body->begun), raw);
-  const ForwardedHead head{std::move(view), call.id, exchange.head(), exchange.body_size(),
-                           call.origin};
+  const ForwardedHead head{std::move(view), call.id, exchange.head(), exchange.body_size()};
   const group::WholeRequest request{
       .kind = kind,
       .head = head.encode(),

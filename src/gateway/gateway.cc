@@ -47,6 +47,10 @@ std::string_view health_check_of(const http::RequestHead& head) {
                                                                                           : "";
 }
 
+ClientOrigin client_origin_of(const http::RequestHead& head) {
+  return {.address = head.is_peer_a_proxy ? "" : head.peer, .is_secure = head.is_secure};
+}
+
 std::string new_request_id(World& world) {
   const std::uint64_t number = world.random();
   return to_hex(std::as_bytes(std::span(&number, 1)));
@@ -102,7 +106,6 @@ struct Gateway::Visitor {
 /// A request that another node has forwarded.
 struct Gateway::Forwarded {
   const std::string& view;  ///< of the sender
-  const ClientOrigin& origin;
   std::shared_ptr<const WritePermit> permit;
   bool is_accepted = false;
 };
@@ -124,10 +127,6 @@ Result<void> Gateway::join_shards(Shard own, http::Transport& transport,
 }
 
 Result<void> Gateway::listen(http::ServerOptions options, const http::ServerFactory& make_server) {
-  listener_.has_tls = !options.certificate_file.empty();
-  for (const std::string& text : registry_.config().trusted_proxies) {
-    if (const auto proxies = Network::parse(text)) listener_.trusted_proxies.push_back(*proxies);
-  }
   options.log = &log_;
   options.name = "s3";
   options.refuse = std::bind_front(refusal_response, std::ref(world_));
@@ -185,7 +184,7 @@ asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::strin
   if (!decoded) co_return;
   ++forwarded_;
   ForwardedExchange exchange(link, *std::move(decoded), grace_ended_.token());
-  Forwarded forwarded{exchange.request().view, exchange.request().origin, std::move(permit)};
+  Forwarded forwarded{exchange.request().view, std::move(permit)};
   AccessRecord record{.request_id = exchange.request().request_id};
   http::Headers headers;
   S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers, &forwarded);
@@ -354,7 +353,7 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
             record,
             headers,
             visitor.settings.get(),
-            forwarded != nullptr ? forwarded->origin : listener_.origin_of(exchange.head()),
+            client_origin_of(exchange.head()),
             shards_.get()};
   if (forwarded == nullptr) co_return co_await execute(call, *route, visitor);
 
@@ -414,7 +413,7 @@ S3Task<OpenSource> Gateway::open_source_for(ForwardedExchange& exchange,
             unused,
             record,
             headers};
-  call.origin = exchange.request().origin;
+  call.origin = client_origin_of(exchange.head());
   co_return co_await open_copy_source(call, range);
 }
 

@@ -10,7 +10,6 @@
 #include "gateway/calls/other_shards.h"
 #include "gateway/calls/token_service.h"
 #include "gateway/forwarder.h"
-#include "gateway/protocol/client_origin.h"
 #include "godwit/log.h"
 #include "objects/registry.h"
 #include "objects/tasks/expiry.h"
@@ -90,7 +89,6 @@ class Gateway {
   World& world_;
   LogSink& log_;
   Registry registry_;
-  Listener listener_;
   Authenticator authenticator_;
   std::uint64_t keys_generation_ = 0;  ///< of the keys in `authenticator_`
   TokenService token_service_{world_, registry_, log_,

@@ -14,7 +14,10 @@ struct RequestHead {
   std::string method;
   std::string target;  ///< path and query, still encoded
   Headers headers;
-  std::string peer;  ///< the client's address
+  // The server that first receives the request determines these fields; see `Listener`.
+  std::string peer;              ///< the client's address
+  bool is_peer_a_proxy = false;  ///< `peer` is only a proxy, which hides the client's address
+  bool is_secure = false;        ///< the client is known to use TLS
 };
 
 /// Incremental parser for one HTTP/1.0 or HTTP/1.1 request. Does no I/O.

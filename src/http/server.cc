@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/timestamp.h"
+#include "http/listener.h"
 #include "http/server_exchange.h"
 
 namespace godwit::http {
@@ -76,6 +77,7 @@ class AsioServer final : public Server {
   Handler handler_;
   std::unique_ptr<asio::ssl::context> tls_;
   Endpoint endpoint_;
+  Listener listener_;
   tcp::acceptor acceptor_;
   std::set<ServerConnection*> connections_;
   ServerClients clients_;
@@ -109,6 +111,12 @@ Result<void> AsioServer::open() {
                          .certificate_file = options_.certificate_file,
                          .key_file = options_.key_file};
     GODWIT_TRY(tls_, make_server_tls(own));
+  }
+  listener_.has_tls = tls_ != nullptr;
+  for (const std::string& text : options_.trusted_proxies) {
+    const std::optional<IpRange> proxies = IpRange::parse(text);
+    if (!proxies) return fail(Code::invalid_argument, fmt::format("'{}' is not an IP range", text));
+    listener_.trusted_proxies.push_back(*proxies);
   }
   endpoint_ = {.scheme = tls_ ? Scheme::https : Scheme::http,
                .host = options_.address,
@@ -246,6 +254,7 @@ asio::awaitable<bool> AsioServer::serve_request(ServerConnection& connection) {
   const bool is_read = head.method == "GET" || head.method == "HEAD";
   if (!is_read && connection.stream->peer_closed()) co_return false;
   head.peer = connection.peer;
+  listener_.identify_client(head);
   ServerExchange exchange(connection, parser, std::move(head), stopping_.token());
   co_await exchange.continue_empty_body();
   co_await handler_(exchange);

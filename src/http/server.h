@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "http/login_throttle.h"
 #include "http/request_parser.h"
@@ -35,8 +36,9 @@ struct ServerOptions {
   std::string certificate_file;  ///< PEM chain; empty disables TLS
   std::string key_file;          ///< PEM; defaults to `certificate_file`
   std::string client_ca_file;    ///< PEM; if set, clients need a certificate from one of these CAs
-  LogSink* log = &null_log();    ///< for failed logins; must outlive the server
-  std::string name;              ///< names the server in the log
+  std::vector<std::string> trusted_proxies = {};  ///< addresses and ranges; see `Listener`
+  LogSink* log = &null_log();                     ///< for failed logins; must outlive the server
+  std::string name;                               ///< names the server in the log
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
   std::function<ServerResponse(unsigned status, const std::string& why)> refuse;
 };

@@ -70,12 +70,13 @@ void ServerConnection::leave_client() {
   if (--client_->second.connections == 0) clients_.loads.erase(client_);
 }
 
-Task<void> ServerConnection::log_in(const Login& login) {
+Task<void> ServerConnection::log_in(const Login& login, const std::string& address) {
   const bool is_accepted = login.result == Login::Result::accepted;
   const std::string name = "login " + login.client;
   // A connection that has already proved this identity is not guessing.
-  const bool is_known = is_accepted && !is_evicted_ && client_->first == name;
-  if (!is_known && clients_.logins.record(login, peer, world.mono_now())) {
+  const bool is_known =
+      is_accepted && !is_evicted_ && client_->first == name && logged_in_from_ == address;
+  if (!is_known && clients_.logins.record(login, address, world.mono_now())) {
     const MonoTime end_of_delay = world.mono_now() + LoginThrottle::kDelay;
     // A guesser must not shorten the delay by closing its side of the connection.
     if (!co_await world.sleep_until(end_of_delay, abandoned.token())) evict();
@@ -85,6 +86,7 @@ Task<void> ServerConnection::log_in(const Login& login) {
   if (!is_known) {
     leave_client();
     join_client(name);
+    logged_in_from_ = address;
   }
   if (!is_fair_share(load().requests, 1, options.max_connections - clients_.requests)) {
     co_return too_busy("the client has too many requests in progress");

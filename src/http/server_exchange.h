@@ -33,8 +33,8 @@ struct ServerConnection {
   ServerConnection(ServerConnection&&) = delete;
   ~ServerConnection() { leave_client(); }
 
-  /// Implements `Exchange::log_in`.
-  [[nodiscard]] Task<void> log_in(const Login& login);
+  /// Implements `Exchange::log_in` for the client at `address`.
+  [[nodiscard]] Task<void> log_in(const Login& login, const std::string& address);
   /// Ends the protection that `log_in` gave the current request.
   void end_request();
   /// Returns true if the connection is waiting for a client that has fallen below the minimum rate.
@@ -95,6 +95,7 @@ struct ServerConnection {
 
   ServerClients& clients_;
   ServerClients::Loads::iterator client_;
+  std::string logged_in_from_;  ///< a proxy uses one connection for many addresses
   bool is_evicted_ = false;
   bool is_writing_ = false;
   MonoTime measured_at_{};
@@ -152,7 +153,9 @@ class ServerExchange final : public Exchange {
 
   [[nodiscard]] const RequestHead& head() const override { return head_; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return parser_.length(); }
-  [[nodiscard]] Task<void> log_in(const Login& login) override { return connection_.log_in(login); }
+  [[nodiscard]] Task<void> log_in(const Login& login) override {
+    return connection_.log_in(login, head_.peer);
+  }
   bool evict_if_slow() override;
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Task<std::string> read_body(Bytes limit) override;

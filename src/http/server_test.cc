@@ -560,7 +560,7 @@ class SlowExchange : public testing::Test {
 };
 
 TEST_F(SlowExchange, a_reader_times_out_only_once_it_stops_moving) {
-  ASSERT_TRUE(test::run_task(world_, connection_.log_in({})));
+  ASSERT_TRUE(test::run_task(world_, connection_.log_in({}, connection_.peer)));
   client_->is_full = true;
   Result<void> written;
   tasks_.spawn(store_result(connection_.write(as_bytes("data")), written));

@@ -1,5 +1,5 @@
 godwit_add_library(objects
-  SOURCES protocol/config.cc protocol/listing.cc protocol/network.cc protocol/s3_error.cc
+  SOURCES protocol/config.cc protocol/listing.cc protocol/s3_error.cc
           protocol/xml.cc
           records/access_keys.cc records/cluster_secret.cc records/data_keys.cc
           records/import_state.cc records/key_record.cc records/record_folder.cc

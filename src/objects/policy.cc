@@ -200,7 +200,7 @@ S3Result<PolicyCondition> parse_address_condition(std::string_view operation, co
                             .is_negated = operation.starts_with("Not")};
   GODWIT_TRY(const auto values, policy_strings(block, key));
   for (const std::string& value : values) {
-    const std::optional<Network> network = Network::parse(value);
+    const std::optional<IpRange> network = IpRange::parse(value);
     if (!network) return bad_policy(value, "is not an IP address or a range such as 192.0.2.0/24");
     condition.networks.push_back(*network);
   }
@@ -292,9 +292,9 @@ bool has_value(const PolicyCondition& condition, std::string_view value) {
 /// Returns true if `address` meets a condition on the source. An unknown address fails closed.
 bool meets_source_condition(const PolicyCondition& condition, std::string_view address,
                             PolicyEffect effect) {
-  const std::optional<Network> source = Network::parse_address(address);
+  const std::optional<IpRange> source = IpRange::parse_address(address);
   if (!source) return effect == PolicyEffect::deny;
-  const auto has_source = [&](const Network& network) { return network.contains(*source); };
+  const auto has_source = [&](const IpRange& network) { return network.contains(*source); };
   return std::ranges::any_of(condition.networks, has_source) != condition.is_negated;
 }
 
@@ -409,7 +409,7 @@ bool BucketPolicy::admits_anonymous() const {
 bool BucketPolicy::is_public() const {
   const auto limits_source = [](const PolicyCondition& condition) {
     return condition.key == PolicyCondition::Key::source_ip && !condition.is_negated &&
-           std::ranges::none_of(condition.networks, &Network::is_public);
+           std::ranges::none_of(condition.networks, &IpRange::is_public);
   };
   return std::ranges::any_of(statements, [&](const PolicyStatement& statement) {
     return allows_everyone(statement) && std::ranges::none_of(statement.conditions, limits_source);

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "base/ip_range.h"
 #include "objects/protocol/action.h"
-#include "objects/protocol/network.h"
 #include "objects/records/cluster_secret.h"
 #include "objects/tags.h"
 
@@ -45,7 +45,7 @@ struct PolicyCondition {
   Tags PolicyTags::* tags = nullptr;  ///< null unless the key is a tag
   std::string tag;                    ///< or the name of the header
   std::vector<std::string> values;
-  std::vector<Network> networks;  ///< the values of `source_ip`
+  std::vector<IpRange> networks;  ///< the values of `source_ip`
   bool has_wildcards = false;
   bool is_negated = false;
 };
@@ -77,7 +77,7 @@ struct BucketPolicy {
   [[nodiscard]] bool allows_somewhere(std::string_view principal, Action action) const;
   /// Returns true if a statement allows something to unsigned requests, from any network.
   [[nodiscard]] bool admits_anonymous() const;
-  /// Returns true if such a statement is not limited to small networks (see `Network::is_public`).
+  /// Returns true if such a statement is not limited to small networks (see `IpRange::is_public`).
   [[nodiscard]] bool is_public() const;
   /// Removes the principal "*" from every Allow.
   void revoke_from_everyone();

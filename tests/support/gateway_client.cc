@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "gateway/gateway.h"
+#include "http/listener.h"
 #include "world/signal.h"
 
 namespace godwit::test {
@@ -286,6 +287,7 @@ asio::awaitable<S3Response> GatewayClient::send(S3Request request) {
   const WallTime time = server_->state().world.wall_now() + request.clock_skew;
   http::RequestHead head = sign(request, signer_, request.credentials.value_or(credentials_), time);
   if (request.tamper) request.tamper(head, request.body);
+  http::Listener().identify_client(head);
   co_return co_await server_->serve(std::move(head), request);
 }
 

@@ -27,6 +27,7 @@ struct ApiConfig {
   std::string metrics_alias;  ///< name prefix for extra copies of four Prometheus metrics
   std::string certificate_file;
   std::string key_file;
+  std::vector<std::string> trusted_proxies = {};  ///< those of [s3]
 
   /// Returns the tokens that grant full access. A configured token replaces the generated one.
   [[nodiscard]] const std::string& full_access_tokens() const {

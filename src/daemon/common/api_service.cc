@@ -41,6 +41,7 @@ Result<void> ApiService::listen(const http::ServerFactory& make_server) {
                               .max_connections = api.max_connections,
                               .certificate_file = api.certificate_file,
                               .key_file = api.key_file,
+                              .trusted_proxies = api.trusted_proxies,
                               .log = &log_,
                               .name = "api"};
   options.refuse = [this](unsigned status, const std::string& reason) {

@@ -79,7 +79,8 @@ Result<http::ServerOptions> port_options_of(const config::S3Config& config) {
                              .port = at.port,
                              .max_connections = config.max_connections,
                              .certificate_file = config.certificate_file,
-                             .key_file = config.key_file};
+                             .key_file = config.key_file,
+                             .trusted_proxies = config.gateway.trusted_proxies};
 }
 
 Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config,

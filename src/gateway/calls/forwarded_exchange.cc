@@ -61,8 +61,8 @@ bool read_head_end(Unpacker& packed, http::Headers& headers, std::optional<Bytes
 
 std::string ForwardedHead::encode() const {
   Packer packer;
-  pack_into(packer, view, request_id, head.method, head.target, head.peer, origin.address,
-            origin.is_secure);
+  pack_into(packer, view, request_id, head.method, head.target, head.peer, head.is_peer_a_proxy,
+            head.is_secure);
   return finish_head(packer, head.headers, body_size);
 }
 
@@ -70,10 +70,9 @@ std::optional<ForwardedHead> ForwardedHead::decode(std::string_view text) {
   Unpacker packed(text);
   ForwardedHead request;
   http::RequestHead& own = request.head;
-  const bool is_valid =
-      unpack_from(packed, request.view, request.request_id, own.method, own.target, own.peer,
-                  request.origin.address, request.origin.is_secure) &&
-      read_head_end(packed, own.headers, request.body_size);
+  const bool is_valid = unpack_from(packed, request.view, request.request_id, own.method,
+                                    own.target, own.peer, own.is_peer_a_proxy, own.is_secure) &&
+                        read_head_end(packed, own.headers, request.body_size);
   return is_valid ? std::optional(std::move(request)) : std::nullopt;
 }
 

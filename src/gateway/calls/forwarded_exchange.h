@@ -11,7 +11,7 @@
 namespace godwit::gateway {
 
 /// Changes with the encoding, so that other releases decline the requests.
-inline constexpr std::uint64_t kForwardingFormat = 2;
+inline constexpr std::uint64_t kForwardingFormat = 3;
 
 /// A request as the sender has received it.
 struct ForwardedHead {
@@ -19,7 +19,6 @@ struct ForwardedHead {
   std::string request_id;
   http::RequestHead head;
   std::optional<Bytes> body_size;
-  ClientOrigin origin;  ///< only the sender knows its own transport and proxies
 
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<ForwardedHead> decode(std::string_view text);

@@ -73,7 +73,7 @@ Result<void> Notifier::check_unused(const std::string& group_name,
 
 EventOrigin event_origin_of(const Call& call) {
   EventOrigin origin{
-      .principal = call.signer.id, .address = call.origin.address, .request_id = call.id};
+      .principal = call.signer.id, .address = call.exchange.head().peer, .request_id = call.id};
   if (call.record.operation == "PostObject") origin.method = "Post";
   if (call.request.headers.find("x-amz-copy-source")) origin.method = "Copy";
   if (call.request.query.contains("uploadId")) origin.method = "CompleteMultipartUpload";

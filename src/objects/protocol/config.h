@@ -69,7 +69,7 @@ struct Config {
   std::string keys_in = {};         ///< the group that stores the run-time access keys
   std::string cluster_secret = {};  ///< never printed; empty disables run-time access keys
   bool signature_v2 = false;        ///< accept Signature Version 2 in the Authorization header
-  std::vector<std::string> trusted_proxies = {};  ///< addresses and ranges; see `Network`
+  std::vector<std::string> trusted_proxies = {};  ///< addresses and ranges; see `IpRange`
   std::set<std::string> locations = {};           ///< the other groups that CreateBucket can name
   std::set<std::string> foreign_locations = {};   ///< those in which this node has no store
   std::map<std::string, std::string> webhooks = {};  ///< URLs by name; never printed
