@@ -327,8 +327,8 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
         node, fmt::format("the group '{}' uses the same port with other certificates", other.name),
         "give both groups the same nodes_certificate, nodes_key and nodes_client_ca");
   }
-  if (!draft.event_webhook.empty()) {
-    const auto url = http::parse_url(draft.event_webhook);
+  if (!draft.event_webhook.url.empty()) {
+    const auto url = http::parse_url(draft.event_webhook.url);
     if (!url)
       return error_at_key(
           table, Error(url.error()).with_context("event_webhook").with_setting("event_webhook"));
@@ -475,12 +475,14 @@ Result<void> Reader::read_locations(const toml::node& node) {
 Result<void> Reader::read_webhook(const std::string& name, const toml::node& node) {
   if (!objects::is_webhook_name(name))
     return error_at(node, "the webhook's name is invalid", "use up to 64 letters, digits, - and _");
-  WebhookDraft webhook;
+  objects::Webhook webhook;
   GODWIT_CHECK(read_table(node, webhook_keys(), "s3.webhooks." + name, webhook));
   if (!http::parse_url(webhook.url))
     return error_at(node, fmt::format("[s3.webhooks.{}] has no valid url", name),
                     R"(url = "https://HOST/PATH")");
-  config_.s3->gateway.webhooks[name] = std::move(webhook.url);
+  if (!http::is_field_value(webhook.token))
+    return error_at(node, "the webhook's token must be one line", "remove the other lines");
+  config_.s3->gateway.webhooks[name] = std::move(webhook);
   config_.s3->gateway.ca_file = config_.node.ca_file;
   return {};
 }

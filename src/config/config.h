@@ -74,12 +74,12 @@ struct Config : CommonConfig {
   Layout layout;
   std::optional<S3Config> s3;
   identity::Providers providers;
-  std::map<std::string, StoreSpec> stores;            ///< without the stores of other nodes
-  std::map<std::string, std::string> regions;         ///< by store
-  std::map<std::string, std::string> catalogs;        ///< the `catalog` setting of each of `stores`
-  std::vector<GroupConfig> groups;                    ///< validated and sorted by name
-  std::map<std::string, DetectConfig> detect;         ///< by group
-  std::map<std::string, std::string> event_webhooks;  ///< URL by group; never printed
+  std::map<std::string, StoreSpec> stores;      ///< without the stores of other nodes
+  std::map<std::string, std::string> regions;   ///< by store
+  std::map<std::string, std::string> catalogs;  ///< the `catalog` setting of each of `stores`
+  std::vector<GroupConfig> groups;              ///< validated and sorted by name
+  std::map<std::string, DetectConfig> detect;   ///< by group
+  std::map<std::string, objects::Webhook> event_webhooks;  ///< by group
 };
 
 /// Returns the override for `--node`, or none if `name` is empty.

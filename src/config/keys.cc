@@ -267,8 +267,10 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
        }});
   add_login_secret(keys, "hook_secret", GODWIT_FIELD(detect.hook_secret),
                    "the secret that authenticates webhook senders");
-  add_secret(keys, "event_webhook", GODWIT_FIELD(event_webhook),
+  add_secret(keys, "event_webhook", GODWIT_FIELD(event_webhook.url),
              "the URL to which events are posted, except per-write events");
+  add_secret(keys, "event_webhook_token", GODWIT_FIELD(event_webhook.token),
+             "sent to `event_webhook` as `Authorization: Bearer TOKEN`");
 }
 
 /// Parses `failback`, whose value `auto` cannot be the name of an enumerator.
@@ -429,12 +431,13 @@ Keys<objects::BucketLocation> bucket_keys() {
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};
 }
 
-Keys<WebhookDraft> webhook_keys() {
-  using T = WebhookDraft;
+Keys<objects::Webhook> webhook_keys() {
+  using T = objects::Webhook;
   Keys<T> keys;
   add_secret(keys, "url", GODWIT_FIELD(url),
              "required; the URL that receives the [events](../guides/s3-events.md) of the buckets "
              "whose rules name this webhook");
+  add_secret(keys, "token", GODWIT_FIELD(token), "sent as `Authorization: Bearer TOKEN`");
   return keys;
 }
 

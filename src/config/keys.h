@@ -37,14 +37,10 @@ struct GroupDraft {
     return defaults;
   }();
   DetectConfig detect;
-  std::string event_webhook;
+  objects::Webhook event_webhook;
   std::vector<std::string> replicas;
   std::string coordinator;
   std::uint32_t shards = 1;
-};
-
-struct WebhookDraft {
-  std::string url;
 };
 
 /// A [s3.keys.ID] table before `all` is added to each right.
@@ -60,7 +56,7 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<AccessKeyDraft> access_key_keys();
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();
 [[nodiscard]] Keys<identity::Provider> provider_keys();
-[[nodiscard]] Keys<WebhookDraft> webhook_keys();
+[[nodiscard]] Keys<objects::Webhook> webhook_keys();
 [[nodiscard]] Keys<StoreDraft> store_keys();
 [[nodiscard]] Keys<GroupDraft> group_keys();
 [[nodiscard]] Keys<StoreConfig> target_keys();

@@ -1,6 +1,6 @@
 godwit_add_library(world
   SOURCES admission_queue.cc body.cc bulkhead.cc cancel.cc context.cc disk.cc failure_log.cc key_locks.cc
-          io_threads.cc log_limiter.cc progress.cc rate_limit.cc signal.cc socket_watch.cc test_hooks.cc window.cc
+          io_threads.cc log_limiter.cc progress.cc rate_limit.cc receiver_pace.cc signal.cc socket_watch.cc test_hooks.cc window.cc
           real/anchor.cc real/blocking_pool.cc real/command.cc real/directory_watch.cc real/event_loop.cc
           real/no_links.cc real/real_disk.cc real/real_world.cc real/service_manager.cc
   DEPS base

@@ -1,6 +1,7 @@
 #include "daemon/monitoring/event_webhook.h"
 
 #include "http/webhook.h"
+#include "world/receiver_pace.h"
 
 namespace godwit::daemon {
 namespace {
@@ -19,11 +20,11 @@ std::string describe_event(const Json& event) {
   return text;
 }
 
-Task<void> post_with_retries(const Context& context, http::Transport& transport,
-                             const http::Url& url, const std::string& text) {
+Task<void> post_with_retries(const Context& context, ReceiverPace& pace,
+                             const ReceiverPace::Request& post) {
   Duration backoff = kFirstRetryDelay;
   for (int attempt = 1;; ++attempt) {
-    auto posted = co_await http::post_to_webhook(context, transport, url, text);
+    auto posted = co_await pace.send(context, post);
     if (posted || attempt == kMaxAttempts) co_return posted;
     GODWIT_CO_CHECK(co_await context.sleep(backoff));
     backoff *= 2;
@@ -36,13 +37,17 @@ asio::awaitable<void> post_events(Context context, http::Transport& transport, L
                                   EventWebhook webhook, std::shared_ptr<Subscription> events) {
   const auto url = http::parse_url(webhook.url);
   if (!url) co_return;  // already validated with the config
+  ReceiverPace pace;
   while (context.check()) {
     co_await events->wait(context.world(), kIdleWait, context.cancel());
     std::deque<Json> batch = events->take();
     for (Json& event : batch) {
       event["text"] = describe_event(event);
       const std::string text = dump(event);
-      const auto posted = co_await post_with_retries(context, transport, *url, text);
+      const ReceiverPace::Request post = [&](const Context& attempt) {
+        return http::post_to_webhook(attempt, transport, *url, webhook.token, text);
+      };
+      const auto posted = co_await post_with_retries(context, pace, post);
       if (posted || !context.check()) continue;
       log.line(LogLevel::warning, "cannot deliver an event to the webhook", webhook.group,
                {{"event", event["event"].get<std::string>()}, {"error", posted.error().message()}});

@@ -11,6 +11,7 @@
 #include "daemon/monitoring/problem_tracker.h"
 #include "daemon/service/forwarding.h"
 #include "http/calls.h"
+#include "http/webhook.h"
 #include "node/admin.h"
 #include "world/context.h"
 #include "world/disk.h"
@@ -179,11 +180,12 @@ void Service::start_webhooks() {
   if (config_.event_webhooks.empty()) return;
   http::ClientOptions options;
   options.tls.ca_file = config_.node.ca_file;
+  options.idle_timeout = http::kWebhookIdleTimeout;
   webhook_client_ = http::make_client(world_, options);
   const Context context = Context(world_).with_cancel(closing_.token());
-  for (const auto& [group, url] : config_.event_webhooks) {
+  for (const auto& [group, receiver] : config_.event_webhooks) {
     auto events = events_->subscribe({.group = group, .writes = Writes::none});
-    EventWebhook webhook{.group = group, .url = url};
+    EventWebhook webhook{.group = group, .url = receiver.url, .token = receiver.token};
     helpers_.spawn(
         post_events(context, *webhook_client_, log_, std::move(webhook), std::move(events)));
   }

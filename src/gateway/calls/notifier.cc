@@ -13,7 +13,8 @@ namespace godwit::gateway {
 void Notifier::start() {
   const Config& config = registry_.config();
   if (!transport_ && !config.webhooks.empty())
-    transport_ = http::make_client(registry_.world(), {.tls = {.ca_file = config.ca_file}});
+    transport_ = http::make_client(registry_.world(), {.idle_timeout = http::kWebhookIdleTimeout,
+                                                       .tls = {.ca_file = config.ca_file}});
   for (const auto& [name, served] : registry_.groups()) {
     if (group::Outbox* const outbox = served.replicas->outbox())
       tasks_.spawn(outbox->run(served.context, std::bind_front(&Notifier::send, this, name)));
@@ -27,7 +28,7 @@ asio::awaitable<void> Notifier::join() {
 }
 
 void Notifier::count(RequestMetrics& metrics) const {
-  for (const auto& [name, url] : registry_.config().webhooks) metrics.events.try_emplace(name);
+  for (const auto& [name, webhook] : registry_.config().webhooks) metrics.events.try_emplace(name);
   for (const auto& [name, served] : registry_.groups()) {
     const group::Outbox* const outbox = served.replicas->outbox();
     if (outbox == nullptr) continue;
@@ -54,8 +55,9 @@ Task<void> Notifier::send(const std::string& group_name, const Context& context,
   }
   GODWIT_CO_TRY(const std::string message, event_message(plain, config.region_of(group_name)));
   if (message.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const http::Url url, http::parse_url(webhook->second));
-  co_return co_await http::post_to_webhook(context, *transport_, url, message);
+  GODWIT_CO_TRY(const http::Url url, http::parse_url(webhook->second.url));
+  co_return co_await http::post_to_webhook(context, *transport_, url, webhook->second.token,
+                                           message);
 }
 
 /// Allows discarding the events of a webhook that is not configured, once no rule names it either.

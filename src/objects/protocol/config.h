@@ -58,6 +58,12 @@ struct BucketLocation {
   std::string prefix = {};  ///< prepended to every key
 };
 
+/// A receiver of events. Neither field is ever printed.
+struct Webhook {
+  std::string url;
+  std::string token = {};  ///< the bearer token, if any
+};
+
 /// The gateway's settings from the [s3] table of the config file.
 struct Config {
   std::string region = "us-east-1";  ///< reported to clients, which may sign for any region
@@ -72,8 +78,8 @@ struct Config {
   std::vector<std::string> trusted_proxies = {};  ///< addresses and ranges; see `IpRange`
   std::set<std::string> locations = {};           ///< the other groups that CreateBucket can name
   std::set<std::string> foreign_locations = {};   ///< those in which this node has no store
-  std::map<std::string, std::string> webhooks = {};  ///< URLs by name; never printed
-  std::string ca_file = {};                          ///< for the webhooks
+  std::map<std::string, Webhook> webhooks = {};   ///< by name
+  std::string ca_file = {};                       ///< for the webhooks
 
   /// Returns true if `group` holds buckets or access keys.
   [[nodiscard]] bool uses(const std::string& group) const;

@@ -19,7 +19,8 @@ constexpr std::string_view kOutboxKeys = ".godwit/system/events/";
 /// The interval between checks of this node's role, and the first delay after a failure.
 constexpr Duration kOutboxTick = std::chrono::seconds(1);
 constexpr Duration kMaxOutboxBackoff = std::chrono::seconds(8);
-constexpr Duration kDeliveryTimeout = std::chrono::seconds(30);
+/// Limits the reads before a notice is sent, and the delete afterwards.
+constexpr Duration kOutboxRecordTimeout = std::chrono::seconds(30);
 constexpr std::size_t kKeysPerRound = 1024;
 constexpr int kNoticesPerTurn = 16;
 
@@ -256,8 +257,7 @@ Task<void> PrimaryOutbox::deliver_key(const Context& context, Member& primary, Q
   for (int count = 0; count < kNoticesPerTurn; ++count) {
     const std::string name = next_name(queue.names, stem, stem);
     if (name.empty()) break;
-    const Context limited = context.with_timeout(kDeliveryTimeout);
-    GODWIT_CO_TRY(const Turn turn, co_await deliver(limited, primary, queue, name));
+    GODWIT_CO_TRY(const Turn turn, co_await deliver(context, primary, queue, name));
     if (turn == Turn::postponed) break;
     if (turn == Turn::kept) queue.kept.insert(name);
     queue.names.erase(name);
@@ -279,9 +279,16 @@ Task<std::optional<OutboxRecord>> PrimaryOutbox::next_record(const Context& cont
   }
 }
 
+Task<void> PrimaryOutbox::send_if_serving(const Context& context, Member& primary,
+                                          std::uint32_t epoch, const group::Notice& notice) const {
+  GODWIT_CO_CHECK(records_.check_serving(primary, epoch));
+  co_return co_await send_(context, notice);
+}
+
 /// Delivers a key's first record.
-Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& context, Member& primary,
+Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& unlimited, Member& primary,
                                                  Queue& queue, std::string name) {
+  Context context = unlimited.with_timeout(kOutboxRecordTimeout);
   const Term term = loaded_;
   const std::uint32_t epoch = std::get<0>(term);
   GODWIT_CO_TRY(const auto record, co_await records_.read(context, primary, name));
@@ -305,7 +312,14 @@ Task<PrimaryOutbox::Turn> PrimaryOutbox::deliver(const Context& context, Member&
     if (record->epoch() < epoch) node_.world.mark("an event of an earlier epoch is delivered");
     notice->destination = queue.destination;
     notice->sequence = name.substr(stem_of(name).size());
-    GODWIT_CO_CHECK(co_await send_(context, *notice));
+    const ReceiverPace::Request post = [&](const Context& attempt) {
+      return send_if_serving(attempt, primary, epoch, *notice);
+    };
+    const Result<void> sent = co_await queue.pace.send(unlimited, post);
+    // The sweep reports only after the waiting notices have timed out too, one after the other.
+    if (!sent && sent.error().code() == Code::timed_out) report(queue, sent);
+    GODWIT_CO_CHECK(sent);
+    context = unlimited.with_timeout(kOutboxRecordTimeout);
   }
   if (record->epoch() < epoch) {
     if (term != term_of(primary)) co_return Turn::postponed;

@@ -9,6 +9,7 @@
 
 #include "primary/commit/executor.h"
 #include "primary/outbox/outbox_table.h"
+#include "world/receiver_pace.h"
 #include "world/window.h"
 
 namespace godwit::primary {
@@ -53,6 +54,7 @@ class PrimaryOutbox final : public group::Outbox {
     std::uint64_t delivered = 0;
     std::uint64_t dropped = 0;
     bool has_task = false;
+    ReceiverPace pace = {};
 
     /// Returns the stems of the next keys after `cursor`.
     [[nodiscard]] std::vector<std::string> next_stems() const;
@@ -80,8 +82,10 @@ class PrimaryOutbox final : public group::Outbox {
                                         bool is_sweep);
   [[nodiscard]] Task<void> deliver_key(const Context& context, Member& primary, Queue& queue,
                                        std::string stem);
-  [[nodiscard]] Task<Turn> deliver(const Context& context, Member& primary, Queue& queue,
+  [[nodiscard]] Task<Turn> deliver(const Context& unlimited, Member& primary, Queue& queue,
                                    std::string name);
+  [[nodiscard]] Task<void> send_if_serving(const Context& context, Member& primary,
+                                           std::uint32_t epoch, const group::Notice& notice) const;
   [[nodiscard]] Task<std::optional<OutboxRecord>> next_record(const Context& context,
                                                               Member& primary, const Queue& queue,
                                                               std::string name) const;

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 class ReturningEvents : public ScriptedTest {
  protected:
   void SetUp() override {
-    cluster_.options().s3->webhooks = {{Subscriber::kWebhook, "http://subscriber/"}};
+    cluster_.options().s3->webhooks = {{Subscriber::kWebhook, {.url = "http://subscriber/"}}};
     cluster_.options().reach_webhooks = std::bind_front(&Subscriber::connect, &subscriber_);
     ScriptedTest::SetUp();
     run(subscribe());

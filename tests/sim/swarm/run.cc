@@ -46,7 +46,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
                 .keys_in = Cluster::kGroup,
                 .cluster_secret = "the secret of the simulated cluster"};
   if (plan.has(Ingredient::events)) {
-    options.s3->webhooks = {{Subscriber::kWebhook, "http://subscriber/"}};
+    options.s3->webhooks = {{Subscriber::kWebhook, {.url = "http://subscriber/"}}};
     options.reach_webhooks = std::bind_front(&Subscriber::connect, &subscriber);
   }
   if (plan.has(Ingredient::locations)) {
