@@ -3,6 +3,7 @@ godwit_add_library(gateway
           protocol/form.cc protocol/object_headers.cc protocol/payload.cc protocol/presign.cc
           protocol/request.cc protocol/version_xml.cc protocol/xml.cc
           admission/admission_control.cc admission/download.cc admission/fair_pool.cc
+          admission/flood_control.cc
           calls/attribute_calls.cc calls/authorization.cc calls/bucket_calls.cc calls/call.cc
           calls/conditions.cc calls/delete_calls.cc calls/encryption_headers.cc calls/form_upload.cc
           calls/forwarded_exchange.cc calls/notifier.cc calls/object_calls.cc calls/other_shards.cc

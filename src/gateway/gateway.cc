@@ -101,6 +101,7 @@ struct Gateway::Visitor {
   std::shared_ptr<const BucketSettings> settings;
   std::unique_ptr<FormUpload> upload;  ///< set for POST Object
   SizeRange upload_sizes;
+  std::optional<FloodControl::Ticket> ticket;  ///< held until the response is sent
 };
 
 /// A request that another node has forwarded.
@@ -170,7 +171,8 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   AccessRecord record{
       .time = world_.wall_now(), .request_id = new_request_id(world_), .address = head.peer};
   http::Headers headers;
-  S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers);
+  Visitor visitor;
+  S3Result<http::ServerResponse> reply = co_await serve(exchange, visitor, record, headers);
   co_await respond(exchange, std::move(reply), record, headers);
   record.duration = world_.mono_now() - begun;
   count(record);
@@ -187,7 +189,9 @@ asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::strin
   Forwarded forwarded{exchange.request().view, std::move(permit)};
   AccessRecord record{.request_id = exchange.request().request_id};
   http::Headers headers;
-  S3Result<http::ServerResponse> reply = co_await serve(exchange, record, headers, &forwarded);
+  Visitor visitor;
+  S3Result<http::ServerResponse> reply =
+      co_await serve(exchange, visitor, record, headers, &forwarded);
   if (forwarded.is_accepted) {
     co_await respond(exchange, std::move(reply), record, headers);
     co_await exchange.finish(record);
@@ -313,8 +317,8 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
   co_return S3Result<void>();
 }
 
-Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers,
-                     Forwarded* forwarded) {
+Reply Gateway::serve(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
+                     http::Headers& headers, Forwarded* forwarded) {
   if (const std::string_view check = health_check_of(exchange.head()); !check.empty()) {
     record.operation = "HealthCheck";
     const bool is_healthy = check == "live" || !is_ready_ || is_ready_();
@@ -322,7 +326,6 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
   }
   if (is_sts_request(exchange.head(), registry_.config().domain))
     co_return co_await token_service_.serve(exchange, record);
-  Visitor visitor;
   GODWIT_CO_CHECK(co_await admit(exchange, visitor, record, headers));
   Request& request = visitor.request;
   const AccessKey& key = *visitor.authenticated.key;
@@ -369,7 +372,13 @@ Reply Gateway::serve(http::Exchange& exchange, AccessRecord& record, http::Heade
 }
 
 /// Authorizes a request, and executes it here or at the primary's node.
-Reply Gateway::execute(Call& call, const Route& route, const Visitor& visitor) {
+Reply Gateway::execute(Call& call, const Route& route, Visitor& visitor) {
+  FloodControl::Ticket& ticket = visitor.ticket.emplace(floods_, call.signer.id);
+  if (ticket.may_be_flooding()) {
+    const std::string kind =
+        fmt::format("{} {}", route.name, call.buckets.location_of(call.request.bucket).group);
+    GODWIT_CO_CHECK(co_await ticket.wait_for_turn(kind, call.exchange.abandoned()));
+  }
   // A write is authorized before its body takes memory. The authorization of a read can have steps.
   const bool is_read = call.request.is_read();
   if (!is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));

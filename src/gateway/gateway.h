@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/admission/flood_control.h"
 #include "gateway/calls/call.h"
 #include "gateway/calls/notifier.h"
 #include "gateway/calls/other_shards.h"
@@ -76,9 +77,9 @@ class Gateway {
   [[nodiscard]] S3Task<void> identify(http::Exchange& exchange, Visitor& visitor);
   [[nodiscard]] S3Task<void> admit(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
                                    http::Headers& headers);
-  [[nodiscard]] Reply serve(http::Exchange& exchange, AccessRecord& record, http::Headers& headers,
-                            Forwarded* forwarded = nullptr);
-  [[nodiscard]] Reply execute(Call& call, const Route& route, const Visitor& visitor);
+  [[nodiscard]] Reply serve(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
+                            http::Headers& headers, Forwarded* forwarded = nullptr);
+  [[nodiscard]] Reply execute(Call& call, const Route& route, Visitor& visitor);
   [[nodiscard]] S3Task<OpenSource> open_source_for(ForwardedExchange& exchange,
                                                    std::optional<ByteRange> range,
                                                    http::Headers& headers);
@@ -95,6 +96,7 @@ class Gateway {
                               std::bind_front(&Gateway::authenticator, this)};
   Uploads uploads_{world_, log_};
   AdmissionControl admission_;
+  FloodControl floods_{world_};
   Forwarder forwarder_{registry_};
   std::size_t forwarded_ = 0;  ///< requests of other nodes in progress
   ConditionVariable forwarded_ended_;

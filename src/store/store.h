@@ -37,6 +37,8 @@ struct GetOptions {
 struct GetResult {
   ObjectInfo info;  ///< `size` is the size of the whole object, even for a range
   std::unique_ptr<Body> body;
+  /// The body streams from a local file. It holds a descriptor, but no connection or large buffer.
+  bool is_local_file = false;
 };
 
 /// The precondition of a put: none, no object has the key, or the object has a given ETag.

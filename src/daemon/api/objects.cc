@@ -203,6 +203,7 @@ struct FoundObject {
   node::OpenObject object;  ///< has no stream if `first_chunk` holds all bytes to send
   ByteRange range = {};     ///< the bytes to send
   std::string first_chunk = {};
+  gateway::AdmissionControl::Source source = {};
 };
 
 /// Opens an object, or its `requested` range, and reads the first chunk, so that a small object
@@ -232,7 +233,8 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
   GODWIT_CO_TRY(const std::size_t count, co_await node::read_chunk(session, object, buffer));
   if (count < chunk.size()) object.stream = {};
   chunk.resize(count);
-  co_return FoundObject{std::move(object), range, std::move(chunk)};
+  co_return FoundObject{std::move(object), range, std::move(chunk),
+                        gateway::Download::source_of(read.object)};
 }
 
 Task<Head> find_head(node::Session& session, const Call& call, const ReadOptions& options) {
@@ -272,7 +274,8 @@ Task<Reply> finish_download(Call& call, objects::S3Result<http::ServerResponse> 
   co_return reply;
 }
 
-Task<Reply> get_object(Call& call) {
+/// Serves a GET. Returns nullopt, with the object closed, if `download` has to wait.
+Task<std::optional<Reply>> try_get_object(Call& call, gateway::Download& download) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(ReadOptions options, read_options(call));
   World& world = call.service.world();
@@ -293,6 +296,7 @@ Task<Reply> get_object(Call& call) {
   GODWIT_CO_TRY(FoundObject found, std::move(opened));
   const Head& head = found.object.head;
   if (requested && found.range.size == 0) co_return range_not_satisfiable(call, head.info.size);
+  if (!download.try_reserve(found.source, found.range.size)) co_return std::nullopt;
   http::ServerResponse response =
       object_response(call, head, requested ? std::optional(found.range) : std::nullopt);
   CrossLoopBody::ReadRest read_rest;
@@ -302,9 +306,19 @@ Task<Reply> get_object(Call& call) {
     };
   }
   CrossLoopBody body(std::move(found.first_chunk), std::move(read_rest));
-  gateway::Download download{call.service.admission(), {call.caller, call.exchange}};
   auto sent = co_await download.send_body(std::move(response), body, found.range.size);
   co_return co_await finish_download(call, std::move(sent));
+}
+
+Task<Reply> get_object(Call& call) {
+  gateway::Download download{call.service.admission(), {call.caller, call.exchange}};
+  GODWIT_CO_TRY(auto reply, co_await try_get_object(call, download));
+  if (!reply) {
+    GODWIT_CO_CHECK(objects::to_result(co_await download.wait()));
+    GODWIT_CO_TRY(reply, co_await try_get_object(call, download));
+  }
+  if (!reply) co_return too_busy("too many large objects are being read");
+  co_return *std::move(reply);
 }
 
 Task<Reply> head_object_route(Call& call) {

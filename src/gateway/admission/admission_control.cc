@@ -3,6 +3,20 @@
 #include <algorithm>
 
 namespace godwit::gateway {
+namespace {
+
+/// A download needs a socket and a file, and leaves a third descriptor for all other work.
+constexpr std::size_t kDescriptorsPerDownload = 3;
+constexpr std::size_t kMaxFileDownloads = 1 << 20;
+/// Large buffers save thread switches, which matters only while few clients share the bandwidth.
+constexpr Bytes kMaxLargeBuffers = 128;
+
+}  // namespace
+
+AdmissionControl::AdmissionControl(World& world)
+    : world_(world),
+      files_(world, std::min(world.max_open_files() / kDescriptorsPerDownload, kMaxFileDownloads)) {
+}
 
 S3Result<void> AdmissionControl::for_request(const AccessKey& key) {
   if (key.rate_limit == 0) return {};
@@ -37,9 +51,17 @@ S3Task<AdmissionControl::Share> AdmissionControl::for_upload(Holder holder) {
   co_return stream;
 }
 
-S3Result<AdmissionControl::Share> AdmissionControl::for_download(const Holder& holder) {
-  if (Share stream = downloads_.take_now(holder, 1)) return stream;
-  return refuse(kSlowDown, "too many large objects are being read");
+S3Task<AdmissionControl::Share> AdmissionControl::for_download(Holder holder, Source source) {
+  GODWIT_CO_TRY(Share stream, co_await pool_of(source).take(holder, 1));
+  co_return stream;
+}
+
+AdmissionControl::Share AdmissionControl::for_download_now(const Holder& holder, Source source) {
+  return pool_of(source).take_now(holder, 1);
+}
+
+std::size_t AdmissionControl::download_buffer_size() const {
+  return downloads_.used() + files_.used() <= kMaxLargeBuffers ? 256 * kKiB : 64 * kKiB;
 }
 
 }  // namespace godwit::gateway

@@ -14,21 +14,24 @@ namespace godwit::gateway {
 
 /// Admission control for requests, and for bodies, which move at the client's pace.
 ///
-/// Each streaming body holds a store connection, and a store has 256 for reads and 256 for writes.
-/// Slow clients must leave some free for small requests, replication and health checks; a failed
-/// health check could trigger a failover. Errors of all calls: SlowDown.
+/// A streaming body usually holds a store connection, and a store has 256 for reads and 256 for
+/// writes. Slow clients must leave some free for small requests, replication and health checks; a
+/// failed health check could trigger a failover. A download from a local file holds only a file
+/// descriptor. Errors of all calls: SlowDown.
 /// Use only on the event loop thread.
 class AdmissionControl {
  public:
   using Holder = FairPool::Holder;
   using Share = std::unique_ptr<FairPool::Share>;
-  /// The capacity for each direction. A single access key can take 160 of these streams.
+  /// The resource that an open download holds.
+  enum class Source : std::uint8_t { connection, file };
+  /// The store connections for each direction. A single access key can take 160 of them.
   static constexpr Bytes kMaxStreams = 180;
   static constexpr Bytes kMaxBufferedBytes = 256 * kMiB;
   /// Bodies up to this size bypass these limits: the connection limit bounds their total memory.
   static constexpr Bytes kMaxExemptSize = 64 * kKiB;
 
-  explicit AdmissionControl(World& world) : world_(world) {}
+  explicit AdmissionControl(World& world);
 
   /// Counts a request against the key's `rate_limit`.
   [[nodiscard]] S3Result<void> for_request(const AccessKey& key);
@@ -40,15 +43,24 @@ class AdmissionControl {
   [[nodiscard]] S3Task<Share> for_document(Holder holder, Bytes size);
   /// Reserves one of the limited concurrent uploads, waiting up to 10 s.
   [[nodiscard]] S3Task<Share> for_upload(Holder holder);
-  /// Counts a download against the limit. Never waits, because the caller holds a store connection.
-  [[nodiscard]] S3Result<Share> for_download(const Holder& holder);
+  /// Reserves a download, waiting up to 10 s. The caller must not hold the source while it waits.
+  [[nodiscard]] S3Task<Share> for_download(Holder holder, Source source);
+  /// Reserves a download, or returns null.
+  [[nodiscard]] Share for_download_now(const Holder& holder, Source source);
+  /// Returns the buffer size for a new download. Many downloads get smaller buffers.
+  [[nodiscard]] std::size_t download_buffer_size() const;
 
  private:
+  [[nodiscard]] FairPool& pool_of(Source source) {
+    return source == Source::file ? files_ : downloads_;
+  }
+
   World& world_;
   std::map<std::string, RateLimit> rates_;  ///< by access key
   FairPool buffered_{world_, kMaxBufferedBytes};
   FairPool uploads_{world_, kMaxStreams};
   FairPool downloads_{world_, kMaxStreams};
+  FairPool files_;
 };
 
 }  // namespace godwit::gateway

@@ -30,6 +30,10 @@ Bytes FairPool::held_by(const std::string& key) const {
 }
 
 std::unique_ptr<FairPool::Share> FairPool::take_now(const Holder& holder, Bytes size) {
+  return queues_.held(holder.key) ? nullptr : take_if_free(holder, size);
+}
+
+std::unique_ptr<FairPool::Share> FairPool::take_if_free(const Holder& holder, Bytes size) {
   GODWIT_ASSERT(size > 0);
   while (!http::is_fair_share(held_by(holder.key), size, free_)) {
     if (!evict_slow_transfer(held_by(holder.key))) return nullptr;
@@ -40,8 +44,10 @@ std::unique_ptr<FairPool::Share> FairPool::take_now(const Holder& holder, Bytes 
 Task<std::unique_ptr<FairPool::Share>> FairPool::take(Holder holder, Bytes size) {
   const Context context =
       Context(world_).with_cancel(holder.exchange.abandoned()).with_timeout(kMaxAdmissionWait);
-  while (context.check()) {
-    if (auto share = take_now(holder, size)) co_return share;
+  if (auto share = context.check() ? take_now(holder, size) : nullptr) co_return share;
+  const Result<KeyLocks::Held> first = co_await queues_.acquire(context, holder.key);
+  while (first && context.check()) {
+    if (auto share = take_if_free(holder, size)) co_return share;
     // Wake up without a release too, because a transfer may have become slow.
     std::ignore = co_await released_.wait(context, world_.mono_now() + std::chrono::seconds(1));
   }

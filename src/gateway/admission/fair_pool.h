@@ -7,6 +7,7 @@
 
 #include "http/server.h"
 #include "world/condition.h"
+#include "world/key_locks.h"
 #include "world/overload.h"
 
 namespace godwit::gateway {
@@ -41,14 +42,16 @@ class FairPool {
     std::list<Share*>::iterator position_;
   };
 
-  FairPool(World& world, Bytes capacity) : world_(world), free_(capacity) {}
+  FairPool(World& world, Bytes capacity) : world_(world), capacity_(capacity), free_(capacity) {}
   FairPool(FairPool&&) = delete;
 
-  /// Reserves `size` units, or returns null. REQUIRES: `size` is positive.
+  /// Reserves `size` units, or returns null, also if other requests of the key are waiting.
+  /// REQUIRES: `size` is positive.
   [[nodiscard]] std::unique_ptr<Share> take_now(const Holder& holder, Bytes size);
-  /// Like `take_now`, but waits. Errors: throttled after `kMaxAdmissionWait`, or if the client has
-  /// disconnected.
+  /// Like `take_now`, but waits behind the key's earlier requests. Errors: throttled after
+  /// `kMaxAdmissionWait`, or if the client has disconnected.
   [[nodiscard]] Task<std::unique_ptr<Share>> take(Holder holder, Bytes size);
+  [[nodiscard]] Bytes used() const { return capacity_ - free_; }
 
  private:
   struct Holdings {
@@ -56,12 +59,15 @@ class FairPool {
     std::list<Share*> shares = {};  ///< oldest first
   };
 
+  [[nodiscard]] std::unique_ptr<Share> take_if_free(const Holder& holder, Bytes size);
   [[nodiscard]] Bytes held_by(const std::string& key) const;
   [[nodiscard]] bool evict_slow_transfer(Bytes min_held);
 
   World& world_;
+  const Bytes capacity_;
   Bytes free_;
   std::map<std::string, Holdings> holdings_;  ///< by access key; no entry is empty
+  KeyLocks queues_{world_};  ///< by access key; only the first waiter of each watches the pool
   ConditionVariable released_;
 };
 

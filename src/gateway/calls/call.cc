@@ -170,7 +170,9 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   GODWIT_CO_TRY(bucket.encryption,
                 parse_encryption_headers(call.request, call.origin, kSourceEncryptionHeader));
-  GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));
+  GODWIT_CO_TRY(
+      AdmissionControl::Share stream,
+      co_await call.admission.for_download(call.holder(), AdmissionControl::Source::connection));
   if (name.version_id) GODWIT_CO_CHECK(check_version_id(*name.version_id));
   const Object object{bucket, key, name.version_id.value_or("")};
   const S3Code missing = name.version_id ? kNoSuchVersion : kNoSuchKey;

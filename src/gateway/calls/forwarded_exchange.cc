@@ -143,9 +143,12 @@ Task<void> relay_response(const Call& call, Body& frames) {
   // A slow client would hold a connection to the primary's node, so a small body is read first.
   const bool is_small =
       call.request.method == "HEAD" || (size.bytes && *size.bytes < kMinRelayedStream);
-  S3Result<AdmissionControl::Share> stream;
-  if (!is_small && call.request.is_read()) stream = call.admission.for_download(call.holder());
-  if (!stream) co_return fail(Code::throttled, stream.error().message);
+  AdmissionControl::Share stream;
+  if (!is_small && call.request.is_read()) {
+    stream = call.admission.for_download_now(call.holder(), AdmissionControl::Source::connection);
+    // This node then executes the read itself, and queues it without holding a connection.
+    if (!stream) co_return fail(Code::throttled, "too many large objects are being read");
+  }
   std::string buffered;
   GODWIT_CO_TRY(type, co_await read_frame(frames, content));
   while (is_small && type == kBodyFrame) {

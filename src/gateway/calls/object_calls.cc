@@ -166,9 +166,8 @@ asio::awaitable<void> add_replication_status(const Object& object, const group::
   headers.add(kReplicationStatus, is_complete.value_or(false) ? "COMPLETED" : "PENDING");
 }
 
-}  // namespace
-
-Reply get_object(const Call& call) {
+/// Serves a GET or a HEAD. Returns nullopt, with the object closed, if `download` has to wait.
+S3Task<std::optional<http::ServerResponse>> try_get_object(const Call& call, Download& download) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   // The deadline applies only to the first byte. The client may read the body at its own pace.
@@ -221,12 +220,28 @@ Reply get_object(const Call& call) {
                                                       range->offset + range->size - 1, size));
     size = range->size;
   }
-  Download download{call.admission, call.holder()};
   if (is_head) co_return co_await download.send_head(std::move(response), size);
   if (!got.body) co_return response;
+  if (!download.try_reserve(Download::source_of(got), size)) co_return std::nullopt;
   auto sent = co_await download.send_body(std::move(response), *got.body, size);
   call.record.bytes_sent = download.bytes_streamed;
   co_return sent;
+}
+
+}  // namespace
+
+Reply get_object(const Call& call) {
+  Download download{call.admission, call.holder()};
+  const http::Headers common = call.headers;
+  GODWIT_CO_TRY(auto response, co_await try_get_object(call, download));
+  // A forwarded request would hold a connection between the nodes, so its sender queues it.
+  if (!response && !call.permit) {
+    call.headers = common;
+    GODWIT_CO_CHECK(co_await download.wait());
+    GODWIT_CO_TRY(response, co_await try_get_object(call, download));
+  }
+  if (!response) co_return refuse(kSlowDown, "too many large objects are being read");
+  co_return *std::move(response);
 }
 
 S3Task<WriteParams> new_object_options(const Call& call, const Object& object) {

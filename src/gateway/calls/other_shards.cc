@@ -168,7 +168,9 @@ Task<std::string> OtherShards::answer_buckets() {
 
 S3Task<OpenSource> OtherShards::open_source(const Call& call, const std::string& bucket,
                                             std::optional<ByteRange> range) const {
-  GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download(call.holder()));
+  GODWIT_CO_TRY(
+      AdmissionControl::Share stream,
+      co_await call.admission.for_download(call.holder(), AdmissionControl::Source::connection));
   const ForwardedHead request{.request_id = call.id, .head = call.exchange.head()};
   const ByteRange bytes = range.value_or(ByteRange());
   const std::string arguments = pack(request.encode(), range.has_value(), bytes.offset, bytes.size);

@@ -196,6 +196,7 @@ Task<GetResult> DecodingReader::get_whole(const Context& context, const std::str
     co_return got;
   }
   GODWIT_CO_TRY(const DecodingPlan plan, plan_for(decoded));
+  got.is_local_file = false;  // a decoder buffers whole frames
   if (got.body) {
     got.body = std::make_unique<DecodedBody>(context, std::move(got.body), plan);
   } else {

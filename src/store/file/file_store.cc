@@ -247,6 +247,7 @@ class FileStore final : public Driver, public MountPoint {
       result.body = std::make_unique<MemoryBody>(std::move(object->head));
       co_return result;
     }
+    result.is_local_file = true;
     result.body = std::make_unique<FileBody>(world_, threads_, std::move(object), range,
                                              location_of(*this, "get", key));
     co_return result;
