@@ -149,6 +149,8 @@ void Catalog::will_read(std::string_view key) {
   if (!prefetcher_) return;
   next_->needed_rows.push_back(record_key(key));
   next_->needed_rows.push_back(usage_key(first_segment(client_key_of(key))));
+  for (const std::string_view prefix : overhead_prefixes(key))
+    next_->needed_rows.push_back(usage_key(prefix));
 }
 
 Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability durability) {
@@ -331,7 +333,7 @@ Task<void> Catalog::walk_table(const Context& context, char table, const std::st
 
 Task<Usage> Catalog::usage(const Context& context, const std::string& prefix) const {
   if (prefix.empty()) co_return self_.usage;
-  if (prefix == first_segment(prefix)) {
+  if (prefix == first_segment(prefix) || !kind_of(prefix).is_user_data) {
     if (const auto cached = database_->get_cached(usage_key(prefix)))
       co_return decode_usage(cached->value);
     auto work = [this, prefix]() -> Result<Usage> {

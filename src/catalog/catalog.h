@@ -138,6 +138,7 @@ class Catalog {
   }
   /// Counts the committed user objects below `prefix`. Cost: constant for "" and for a first
   /// segment such as "photos/". Other prefixes need a scan, which fails when `context` ends.
+  /// For one of the `overhead_prefixes`, returns the overhead instead.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
   /// Calls `watcher` after each commit of a system record, with the record's key. Passes nullopt if
   /// unknown records may have changed.

@@ -256,6 +256,26 @@ Usage usage_of(std::string_view key, const Entry& entry) {
   return exists && kind_of(key).is_user_data ? Usage{1, entry.stored.size} : Usage();
 }
 
+Usage overhead_of(std::string_view key, const Entry& entry) {
+  const KeyKind& kind = kind_of(key);
+  const bool is_overhead =
+      kind.has_draft || (kind.is_in_history && labelled(entry.record) == nullptr);
+  const bool exists = !entry.record.versions.empty() && !entry.stored.is_removed();
+  return {.objects = 0, .bytes = is_overhead && exists ? entry.stored.size : 0};
+}
+
+std::vector<std::string_view> overhead_prefixes(std::string_view key) {
+  const KeyKind& kind = kind_of(key);
+  if (!kind.has_draft && !kind.is_in_history) return {};
+  const std::size_t start = kind.prefix.size();
+  const std::string_view outer =
+      key.substr(0, start + (kind.has_draft ? kUploadIdPrefixLength : 0));
+  const std::string_view inner = key.substr(
+      0, kind.has_draft ? key.find('.', start) : start + first_segment(client_key_of(key)).size());
+  if (inner.size() <= outer.size()) return {outer};
+  return {outer, inner};
+}
+
 std::string usage_key(std::string_view segment) { return std::string("u").append(segment); }
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string exposure_key(std::string_view key) { return std::string("e").append(key); }

@@ -21,6 +21,7 @@
 ///   i NUMBER       an unfinished write to the store: Intent
 ///   h KEY          since when an external delete has awaited review: Gap::held
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
+///   u PREFIX       the overhead below one of the `overhead_prefixes`: Usage
 ///   c              the result of the store's last comparison: LastComparison
 ///   m              the numbers of the last marker, if several nodes share the catalog
 ///   n              the highest renounced put of each writer: replica/write/withdrawals.h
@@ -196,6 +197,14 @@ struct Entry {
 
 /// Returns the contribution of a key to the usage counts. Older S3 versions add only their size.
 [[nodiscard]] Usage usage_of(std::string_view key, const Entry& entry);
+/// The number of leading characters that the upload IDs of one bucket share.
+inline constexpr std::size_t kUploadIdPrefixLength = 8;
+/// Returns the *overhead* of a key: the size of a copy of `keep_versions` or of an upload's part.
+/// Only quotas count these bytes.
+[[nodiscard]] Usage overhead_of(std::string_view key, const Entry& entry);
+/// Returns the prefixes of `key` for which the catalog sums the overhead: those of all older
+/// versions and of a first segment's, or those of a bucket's parts and of an upload's.
+[[nodiscard]] std::vector<std::string_view> overhead_prefixes(std::string_view key);
 /// Returns `key` up to and including its first slash, or "" if `key` has no slash.
 [[nodiscard]] inline std::string_view first_segment(std::string_view key) {
   return key.substr(0, key.find('/') + 1);

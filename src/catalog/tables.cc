@@ -91,6 +91,22 @@ PendingWrite pending_of(const Intent& intent) {
   return pending;
 }
 
+/// Replaces `before` by `after` in the usage row of `prefix`.
+Result<void> change_usage(RowBatch& changes, std::string_view prefix, Usage before, Usage after) {
+  if (before == after || prefix.empty()) return {};
+  const std::string row_key = usage_key(prefix);
+  GODWIT_TRY(const auto row, changes.get(row_key));
+  GODWIT_TRY(Usage usage, decode_usage(row));
+  usage.subtract(before);
+  usage.add(after);
+  if (usage == Usage()) {
+    changes.erase(row_key);
+  } else {
+    changes.put(row_key, encode(usage));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fresh_id) {
@@ -472,18 +488,9 @@ Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key,
   self_.usage.subtract(before);
   self_.usage.add(after);
   const std::string_view segment = first_segment(client_key_of(key));
-  if (before == after || segment.empty()) return {};
-  const std::string row_key = usage_key(segment);
-  GODWIT_TRY(const auto row, changes.get(row_key));
-  GODWIT_TRY(Usage usage, decode_usage(row));
-  usage.subtract(before);
-  usage.add(after);
-  if (usage == Usage()) {
-    changes.erase(row_key);
-  } else {
-    changes.put(row_key, encode(usage));
-  }
-  return {};
+  for (const std::string_view prefix : overhead_prefixes(key))
+    GODWIT_CHECK(change_usage(changes, prefix, overhead_of(key, old), overhead_of(key, entry)));
+  return change_usage(changes, segment, before, after);
 }
 
 }  // namespace godwit::catalog

@@ -121,6 +121,10 @@ Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) 
   co_return co_await source->replica->usage(context, prefix);
 }
 
+bool LocalView::keeps_versions() const {
+  return replicas_.options().keep_versions > Duration::zero();
+}
+
 bool LocalView::is_all_replicated() const {
   const replica::Replica& home = *replicas_.home().replica;
   const catalog::ReplicaState& own = home.self();

@@ -41,6 +41,7 @@ class LocalView {
                                                         const std::string& prefix) const;
   /// Counts the user objects below `prefix`; during an initial sync, those recorded so far.
   /// Cost: constant for "" and for a first segment such as "photos/"; otherwise a catalog scan.
+  /// For one of the `catalog::overhead_prefixes`, returns the overhead instead.
   [[nodiscard]] Task<Usage> usage(const Context& context, const std::string& prefix) const;
   /// Returns the versioning policy for `key`. Usually performs no I/O.
   [[nodiscard]] Task<replica::VersioningPolicy> versioning(const Context& context,
@@ -56,6 +57,8 @@ class LocalView {
   [[nodiscard]] Task<bool> is_replicated(const Context& context, const std::string& key,
                                          HybridTime time, const std::string& label) const;
   [[nodiscard]] const std::string& group_name() const;
+  /// Returns true if the group has `keep_versions`.
+  [[nodiscard]] bool keeps_versions() const;
   [[nodiscard]] bool has_several_stores() const;
   [[nodiscard]] bool has_primary() const;
   /// Returns true if one node orders all writes, so that the group supports conditional writes.

@@ -15,6 +15,7 @@
 #include "objects/policy.h"
 #include "objects/public_access.h"
 #include "objects/records/cluster_secret.h"
+#include "objects/uploads_table.h"
 #include "replica/format/bucket_record.h"
 #include "store/objects.h"
 
@@ -33,10 +34,51 @@ S3Result<void> check_quota(const Quota& quota, group::Usage used, group::Usage g
                   fmt::format("the bucket's quota of {} objects is reached", quota.max_objects));
   }
   if (exceeds(quota.max_bytes, used.bytes, growth.bytes)) {
-    return refuse(kQuotaExceeded,
-                  "the write would exceed the bucket's quota of " + format_bytes(quota.max_bytes));
+    return refuse(kQuotaExceeded, "the write would exceed the bucket's quota of " +
+                                      format_bytes(quota.max_bytes) +
+                                      ", which includes older versions and open uploads");
   }
   return {};
+}
+
+/// Returns the usage of a bucket's objects and older versions.
+Task<group::Usage> usage_with_kept_versions(const Bucket& bucket) {
+  const Context context = bucket.operation_context();
+  const std::string versions = std::string(catalog::kVersionKeys) + bucket.prefix;
+  GODWIT_CO_TRY(group::Usage used, co_await bucket.usage());
+  GODWIT_CO_TRY(const group::Usage kept,
+                co_await bucket.group->local_view().usage(context, versions));
+  used.add(kept);
+  co_return used;
+}
+
+/// A write's share of a quota, and the usage without that share.
+struct QuotaClaim {
+  Reservation reservation;
+  group::Usage used;
+};
+
+/// Reserves `growth`, whether or not it fits. Bytes move from reservations to parts, objects and
+/// older versions, and are read in that order. Bytes that move meanwhile count twice, and are never
+/// missed.
+Task<QuotaClaim> claim_quota(const Bucket& bucket, Quota quota, group::Usage growth) {
+  const group::Usage earlier = bucket.state->reserved;
+  const group::Usage held{growth.objects, std::min(growth.bytes, quota.max_bytes)};
+  bucket.state->reserved.add(held);
+  QuotaClaim claim;
+  claim.reservation =
+      Reservation(nullptr, [state = bucket.state, held](void*) { state->reserved.subtract(held); });
+  const UploadTable uploads(bucket);
+  GODWIT_CO_TRY(Bytes parts, co_await uploads.part_bytes(uploads.id_prefix()));
+  GODWIT_CO_TRY(claim.used, co_await usage_with_kept_versions(bucket));
+  // Only a write that may not fit pays for leaving out the parts of finished uploads.
+  const group::Usage at_most{0, earlier.bytes + parts + claim.used.bytes};
+  if (parts > 0 && !check_quota(quota, at_most, growth)) {
+    GODWIT_CO_TRY(parts, co_await uploads.open_part_bytes());
+    GODWIT_CO_TRY(claim.used, co_await usage_with_kept_versions(bucket));
+  }
+  claim.used.add({earlier.objects, earlier.bytes + parts});
+  co_return claim;
 }
 
 }  // namespace
@@ -159,26 +201,29 @@ S3Task<Reservation> Bucket::reserve(const std::string& key, std::optional<Bytes>
   const Quota quota = state ? state->settings->quota : Quota();
   if (quota == Quota()) co_return Reservation();
   if (!size) co_return refuse(kMissingLength, "a bucket with a quota needs the object's size");
-  // Note the earlier reservations before reading the usage. A write that ends in between is then
-  // counted twice, and never missed.
-  const group::Usage earlier = state->reserved;
-  const Bytes held = std::min(*size, quota.max_bytes);
-  state->reserved = {earlier.objects + 1, earlier.bytes + held};
-  Reservation reservation(nullptr, [shared = state, held](void*) {
-    shared->reserved = {shared->reserved.objects - 1, shared->reserved.bytes - held};
-  });
-  GODWIT_CO_TRY(const group::Usage stored, co_await usage());
-  const group::Usage used{stored.objects + earlier.objects, stored.bytes + earlier.bytes};
-  const S3Result<void> fits_as_new = check_quota(quota, used, {1, *size});
-  if (fits_as_new) co_return reservation;
+  const group::Usage growth{1, *size};
+  GODWIT_CO_TRY(const QuotaClaim claim, co_await claim_quota(*this, quota, growth));
+  const S3Result<void> fits_as_new = check_quota(quota, claim.used, growth);
+  if (fits_as_new) co_return claim.reservation;
   const Context head_context = operation_context();
   const Result<Head> replaced = co_await group->head(head_context, key, reads);
   if (!replaced && replaced.error().code() == Code::not_found) GODWIT_CO_CHECK(fits_as_new);
   GODWIT_CO_CHECK(replaced);
   GODWIT_CO_TRY(const auto policy, co_await group->local_view().versioning(head_context, key));
-  const Bytes freed = policy.state == replica::Versioning::off ? replaced->info.size : 0;
-  GODWIT_CO_CHECK(check_quota(quota, used, {0, *size - std::min(*size, freed)}));
-  co_return reservation;
+  const bool is_kept =
+      policy.state != replica::Versioning::off || group->local_view().keeps_versions();
+  const Bytes freed = is_kept ? 0 : replaced->info.size;
+  GODWIT_CO_CHECK(check_quota(quota, claim.used, {0, *size - std::min(*size, freed)}));
+  co_return claim.reservation;
+}
+
+S3Task<Reservation> Bucket::reserve_part(Bytes size) const {
+  const Quota quota = state ? state->settings->quota : Quota();
+  if (quota.max_bytes == 0) co_return Reservation();
+  const group::Usage growth{0, size};
+  GODWIT_CO_TRY(const QuotaClaim claim, co_await claim_quota(*this, quota, growth));
+  GODWIT_CO_CHECK(check_quota(quota, claim.used, growth));
+  co_return claim.reservation;
 }
 
 Task<std::optional<std::string>> Bucket::read_record(std::string key) const {

@@ -140,9 +140,12 @@ struct Bucket {
   /// Counts the bucket's current objects in this node's catalogs.
   [[nodiscard]] Task<group::Usage> usage() const;
   /// Checks that the quota has room for `size` bytes under `key`, which includes the prefix. An
-  /// overwrite needs room only for its growth. Errors: QuotaExceeded; MissingContentLength.
+  /// overwrite needs room only for its growth, unless the old version is kept. Errors:
+  /// QuotaExceeded; MissingContentLength.
   [[nodiscard]] S3Task<Reservation> reserve(const std::string& key,
                                             std::optional<Bytes> size) const;
+  /// Checks that the quota has room for a part of an upload. Errors: QuotaExceeded.
+  [[nodiscard]] S3Task<Reservation> reserve_part(Bytes size) const;
   /// Reads a system record of the group, from the primary if any. Returns nullopt if it is absent.
   [[nodiscard]] Task<std::optional<std::string>> read_record(std::string key) const;
   /// Checks at the primary that this bucket has not been deleted since the request found it.

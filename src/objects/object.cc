@@ -98,7 +98,7 @@ S3Task<Receipt> put_encrypted(const Context& context, const Object& object,
     auto applied = co_await bucket.apply(context, object.key, replica::Put{&start}, seal());
     written = map_write_error(std::move(applied), options);
   } else {
-    space.reset();  // the completion makes its own reservation
+    space.reset();  // `put_staged` makes its own reservation
     written = co_await put_staged(object, body, seal);
   }
   if (written) written->etag = envelope.etag;
@@ -158,7 +158,10 @@ S3Task<Receipt> Object::put(const Context& context, const transfer::Incoming& bo
                             const WriteParams& options) const {
   if (bucket.encrypts() && body.uploaded == nullptr)
     co_return co_await put_encrypted(context, *this, body, options);
-  GODWIT_CO_TRY(const Reservation space, co_await bucket.reserve(key, body.size));
+  // The quota already counts the parts of an upload.
+  const std::optional<Bytes> growth =
+      body.uploaded != nullptr ? std::optional<Bytes>(0) : body.size;
+  GODWIT_CO_TRY(const Reservation space, co_await bucket.reserve(key, growth));
   co_return map_write_error(co_await bucket.put(context, key, body, options), options);
 }
 

@@ -341,8 +341,7 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   GODWIT_ASSERT(body.size.has_value());
   const UploadTable table(bucket);
   GODWIT_CO_TRY(const UploadRecord record, co_await find_open(table, upload));
-  // Fail early if even this part exceeds the quota. Only the completion holds a reservation.
-  GODWIT_CO_CHECK(co_await bucket.reserve(upload.key, body.size));
+  GODWIT_CO_TRY(Reservation space, co_await bucket.reserve_part(*body.size));
   Attributes checksum{.kind = Attributes::decode(record.attributes).kind};
   if (checksum.kind == ChecksumKind::none) checksum.kind = verified;
   const bool is_verified = checksum.kind == verified && body.digest;
@@ -354,6 +353,7 @@ S3Task<UploadedPart> Uploads::put_part(const Bucket& bucket, const UploadId& upl
   const std::string key = replica::part_record_key(upload.id, number);
   std::optional<UploadedPart> described;
   const auto describe = [&](UploadedPart part) {
+    space.reset();  // the catalog counts the part now
     checksum.digest = is_verified ? body.digest() : hashed.digest();
     described = encoder.describe(std::move(part), checksum);
   };
@@ -493,8 +493,10 @@ S3Task<Receipt> put_staged(const Object& object, const transfer::Incoming& body,
   const std::string name = replica::upload_record_key(id);
   const UploadRecord record{
       .key = object.key, .changed = bucket.context.world().wall_now(), .label = kStagedLabel};
+  GODWIT_CO_TRY(Reservation space, co_await bucket.reserve(object.key, body.size));
   GODWIT_CO_CHECK(co_await table.create(id, record));
   const Result<UploadedPart> part = co_await write_part_data(bucket, id, 1, body);
+  space.reset();  // the catalog counts the part now
   S3Result<Receipt> receipt;
   if (part) {
     Uploaded upload{.id = id, .etag = part->etag, .parts = {*part}};

@@ -13,7 +13,7 @@ namespace godwit::objects {
 namespace {
 
 constexpr std::size_t kIdRandomBytes = 16;
-constexpr std::size_t kIdPrefixLength = 8;
+constexpr std::size_t kIdPrefixLength = catalog::kUploadIdPrefixLength;
 constexpr std::size_t kIdLength = kIdPrefixLength + 8 + 2 * kIdRandomBytes;
 /// Maximum number of concurrent reads or deletes of one call.
 constexpr std::size_t kMaxStateRequests = 16;
@@ -44,6 +44,27 @@ std::string UploadTable::new_id() const {
   const auto now = std::chrono::floor<std::chrono::seconds>(world_.wall_now());
   const auto seconds = static_cast<std::uint32_t>(now.time_since_epoch().count());
   return fmt::format("{}{:08x}{}", id_prefix(), seconds, new_secret(world_, kIdRandomBytes));
+}
+
+Task<Bytes> UploadTable::part_bytes(std::string ids) const {
+  const Context context = bucket_.operation_context();
+  ids.insert(0, kPartKeys);
+  GODWIT_CO_TRY(const group::Usage parts, co_await bucket_.group->local_view().usage(context, ids));
+  co_return parts.bytes;
+}
+
+Task<Bytes> UploadTable::open_part_bytes() const {
+  const Context context = bucket_.operation_context();
+  const std::string prefix = replica::upload_record_key(id_prefix());
+  GODWIT_CO_TRY(const auto records, co_await bucket_.group->local_view().records(context, prefix));
+  Bytes total = 0;
+  for (const group::SystemRecord& record : records) {
+    GODWIT_CO_TRY(const auto upload, replica::decode_upload(record.value));
+    if (!upload.is_open()) continue;
+    GODWIT_CO_TRY(const Bytes size, co_await part_bytes(replica::upload_id_in(record.key)));
+    total += size;
+  }
+  co_return total;
 }
 
 Task<std::optional<replica::UploadRecord>> UploadTable::find(const std::string& id) const {

@@ -25,6 +25,12 @@ class UploadTable {
   /// and 128 random bits.
   [[nodiscard]] std::string new_id() const;
 
+  /// Returns the size of the parts in this node's catalog, for an upload ID or for `id_prefix`.
+  /// Parts outlast their upload for a while. Cost: constant.
+  [[nodiscard]] Task<Bytes> part_bytes(std::string ids) const;
+  /// Returns the size of the parts of the bucket's open uploads. Scans the uploads' local records.
+  [[nodiscard]] Task<Bytes> open_part_bytes() const;
+
   /// Returns the upload's record, or nullopt if there is none. `id` may be any client input.
   [[nodiscard]] Task<std::optional<replica::UploadRecord>> find(const std::string& id) const;
   /// Returns the value of `key`, or nullopt if the key is absent.

@@ -119,6 +119,8 @@ class CheckedCatalog {
     for (const auto& [key, entry] : entries_) {
       const std::string_view client_key = catalog::client_key_of(key);
       segments[catalog::first_segment(client_key)].add(usage_of(key, entry));
+      for (const std::string_view prefix : catalog::overhead_prefixes(key))
+        segments[prefix].add(overhead_of(key, entry));
       rows.emplace(catalog::feed_key(entry.position), key);
       if (entry.record.versions.empty()) rows.emplace(catalog::removed_key(entry.position), key);
       if (entry.stored.gap == catalog::Gap::held) rows.emplace(catalog::held_key(key), "");
