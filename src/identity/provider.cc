@@ -35,6 +35,19 @@ std::string claim_of(const Claims& claims, std::string_view name) {
   return found != claims.end() && found->second.size() == 1 ? found->second.front() : "";
 }
 
+Result<void> merge_user_info(Claims& claims, Claims user_info) {
+  if (claim_of(user_info, "sub") != claim_of(claims, "sub"))
+    return fail(Code::corrupted, "UserInfo is not a JSON object with the token's subject");
+  // A verification applies only to the address that it came with.
+  if (!claims.contains("email")) {
+    claims.erase("email_verified");
+  } else if (claim_of(claims, "email") != claim_of(user_info, "email")) {
+    user_info.erase("email_verified");
+  }
+  claims.merge(user_info);
+  return {};
+}
+
 Result<RoleGrant> RoleGrant::parse(std::string_view text) {
   const auto invalid = [&](const char* hint) {
     return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid grant", text))
@@ -66,8 +79,16 @@ Person Person::of(const Provider& provider, const Claims& claims) {
   if (!label.empty()) person.name = fmt::format("{} ({})", label, person.name);
   for (const RoleGrant& grant : provider.grants) {
     if (matches(grant, claims)) person.grants.push_back(digest_of(provider, grant));
+    if (!claims.contains(grant.claim)) person.missing_claims.insert(grant.claim);
+    if (grant.claim == "email" && !claims.contains("email_verified"))
+      person.missing_claims.insert("email_verified");
   }
   return person;
+}
+
+std::string Person::missing_claims_note() const {
+  if (missing_claims.empty()) return "";
+  return fmt::format(": the provider sent no claim '{}'", fmt::join(missing_claims, "' or '"));
 }
 
 std::set<std::string, std::less<>> Person::roles(const Providers& providers) const {

@@ -16,6 +16,10 @@ using Claims = std::map<std::string, std::vector<std::string>, std::less<>>;
 /// Returns the value of a claim, or "" unless the claim has exactly one value.
 [[nodiscard]] std::string claim_of(const Claims& claims, std::string_view name);
 
+/// Adds the claims of a UserInfo response that the ID token's `claims` lack.
+/// Errors: corrupted if the response describes another subject (OpenID Connect Core, 5.3.2).
+[[nodiscard]] Result<void> merge_user_info(Claims& claims, Claims user_info);
+
 inline constexpr std::string_view kConsoleRead = "console:read";
 inline constexpr std::string_view kConsoleOperate = "console:operate";
 /// Precedes the ID of an access key in a role.
@@ -49,9 +53,13 @@ struct Person {
   std::string name;  ///< for logs; includes the subject and the issuer
   /// A digest of each matching grant. A grant that leaves the config therefore ends at once.
   std::vector<std::string> grants = {};
+  /// The claims that grants test, but that the provider has not sent. Not kept in sessions.
+  std::set<std::string> missing_claims = {};
 
   /// REQUIRES: `claims` belong to a verified token of `provider`.
   [[nodiscard]] static Person of(const Provider& provider, const Claims& claims);
+  /// Returns a clause that names the `missing_claims`, to append to a refusal, or "".
+  [[nodiscard]] std::string missing_claims_note() const;
   /// Returns the roles of those `grants` that `providers` still have.
   [[nodiscard]] std::set<std::string, std::less<>> roles(const Providers& providers) const;
   /// Returns the IDs of the access keys among the `roles`.

@@ -36,14 +36,16 @@ Task<std::string> read_response(const Context& context, http::Client& client,
                  fmt::format("{} returned status {}", request.target, response.status));
 }
 
-/// Sends a GET, or posts `form` with the client's credentials.
+/// Sends a GET, with `access_token` if given, or posts `form` with the client's credentials.
 Task<std::string> call_provider(const Context& context, const Provider& provider,
-                                std::string address, std::string form = {}) {
+                                std::string address, std::string form = {},
+                                std::string access_token = {}) {
   GODWIT_CO_CHECK(check_provider_url(address));
   GODWIT_CO_TRY(const http::Url url, http::parse_url(address));
   http::Request request{.method = "GET", .endpoint = url.endpoint, .target = url.target};
   if (url.endpoint.scheme == http::Scheme::http) request.proxying = http::Proxying::never;
   request.headers.set("User-Agent", "godwit");
+  if (!access_token.empty()) request.headers.set("Authorization", "Bearer " + access_token);
   ViewBody body(as_bytes(form));
   if (!form.empty()) {
     request.method = "POST";
@@ -59,6 +61,15 @@ Task<std::string> call_provider(const Context& context, const Provider& provider
   Result<std::string> text = co_await read_response(limited, *client, request);
   GODWIT_CO_CHECK(co_await client->close());
   co_return text;
+}
+
+/// Returns `claims` with those of the UserInfo endpoint at `url`.
+Task<Claims> with_user_info(const Context& context, const Provider& provider,
+                            const std::string& url, std::string access_token, Claims claims) {
+  GODWIT_CO_TRY(const std::string text,
+                co_await call_provider(context, provider, url, "", std::move(access_token)));
+  GODWIT_CO_CHECK(merge_user_info(claims, parse_claims(text)));
+  co_return claims;
 }
 
 std::unexpected<objects::S3Error> provider_unreachable() {
@@ -165,12 +176,22 @@ S3Task<Person> ProviderClient::redeem(const Context& context, const Provider& pr
     log_failure(provider, response.error());
     co_return provider_unreachable();
   }
-  GODWIT_CO_TRY(const Jwt token, Jwt::parse(claim_of(parse_claims(*response), "id_token")));
+  const Claims tokens = parse_claims(*response);
+  GODWIT_CO_TRY(const Jwt token, Jwt::parse(claim_of(tokens, "id_token")));
   const bool is_for_another =
       token.claims.contains("azp") && claim_of(token.claims, "azp") != provider.client_id;
   if (is_for_another || claim_of(token.claims, "nonce") != attempt.nonce)
     co_return refuse(kInvalidIdentityToken, "the identity token belongs to another login");
-  co_return co_await verify(context, provider, token);
+  GODWIT_CO_TRY(Person person, co_await verify(context, provider, token));
+  const std::string user_info = claim_of(entry->metadata, "userinfo_endpoint");
+  if (user_info.empty()) co_return person;
+  const Result<Claims> claims = co_await with_user_info(
+      context, provider, user_info, claim_of(tokens, "access_token"), token.claims);
+  if (claims) co_return Person::of(provider, *claims);
+  log_failure(provider, claims.error());
+  // Further claims could only add roles, so those of the ID token hold.
+  if (person.grants.empty()) co_return provider_unreachable();
+  co_return person;
 }
 
 }  // namespace godwit::identity

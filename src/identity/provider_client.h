@@ -35,8 +35,8 @@ class ProviderClient {
   [[nodiscard]] objects::S3Task<std::string> login_url(const Context& context,
                                                        const Provider& provider,
                                                        const LoginAttempt& attempt);
-  /// Exchanges the code of a login for an ID token, and verifies that token.
-  /// Errors: those of `verify`; SlowDown.
+  /// Exchanges the code of a login for an ID token, verifies that token, and adds the claims of the
+  /// UserInfo endpoint. Errors: those of `verify`; SlowDown.
   [[nodiscard]] objects::S3Task<Person> redeem(const Context& context, const Provider& provider,
                                                const LoginAttempt& attempt,
                                                const std::string& code);

@@ -36,6 +36,25 @@ std::unexpected<Error> login_failure(const objects::S3Error& error) {
   return fail(is_transient ? Code::unavailable : Code::permission_denied, error.message);
 }
 
+/// Checks that `uri` is a page at the address through which the request has reached the console.
+Result<void> check_redirect_uri(const http::Headers& headers, const std::string& uri) {
+  const Result<http::Url> url = http::parse_url(uri);
+  if (url && uri.find_first_of("?#\\") == std::string::npos) {
+    for (const char* const name : {"Host", "X-Forwarded-Host"}) {
+      const std::string_view hosts = headers.find(name).value_or("");
+      const std::string_view host = hosts.substr(0, hosts.find(','));
+      // A proxy may drop the port.
+      if (host == url->endpoint.authority() || host == url->endpoint.host) return {};
+    }
+    // Behind a proxy that replaces the host, only the browser knows the console's address.
+    if (headers.find("Sec-Fetch-Site") == "same-origin" &&
+        headers.find("Origin") == url->endpoint.to_string())
+      return {};
+  }
+  return fail(Error(Code::invalid_argument, "redirect_uri is not the address of this console")
+                  .with_hint("a reverse proxy must preserve Host, or send X-Forwarded-Host"));
+}
+
 /// Runs `work`, which authenticates the request itself and sets `record.person`. Applies the login
 /// throttle, and writes the access log.
 Task<Reply> audited(World& world, AccessLog& log, const ApiRequest& request,
@@ -125,6 +144,7 @@ Task<Reply> SignOn::start(const Context& context, const ApiRequest& request) {
   World& world = context.world();
   const identity::LoginAttempt attempt{request.body.value("redirect_uri", ""), new_secret(world),
                                        new_secret(world), new_secret(world, 32)};
+  GODWIT_CO_CHECK(check_redirect_uri(request.exchange.head().headers, attempt.redirect_uri));
   const auto url = co_await client_.login_url(context, provider, attempt);
   if (!url) co_return login_failure(url.error());
   const std::string ticket =
@@ -156,7 +176,8 @@ Task<Reply> SignOn::finish(const Context& context, const ApiRequest& request,
   if (!person) co_return login_failure(person.error());
   record.person = person->name;
   if (person->grants.empty())
-    co_return fail(Code::permission_denied, "no grant in [identity] matches " + person->name);
+    co_return fail(Code::permission_denied, "no grant in [identity] matches " + person->name +
+                                                person->missing_claims_note());
   const std::string token =
       identity::seal(world, config_.node.cluster_secret, kLoginPurpose,
                      pack(person->name, person->grants, world.wall_now() + kLoginLifetime));

@@ -120,7 +120,8 @@ S3Task<void> TokenService::check_identity(const Context& context, Applicant& app
   const std::string& role = applicant.request.role;
   std::erase_if(keys, [&](const std::string& id) { return !role.empty() && id != role; });
   if (keys.empty())
-    co_return refuse(kAccessDenied, "no grant in [identity] gives the token this role");
+    co_return refuse(kAccessDenied, "no grant in [identity] gives the token this role" +
+                                        applicant.person.missing_claims_note());
   if (keys.size() > 1)
     co_return refuse(kValidationError, "the token has several roles: set RoleArn");
   if (!registry_.keys().is_configured(keys[0]))
