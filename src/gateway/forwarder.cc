@@ -69,8 +69,9 @@ std::vector<std::string> buckets_in(const Request& request) {
 
 /// Sends `call` through `channel`. Returns the error of a request that had no effect and whose body
 /// is still available, or else nullopt. Errors: see `Forwarder::forward`.
-S3Task<std::optional<Error>> send_whole(const Call& call, const objects::Group& target,
-                                        RequestKind kind, std::string view) {
+S3Task<std::optional<Error>> send_whole(const Call& call, const Route& route,
+                                        const objects::Group& target, RequestKind kind,
+                                        std::string view) {
   http::Exchange& exchange = call.exchange;
   Payload raw(call.world, exchange);
   transfer::Incoming incoming{.body = &raw, .size = exchange.body_size(), .s3_etag = true};
@@ -80,6 +81,14 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const objects::Group& 
   Result<transfer::PrefetchedBody> body = co_await transfer::prefetch_body(incoming);
   if (raw.refusal()) co_return std::unexpected(*raw.refusal());
   GODWIT_CO_CHECK(body);
+  // As in `read_document`. The primary's node may not know yet that this node has revoked the key.
+  if (call.confirm_signer && route.handler != &put_object && route.handler != &put_part) {
+    GODWIT_CO_CHECK(call.confirm_signer());
+    if (!body->is_whole) {
+      call.payload.unread(std::move(body->begun));
+      co_return Error(Code::limit_exceeded, "only a complete document is forwarded");
+    }
+  }
 
   // As in `get_object`, the deadline of a read applies only to the first byte.
   const bool is_write = kind == RequestKind::write;
@@ -158,7 +167,7 @@ S3Task<bool> Forwarder::forward(const Call& call, const Route& route) {
   if (!view) co_return false;
   const auto paused = pauses_.find(*view);
   if (paused != pauses_.end() && call.world.mono_now() < paused->second.until) co_return false;
-  GODWIT_CO_TRY(const auto failure, co_await send_whole(call, *target, *kind, *view));
+  GODWIT_CO_TRY(const auto failure, co_await send_whole(call, route, *target, *kind, *view));
   if (!failure) pauses_.erase(*view);
   if (failure && failure->code() == Code::precondition_failed) pause(*view, call.world.mono_now());
   co_return !failure;

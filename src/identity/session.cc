@@ -37,6 +37,9 @@ std::string unseal(std::string_view secrets, const std::string& purpose, std::st
 objects::S3Result<TemporaryCredentials> issue_credentials(World& world, std::string_view secrets,
                                                           const objects::AccessKey& parent,
                                                           const SessionTerms& terms) {
+  // A reload may have deleted the secret during the request.
+  if (secrets.empty())
+    return objects::refuse(objects::kNotImplemented, "temporary credentials need cluster_secret");
   if (!terms.policy.empty()) {
     const auto policy = objects::SessionPolicy::parse(terms.policy);
     if (!policy) return objects::refuse(kMalformedSessionPolicy, policy.error().message);

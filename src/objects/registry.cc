@@ -29,15 +29,17 @@ SecretUse Registry::secret_use() {
 }
 
 Result<void> Registry::set_cluster_secret(const std::string& secrets) {
-  GODWIT_ASSERT(!secrets.empty() && !config_.cluster_secret.empty());
+  GODWIT_ASSERT(!config_.cluster_secret.empty());
   if (secrets == config_.cluster_secret) return {};
   const std::uint64_t lost = count_records(secrets).unreadable -
                              count_records(secrets + "\n" + config_.cluster_secret).unreadable;
   if (lost > 0) {
     const std::string message = fmt::format(
         "a removed secret still protects access keys, policies, ACLs or objects ({})", lost);
-    return fail(Error(Code::precondition_failed, message)
-                    .with_hint("keep it as the second line, reload, and run godwit key reencrypt"));
+    const char* const hint =
+        secrets.empty() ? "keep cluster_secret; rotate it to end all sessions"
+                        : "keep it as the second line, reload, and run godwit key reencrypt";
+    return fail(Error(Code::precondition_failed, message).with_hint(hint));
   }
   config_.cluster_secret = secrets;
   for (DataKeys* const keys : data_keys()) keys->set_secrets(secrets);

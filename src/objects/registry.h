@@ -52,7 +52,7 @@ class Registry {
 
   /// Checks this node's copy of the records against the cluster secret. Does no I/O.
   [[nodiscard]] SecretUse secret_use();
-  /// Replaces the cluster secret. REQUIRES: neither the old nor the new value is empty.
+  /// Replaces the cluster secret, or deletes it. REQUIRES: the old value is not empty.
   /// Errors: precondition_failed if a record would become unreadable.
   [[nodiscard]] Result<void> set_cluster_secret(const std::string& secrets);
   /// Protects all readable records with the first cluster secret. Returns the number of changed

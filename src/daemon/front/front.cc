@@ -39,8 +39,7 @@ config::Config with_revocations(config::Config running, const config::Config& wa
   running.api.metrics_token = wanted.api.metrics_token;
   if (!running.node.cluster_secret.empty()) {
     running.providers = wanted.providers;
-    if (!wanted.node.cluster_secret.empty())
-      running.node.cluster_secret = wanted.node.cluster_secret;
+    running.node.cluster_secret = wanted.node.cluster_secret;
   }
   if (running.s3) {
     std::vector<objects::AccessKey>& keys = running.s3->gateway.keys;

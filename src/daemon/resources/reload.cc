@@ -127,8 +127,8 @@ asio::awaitable<void> Reload::apply_s3() {
 asio::awaitable<void> Reload::apply_cluster_secret() {
   std::string& current = running_.config.node.cluster_secret;
   const std::string& wanted = new_config_.node.cluster_secret;
-  // Enabling or disabling the run-time access keys needs a restart.
-  if (current.empty() || wanted.empty()) co_return;
+  // Enabling the run-time access keys needs a restart.
+  if (current.empty()) co_return;
   Result<void> set;
   if (running_.s3 != nullptr) set = co_await perform(running_.s3->set_cluster_secret(wanted));
   if (set) current = wanted;
@@ -137,7 +137,7 @@ asio::awaitable<void> Reload::apply_cluster_secret() {
 
 asio::awaitable<void> Reload::apply_providers() {
   // The first cluster secret needs a restart, and so do the providers that depend on it.
-  if (running_.config.node.cluster_secret.empty()) co_return;
+  if (running_.config.node.cluster_secret.empty() && !new_config_.providers.empty()) co_return;
   running_.config.providers = new_config_.providers;
   Result<void> set;
   if (running_.s3 != nullptr)

@@ -174,7 +174,7 @@ Task<std::uint64_t> AccessKeys::reencrypt() {
 }
 
 Result<RecordFolder*> AccessKeys::records() {
-  if (records_) return &*records_;
+  if (records_ && !config_.cluster_secret.empty()) return &*records_;
   if (!config_.cluster_secret.empty()) {
     return fail(Code::unavailable,
                 fmt::format("the group '{}', which holds the keys, is not open", config_.keys_in));
@@ -195,11 +195,13 @@ Task<void> AccessKeys::update(const std::string& id, KeyEdit edit) {
   GODWIT_CO_TRY(RecordFolder* const folder, records());
   GrantIds ended;
   Result<void> edited;
-  const RecordFolder::Edit change = [&](std::optional<std::string>& value) {
+  const RecordFolder::Edit change = [&](std::optional<std::string>& value) -> Result<void> {
     KeyRecord record = value ? KeyRecord::parse(id, *value) : KeyRecord{id};
     const GrantIds revoked = revoked_grants(folder->values());
     std::erase_if(record.ended, [&](const std::string& grant) { return revoked.contains(grant); });
     ended = record.ended;
+    // A reload may have deleted the cluster secret since the change began.
+    GODWIT_CHECK(records());
     edited = edit(record, revoked);
     if (!edited) return edited;
     ended = record.ended;

@@ -120,7 +120,7 @@ ProtectedBy verify_grant(std::string_view secrets, const std::string& bucket,
 
 void keep_object_secrets(World& world, const std::string& secrets, const std::string& bucket,
                          Fields& fields) {
-  if (fields.contains(kObjectSecretsField)) return;
+  if (secrets.empty() || fields.contains(kObjectSecretsField)) return;
   fields[kObjectSecretsField] =
       encrypt_record(world, secrets, object_secrets_label(bucket), secrets);
 }

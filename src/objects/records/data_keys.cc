@@ -16,6 +16,13 @@ coding::MasterKey data_key_of(const std::string& secret) {
   return key;
 }
 
+/// Fails once a reload has deleted the cluster secret.
+Result<void> check_has_secret(const std::string& secrets) {
+  if (!secrets.empty()) return {};
+  return fail(Code::unsupported,
+              "server-side encryption needs cluster_secret in [node] of the server's config");
+}
+
 }  // namespace
 
 DecryptedRecord decrypt_data_key(std::string_view secrets, const std::string& id,
@@ -38,12 +45,14 @@ Task<void> DataKeys::save_key(const std::string& id, std::string_view key) {
 }
 
 Task<coding::MasterKey> DataKeys::active() {
+  GODWIT_CO_CHECK(check_has_secret(secrets_));
   const coding::MasterKey key = data_key_of(split_secrets(secrets_).front());
   if (records_.values().contains(key.id)) co_return key;
   const Context context = group_.operation_context();
   GODWIT_CO_TRY(const KeyLocks::Held first, co_await saving_.acquire(context, key.id));
   if (!records_.values().contains(key.id)) GODWIT_CO_CHECK(co_await records_.reload(key.id));
   if (records_.values().contains(key.id)) co_return key;
+  GODWIT_CO_CHECK(check_has_secret(secrets_));
   auto saved = co_await save_key(key.id, as_text(key.bytes));
   // The outcome describes the caller's write, which has not begun.
   if (!saved) co_return fail(std::move(saved).error().with(Outcome::not_applied));
@@ -51,6 +60,7 @@ Task<coding::MasterKey> DataKeys::active() {
 }
 
 Task<coding::MasterKey> DataKeys::find(const std::string& id) {
+  GODWIT_CO_CHECK(check_has_secret(secrets_));
   coding::MasterKey key;
   for (const std::string& secret : split_secrets(secrets_)) {
     key = data_key_of(secret);
