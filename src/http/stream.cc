@@ -333,7 +333,10 @@ Result<std::unique_ptr<asio::ssl::context>> make_tls(const TlsOptions& all, cons
                                  SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
   SSL_CTX_sess_set_new_cb(tls->native_handle(), keep_session);
   error_code error;
-  const bool verify = all.verify == VerifyPeer::yes && own.verify == VerifyPeer::yes;
+  const bool verify = all.verify != VerifyPeer::no && own.verify != VerifyPeer::no;
+  if (all.verify == VerifyPeer::except_dates || own.verify == VerifyPeer::except_dates)
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(tls->native_handle()),
+                                X509_V_FLAG_NO_CHECK_TIME);
   tls->set_verify_mode(verify ? asio::ssl::verify_peer : asio::ssl::verify_none, error);
   tls->set_default_verify_paths(error);
   GODWIT_CHECK(load_cas(*tls, all));

@@ -57,7 +57,11 @@ struct Url {
 /// Parses an http or https URL (RFC 3986). Rejects user info. Errors: invalid_argument.
 [[nodiscard]] Result<Url> parse_url(std::string_view text);
 
-enum class VerifyPeer : std::uint8_t { yes, no };
+enum class VerifyPeer : std::uint8_t {
+  yes,
+  no,
+  except_dates,  ///< checks the issuer and the name, but accepts an expired certificate
+};
 
 /// Trusted CAs and the local certificate.
 struct TlsOptions {

@@ -84,6 +84,9 @@ Result<ApiClient> ApiClient::make(Invocation& session, const ApiOptions& options
   if (client.url_.target == "/") client.url_.target.clear();
   GODWIT_TRY(client.token_,
              find_token(session.world(), program, session.absolute(options.token_file)));
+  const std::string& host = client.url_.endpoint.host;
+  client.is_local_ =
+      api == local.url || host == "localhost" || host == "127.0.0.1" || host == "::1";
   // Never send the local daemon's token to another address.
   if (client.token_.empty() && api == local.url) client.token_ = local.token;
   if (api == local.url && local.nodes.size() > 1) {
@@ -113,6 +116,8 @@ Task<http::Response> ApiClient::send(const ServiceCall& call) {
     request.headers.set("Content-Type", "application/json");
   }
   if (!token_.empty()) request.headers.set("Authorization", "Bearer " + token_);
+  static const http::TlsOptions kMayHaveExpired{.verify = http::VerifyPeer::except_dates};
+  if (call.renews_certificate && is_local_) request.tls = &kMayHaveExpired;
   Context context = session_->context();
   if (timeout_) context = context.with_timeout(*timeout_);
   auto response = co_await session_->client().send(context, request);

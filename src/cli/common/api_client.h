@@ -35,6 +35,9 @@ struct ServiceCall {
   http::Headers headers = {};
   Body* content = nullptr;  ///< raw body, used instead of `body`
   Bytes content_size = 0;
+  /// The call makes the daemon load its certificate, so this machine's daemon may have an expired
+  /// one.
+  bool renews_certificate = false;
 };
 
 /// Client for the HTTP API of a running daemon. Calls fail with the daemon's error code and hint,
@@ -71,6 +74,7 @@ class ApiClient {
   std::string token_;
   std::string other_address_ = "--api for another address";  ///< suggested if the daemon is down
   http::Url url_;
+  bool is_local_ = false;  ///< the daemon runs on this machine
   std::optional<Duration> timeout_;
 };
 

@@ -154,7 +154,8 @@ Examples:
 }
 
 Task<int> request_reload(Invocation& session, ApiClient& client, std::string query) {
-  const ServiceCall call{.method = "POST", .path = "/api/v1/reload" + query};
+  const ServiceCall call{
+      .method = "POST", .path = "/api/v1/reload" + query, .renews_certificate = true};
   GODWIT_CO_TRY(const ServiceJson report, co_await client.call(call));
   print_result(session, report, reload_view(report));
   co_return exit_code_of_reload(report);
