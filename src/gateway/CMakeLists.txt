@@ -14,6 +14,6 @@ godwit_add_library(gateway
   DEPS base world http store store_s3 transfer group objects identity
   LINK nlohmann_json::nlohmann_json
   TESTS protocol/auth_test.cc protocol/chunk_decoder_test.cc
-        protocol/xml_test.cc
+        protocol/xml_test.cc admission/flood_control_test.cc
         gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc gateway_web_test.cc
   TEST_DEPS primary gateway_client store_layers store_memory)

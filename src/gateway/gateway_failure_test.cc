@@ -200,6 +200,19 @@ TEST_F(GatewayFailureTest, stalled_clients_hold_stream_slots_only_until_the_idle
   EXPECT_EQ(status({"PUT", part, "x"}), "200");
 }
 
+TEST_F(GatewayFailureTest, downloads_and_copies_beyond_the_limit_wait_for_a_stream) {
+  put("/data/large", pattern(256 * kKiB));
+  for (Bytes i = 0; i < AdmissionControl::kMaxStreams * 8 / 9; ++i)
+    start({.method = "GET", .target = "/data/large", .connection = {.piece_delay = kHang}});
+  advance(25s);
+  const S3Response& download = start({"GET", "/data/large"});
+  start({"PUT", "/data/copy", "", {{"x-amz-copy-source", "data/large"}}});
+  join();
+  EXPECT_EQ(download.summary(), "200");
+  EXPECT_TRUE(download.body == pattern(256 * kKiB));
+  EXPECT_EQ(status({"HEAD", "/data/copy"}), "200");
+}
+
 // Shutdown.
 
 TEST_F(GatewayFailureTest, stop_waits_for_requests_that_finish_within_the_grace_period) {

@@ -6,7 +6,7 @@ godwit_add_library(world
   DEPS base
   TESTS blocking_pool_test.cc bulkhead_test.cc command_test.cc condition_test.cc directory_watch_test.cc
         disk_test.cc failure_log_test.cc io_threads_test.cc key_locks_test.cc rate_limit_test.cc
-        log_limiter_test.cc progress_test.cc service_manager_test.cc window_test.cc world_test.cc)
+        log_limiter_test.cc progress_test.cc service_manager_test.cc receiver_pace_test.cc window_test.cc world_test.cc)
 # Combined with signal.cc, clang-tidy reports that a destructor could throw when out of memory.
 set_source_files_properties(key_locks.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_source_files_properties(real/command.cc command_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
