@@ -66,12 +66,10 @@ def test_a_quota_refuses_growth_on_every_write_path(gateway, cli):
     cli("bucket quota bucket --max-size 10")
     cli("bucket quota bucket --max-objects 2")
     upload = gateway.create_upload("b")
-    parts = {1: gateway.upload_part(upload, 1, b"12345")}
     gateway.put("a", b"123456")
     for write in (lambda: gateway.put("b", b"12345"),
                   lambda: gateway.put("a", b"x" * 11),
                   lambda: gateway.upload_part(upload, 2, b"12345"),
-                  lambda: gateway.complete_upload(upload, parts),
                   lambda: gateway.s3.copy_object(Bucket="bucket", Key="b", CopySource="bucket/a")):
         with raises_s3_error(403, "QuotaExceeded", "10 B"):
             write()
@@ -84,6 +82,36 @@ def test_a_quota_refuses_growth_on_every_write_path(gateway, cli):
     [bucket] = cli("bucket quota bucket --max-size 0 --max-objects 0")
     assert (bucket["objects"], bucket["bytes"]) == (2, 10)
     gateway.put("c")
+
+
+def test_a_quota_counts_parts_while_their_upload_is_open(gateway, cli):
+    cli("bucket quota bucket --max-size 10")
+    kept, aborted = gateway.create_upload("a"), gateway.create_upload("b")
+    parts = {1: gateway.upload_part(kept, 1, b"123456")}
+    gateway.upload_part(aborted, 1, b"1234")
+    gateway.crash_and_restart()
+    for write in (lambda: gateway.put("c"), lambda: gateway.upload_part(aborted, 2, b"1")):
+        with raises_s3_error(403, "QuotaExceeded", "open uploads"):
+            write()
+    gateway.complete_upload(kept, parts)
+    gateway.s3.abort_multipart_upload(**aborted)
+    gateway.put("c", b"1234")
+    assert error_of(gateway.put, key="d") == "QuotaExceeded"
+
+
+@pytest.mark.parametrize("s3", ["", 'new_buckets_in = "g"\n'], ids=["group", "folder"])
+def test_a_quota_counts_kept_versions_until_they_are_pruned(gateway, s3):
+    daemon = gateway.start(s3=s3, group='keep_versions = "30d"\n').daemon
+    if s3:
+        gateway.s3.create_bucket(Bucket="bucket")
+    command(daemon, "bucket quota bucket --max-size 10")
+    gateway.put("k", b"1234")
+    gateway.put("k", b"5678")
+    assert error_of(gateway.put, key="k", body=b"123") == "QuotaExceeded"
+    gateway.s3.delete_object(Bucket="bucket", Key="k")
+    assert error_of(gateway.put, key="k", body=b"123") == "QuotaExceeded"
+    command(daemon, "prune versions --before 0s --yes")
+    gateway.put("k", b"x" * 10)
 
 
 def test_concurrent_writes_do_not_exceed_a_quota(gateway, cli):

@@ -139,3 +139,10 @@ def test_a_refused_delete_is_not_announced_after_a_later_delete(gateway, hook):
     s3.delete_object(**held)
     hook.accepts = lambda record: True
     assert summary(hook.wait_for("k", 3), "size") == [("Put", 1), ("Put", 2), ("Delete", None)]
+
+
+def test_a_webhook_gets_its_bearer_token(gateway, hook):
+    subscribe(gateway.start(extra=hook.section + 'token = "sesame"\n').s3, "bucket", rule())
+    gateway.put("k")
+    hook.wait_for("k", 1)
+    assert hook.authorization == "Bearer sesame" and "sesame" not in gateway.daemon.log()

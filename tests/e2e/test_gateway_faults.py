@@ -1,7 +1,6 @@
 """The S3 gateway with failing stores and stalled clients."""
 import collections
 import contextlib
-import time
 
 import pytest
 from botocore.exceptions import ClientError
@@ -77,7 +76,7 @@ def test_each_client_request_causes_one_store_request(gateway, primary):
 @with_layouts("dir", "ceph")
 def test_stalled_clients_neither_block_small_requests_nor_cause_a_failover(gateway):
     gateway.start(failover=True, group=SLOW_PRIMARY_TOLERANCE).put("large", noise(12 * MIB))
-    statuses, started = collections.Counter(), time.monotonic()
+    statuses = collections.Counter()
     with contextlib.ExitStack() as stack:
         for number in range(270):
             reader, writer = (stack.enter_context(contextlib.closing(gateway.connect()))
@@ -87,9 +86,9 @@ def test_stalled_clients_neither_block_small_requests_nor_cause_a_failover(gatew
             target = f"/bucket/stalled-{number}"
             writer.request("PUT", target, b"1",
                            {**gateway.sign("PUT", target), "Content-Length": str(7 * MIB)})
-        # A client that has stalled for 3 seconds may be evicted, which makes room for a new client.
-        has_evicted = statuses[200] > 160 and time.monotonic() - started >= 3
-        assert set(statuses) <= {200, 503} if has_evicted else statuses == {200: 160, 503: 110}
+        # Ceph has streams for 160 readers. The others wait until stalled readers are evicted.
+        assert set(statuses) <= {200, 503}
+        assert statuses[200] >= (160 if gateway.ceph else 270)
         gateway.put("small")
         assert gateway.get("small") == b"1"
         status = gateway.daemon.status()

@@ -1,10 +1,12 @@
 """Terraform's bucket resources, and policy conditions on the client's connection."""
+import contextlib
+import hashlib
 import json
 
 import pytest
 
 from support.daemon import make_certificate
-from support.gateway import KEY_SECTION, Gateway, client_of, raises_s3_error
+from support.gateway import KEY_SECTION, SECRET, Gateway, b64, client_of, raises_s3_error
 from support.regions import REGIONS, Regions
 from support.wait import eventually
 
@@ -83,6 +85,22 @@ def test_the_first_node_determines_the_origin_of_a_forwarded_request(make_daemon
     assert [list_at(gateway) for gateway in (primary, proxied, plain)] == [200, 403, 200]
     assert [list_at(proxied, "192.0.2.1"), list_at(plain, "192.0.2.1")] == [200, 403]
     assert list_at(proxied, "192.0.2.1, 198.51.100.1") == 403
+
+
+def test_a_node_forwards_no_batch_delete_of_a_key_that_it_has_revoked(make_daemon):
+    primary, _, other = start_gateways(Regions(make_daemon)).values()
+    eventually(lambda: other.send_signed("PUT", "/bucket/k", b"1")[0] == 200)
+    body = b"<Delete><Object><Key>k</Key></Object></Delete>"
+    headers = other.sign("POST", "/bucket?delete", {"Content-MD5": b64(hashlib.md5(body).digest())})
+    with contextlib.closing(other.connect()) as connection:
+        connection.request("POST", "/bucket?delete", None,
+                           {**headers, "Content-Length": len(body), "Expect": "100-continue"})
+        assert b" 100 " in connection.sock.recv(100)
+        other.daemon.write_config(other.daemon.config_path.read_text().replace(SECRET, "another-secret-key"))
+        assert other.daemon.request("POST", "/api/v1/reload")[0] == 200
+        connection.send(body)
+        assert connection.getresponse().status == 403
+    assert primary.send_signed("GET", "/bucket/k") == (200, b"1")
 
 
 def test_a_public_access_block_applies_in_every_region_and_at_a_new_primary(make_daemon):

@@ -350,6 +350,27 @@ def test_a_login_is_bound_to_its_start(node, oidc):
     assert node.request("GET", GROUP)[0] == 401
 
 
+def test_a_login_merges_user_info_and_returns_only_to_the_console(node, oidc):
+    def finish(name):
+        started = post(node, "login/start", issuer=oidc.issuer, redirect_uri=f"{node.url}/")
+        query = oidc.log_in(started["url"], name)
+        return node.request("POST", "/api/v1/login/finish", {"ticket": started["ticket"], **query})
+
+    def begin(uri, headers=None):
+        return node.request("POST", "/api/v1/login/start", {"issuer": oidc.issuer, "redirect_uri": uri}, headers)[0]
+
+    oidc.start({"client_id": "godwit", "redirect_uris": [f"{node.url}/"], "token_endpoint_auth_method": "none"})
+    configure(node, oidc.section("groups=staff -> console:read", "email=ada@example.com -> key:app")).start()
+    status, body = finish("ada")
+    assert status == 200 and json.loads(body)["console"] and json.loads(body)["keys"] == ["app"]
+    status, body = finish("loner")
+    assert status == 403 and b"the provider sent no claim 'groups'" in body
+    assert finish("impostor")[0] == 503
+    for uri in ("https://a.test/", "javascript:alert(1)", f"{node.url}@a.test/", f"{node.url}/?next=a", oidc.issuer):
+        assert begin(uri) == 400, uri
+    assert begin("https://a.test/console/", {"X-Forwarded-Host": "a.test"}) == 200
+
+
 @pytest.fixture
 def page(node):
     pytest.importorskip("selenium")
@@ -494,3 +515,16 @@ def test_a_copy_needs_the_right_to_read_the_tags_that_it_copies(node):
     with raises_s3_error(403, "AccessDenied", "GetObjectTagging"):
         s3.copy_object(Bucket="photos", Key="k", CopySource="private/k")
     s3.copy_object(Bucket="photos", Key="k", CopySource="private/k", TaggingDirective="REPLACE")
+
+
+@pytest.mark.parametrize("shards", [1, 2])
+def test_deleting_the_cluster_secret_ends_sessions_without_a_restart(node, shards):
+    s3 = configure(node, shards=shards).start().s3()
+    s3.create_bucket(Bucket="photos")
+    session = assume(node, OWNER, KEY)
+    assert read(node, session) == "NoSuchKey"
+    post(node.write_config(node.config_path.read_text().replace("cluster_secret =", "#")), "reload")
+    assert read(node, session) == "InvalidToken"
+    assert node.request("POST", "/api/v1/keys", {"name": "app"})[0] == 409
+    with raises_s3_error(501, "NotImplemented"):
+        s3.put_object(Bucket="photos", Key="k", ServerSideEncryption="AES256")

@@ -9,8 +9,12 @@ import ssl
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timedelta, timezone
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
 from support.daemon import CONNECTION_ERRORS, GROUP, make_certificate, write_private
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
@@ -32,12 +36,14 @@ def hold(gateway):
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
     with contextlib.ExitStack() as sockets:
-        def send_head(method, target, size=0):
+        def send_head(method, target, size=0, more=None):
             connection = sockets.enter_context(socket.socket())
             connection.settimeout(DEFAULT_TIMEOUT)
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            # Small segments keep the kernel from buffering megabytes for each connection.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
             connection.connect(("127.0.0.1", gateway.port))
-            headers = {**gateway.sign(method, target), "Host": f"127.0.0.1:{gateway.port}",
+            headers = {**gateway.sign(method, target, more), "Host": f"127.0.0.1:{gateway.port}",
                        "Content-Length": size}
             lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
             with contextlib.suppress(ConnectionError):  # The daemon may evict the connection.
@@ -78,11 +84,23 @@ def test_requests_with_too_many_fields_are_refused_on_every_port(gateway):
 
 
 def test_stalled_downloads_of_one_key_leave_streams_for_other_keys(gateway, hold):
-    gateway.start(extra=BOB).put("large", bytes(12 * MIB))
-    for connection in [hold("GET", "/bucket/large") for _ in range(200)]:
-        with contextlib.suppress(ConnectionError):
-            connection.recv(1)
+    gateway.start("rocks", extra=BOB).put("large", bytes(12 * MIB))
+    for _ in range(160):
+        hold("GET", "/bucket/large").recv(1)
+    for _ in range(40):
+        hold("GET", "/bucket/large")
     assert_bob_is_served(gateway, 300_000)
+
+
+@pytest.mark.parametrize("variant", ["whole", "range", "encrypted"])
+def test_downloads_from_a_directory_need_no_store_connections(gateway, hold, variant):
+    encryption = {"ServerSideEncryption": "AES256"} if variant == "encrypted" else {}
+    gateway.start(node=f'cluster_secret = "{"5e" * 32}"\n').put("large", bytes(MIB), **encryption)
+    headers = {"Range": "bytes=1000-"} if variant == "range" else {}
+    downloads = [hold("GET", "/bucket/large", more=headers) for _ in range(200)]
+    assert {each.recv(11, socket.MSG_WAITALL) for each in downloads} == {b"HTTP/1.1 20"}
+    with downloads[0].makefile("rb") as oldest:
+        assert len(oldest.read(MIB - 1000)) == MIB - 1000, "no download has been evicted"
 
 
 def test_stalled_uploads_of_one_key_leave_connections_for_other_keys(gateway, hold):
@@ -94,7 +112,7 @@ def test_stalled_uploads_of_one_key_leave_connections_for_other_keys(gateway, ho
 
 @pytest.mark.slow
 def test_slow_transfers_are_evicted_when_their_pool_is_full(gateway, hold):
-    gateway.start().put("large", bytes(12 * MIB))
+    gateway.start("rocks").put("large", bytes(12 * MIB))
     for connection in [hold("GET", "/bucket/large") for _ in range(160)]:
         connection.recv(1)
     # The idle timeout would free the streams only after 30 seconds.
@@ -103,7 +121,7 @@ def test_slow_transfers_are_evicted_when_their_pool_is_full(gateway, hold):
 
 @pytest.mark.slow
 def test_a_steady_download_is_not_evicted(gateway, hold):
-    gateway.start().put("large", bytes(12 * MIB))
+    gateway.start("rocks").put("large", bytes(12 * MIB))
     steady, received = hold("GET", "/bucket/large"), 0
     for _ in range(150):  # 15 seconds at up to 80 KiB/s, while the pool stays full.
         for _ in range(2):
@@ -439,6 +457,50 @@ def test_guessing_delays_even_a_correct_login_and_is_logged(gateway, port):
             pool.submit(guess)
         eventually(is_delayed)
     assert 1 <= gateway.daemon.log().count(f"authentication failed server={port}") < 50
+
+
+@pytest.mark.parametrize("port, shards, proxy, address", [
+    ("s3", 1, "127.0.0.1", "192.0.2.7"), ("s3", 2, "127.0.0.0/8", "192.0.2.7"),
+    ("api", 1, "127.0.0.1", "192.0.2.7"), ("s3", 1, "10.0.0.1", "127.0.0.1")])
+def test_a_failed_login_counts_against_the_client_of_a_trusted_proxy(gateway, port, shards, proxy, address):
+    log = gateway.home / "access.log"
+    del gateway.stores["rocks"]
+    gateway.configure(s3=f'new_buckets_in = "g"\ntrusted_proxies = ["{proxy}"]\n',
+                      group=f"shards = {shards}\n", extra=f'[log]\naccess_file = "{log}"\n')
+    daemon = gateway.daemon.start()
+    headers = {"X-Forwarded-For": "198.51.100.1, 192.0.2.7"}
+    if port == "api":
+        assert daemon.request("GET", GROUP, headers={**headers, "Authorization": "Bearer old"})[0] == 401
+    else:
+        assert gateway.send("GET", "/", headers={**headers, **gateway.sign("GET", "/x")})[0] == 403
+    failure = eventually(lambda: re.search(f"authentication failed server={port} .*", daemon.log()))
+    assert f"address={address} " in failure[0]
+    eventually(lambda: f'"{address}"' in log.read_text())
+
+
+def test_a_reload_replaces_an_expired_certificate(daemon):
+    ca, key = make_certificate(daemon.home, "ca")
+    certificate = daemon.home / "api.pem"
+
+    def issue(days):
+        issuer, now = x509.load_pem_x509_certificate(ca.read_bytes()), datetime.now(timezone.utc)
+        draft = x509.CertificateBuilder(
+            issuer.subject, x509.Name.from_rfc4514_string("CN=api"), issuer.public_key(), 1)
+        draft = draft.not_valid_before(now - timedelta(2)).not_valid_after(now + timedelta(days))
+        names = issuer.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        signed = draft.add_extension(names, critical=False).sign(
+            load_pem_private_key(key.read_bytes(), None), SHA256())
+        certificate.write_bytes(signed.public_bytes(Encoding.PEM))
+
+    issue(-1)
+    daemon.trust(ca)
+    daemon.tls.check_hostname, daemon.tls.verify_mode = False, ssl.CERT_NONE
+    daemon.configure(api=f'certificate_file = "{certificate}"\nkey_file = "{key}"\n').start()
+    issue(20)
+    assert "expired" in daemon.cli("review", "--ca-file", ca, expect=None).stderr
+    assert "issuer" in daemon.cli("config", "reload", expect=None).stderr
+    daemon.cli("config", "reload", "--ca-file", ca)
+    daemon.cli("review", "--ca-file", ca)
 
 
 def configure_node(daemon, listen, other, lines):

@@ -5,6 +5,8 @@ import pathlib
 import socket
 import subprocess
 import time
+import urllib.parse
+import urllib.request
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -47,6 +49,15 @@ class OidcProvider:
         if self.process:
             self.process.kill()
             self.process.wait()
+
+    def log_in(self, url, name):
+        """Submits the provider's forms at `url`, and returns the query of the final redirect."""
+        browser = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                              urllib.request.HTTPCookieProcessor())
+        for form in (None, f"prompt=login&login={name}&password=any".encode(), b"prompt=consent"):
+            with browser.open(url, form) as page:
+                url = page.url
+        return dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(url).query))
 
     def section(self, *grants):
         """Returns godwit's config for this provider."""

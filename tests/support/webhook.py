@@ -27,6 +27,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         [record] = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["Records"]
+        self.server.authorization = self.headers["Authorization"]
         is_accepted = self.server.accepts(record)
         if is_accepted:
             self.server.records.append(record)
@@ -46,6 +47,7 @@ class Webhook(http.server.ThreadingHTTPServer):
     def __init__(self, name="hook"):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.records, self.accepts = [], lambda record: True
+        self.authorization = None  # The header of the last request.
         self.section = f'[s3.webhooks.{name}]\nurl = "http://127.0.0.1:{self.server_port}/?t=hush"\n'
 
     def __enter__(self):
