@@ -136,6 +136,8 @@ struct Refusal {
   WallTime since{};
   std::string store;  ///< the primary or the target; empty for the disk of `data_dir`
   std::string why;    ///< the error of the last rejected write
+  /// `data_dir` is new, and the writes need an unreachable store or an explicit failover.
+  bool awaits_failover = false;
 };
 
 /// Describes why no failover happens although the primary is unreachable.

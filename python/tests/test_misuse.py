@@ -115,8 +115,6 @@ def test_wait_for_a_killed_process_is_logged_and_interruptible(home):
         import godwit, os
         store = godwit.open("a", {"copy": "b"}, data_dir="one", mode="sync")
         store.save({"id": "x"})
-        while not os.path.exists("a/.godwit/group"):  # A save does not wait for the first marker.
-            os.sched_yield()
         os._exit(0)
     """,
         cwd=home,

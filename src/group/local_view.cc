@@ -150,7 +150,7 @@ Task<bool> LocalView::is_replicated(const Context& context, const std::string& k
   });
 }
 
-const std::string& LocalView::group_name() const { return replicas_.options().group; }
+const std::string& LocalView::group_name() const { return replicas_.options().stored_group(); }
 
 bool LocalView::has_several_stores() const { return replicas_.size() > 1; }
 

@@ -56,6 +56,7 @@ class LocalView {
   /// `label` is the version's label, or "".
   [[nodiscard]] Task<bool> is_replicated(const Context& context, const std::string& key,
                                          HybridTime time, const std::string& label) const;
+  /// Returns GroupOptions::stored_group, which never changes.
   [[nodiscard]] const std::string& group_name() const;
   /// Returns true if the group has `keep_versions`.
   [[nodiscard]] bool keeps_versions() const;

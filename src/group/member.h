@@ -53,10 +53,9 @@ struct Member {
   bool is_stopping = false;         ///< no new copies to this replica may start
   bool is_removed = false;          ///< removed from the group; in-flight calls may still use it
   bool is_paused_by_group = false;  ///< see MemberState::is_paused
-  // The next four fields belong to primary::MarkerKeeper.
+  // The next three fields belong to primary::MarkerKeeper.
   bool is_held = false;      ///< the group's state is uncertain, so nothing may be replicated
   bool is_excluded = false;  ///< the primary's marker may list this store in MarkerNote::excluded
-  bool was_behind = false;   ///< when `claimed_epoch` began
   std::uint32_t claimed_epoch = 0;  ///< the epoch that this process has derived from the markers
   /// True while a key that this replica lacks may exist elsewhere. Set by CatchUp.
   bool lacks_keys = true;

@@ -10,7 +10,7 @@ godwit_add_library(primary
           routing/request_forwarder.cc routing/write_forwarder.cc routing/write_router.cc
           primary_replica.cc
   DEPS coordination group
-  TESTS role/primary_role_test.cc
+  TESTS role/marker_keeper_test.cc role/primary_role_test.cc
         commit/commit_gate_test.cc
         routing/failover_wait_test.cc
         failover/promotion_test.cc

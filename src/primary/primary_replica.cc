@@ -114,11 +114,14 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
 
 void PrimaryReplica::apply_state(const GroupState& state) {
   ReplicaSet& replicas = group_->replicas();
-  replicas.set_roles({.has_primary = true,
-                      .primary = state.primary,
-                      .epoch = state.epoch,
-                      .is_known = true,
-                      .may_lack_commits = state.may_lack_commits});
+  const bool is_same_epoch = replicas.roles().epoch == state.epoch;
+  replicas.set_roles(
+      {.has_primary = true,
+       .primary = state.primary,
+       .epoch = state.epoch,
+       .is_known = true,
+       .may_lack_commits = state.may_lack_commits,
+       .outdated = is_same_epoch ? replicas.roles().outdated : std::vector<std::string>()});
   members_.publish();
   apply_pauses(state, replicas, options_.nodes);
   for (Member* const member : replicas.members()) {

@@ -191,7 +191,8 @@ class PrimaryReplicaTest : public testing::Test {
                      .keep_versions = keep_versions_,
                      .detection = detection_,
                      .roles = roles_,
-                     .other_process_timeout = 4s};
+                     .other_process_timeout = 4s,
+                     .remembers_state = true};
     return run(Group::open(context_, engine_, std::move(all), std::move(stores)));
   }
   std::string primary_at_start() {

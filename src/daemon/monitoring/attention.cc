@@ -293,7 +293,10 @@ Attention refused_writes(const Refusal& refusal, const GroupStatus& status,
   Attention problem = describe(Problem::writes_refused, {config.name},
                                fmt::format("{} has refused writes for {}: {}", subject,
                                            time_between(refusal.since, status.at), refusal.why));
-  if (store.empty()) {
+  if (refusal.awaits_failover) {
+    problem.remedy = {{"make the stores available again, or continue without their writes",
+                       command_for(config, "failover")}};
+  } else if (store.empty()) {
     problem.remedy = remedy_for_database(status, config).value_or(problem.remedy);
   } else if (store == status.primary) {
     problem.remedy.push_back(

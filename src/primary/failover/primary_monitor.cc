@@ -154,8 +154,10 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
     status.refusal->since = status.at - blocked_for;
   }
   if (role_.hold())
-    status.refusal = {
-        .since = started_, .store = role_.primary(), .why = role_.hold()->to_string()};
+    status.refusal = {.since = started_,
+                      .store = role_.primary(),
+                      .why = role_.hold()->message(),
+                      .awaits_failover = true};
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
   const std::vector<MemberState>& members = role_.state().members;

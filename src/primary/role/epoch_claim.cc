@@ -28,13 +28,17 @@ std::set<std::string> silent_stores(const MarkerSurvey& survey, const GroupState
 bool could_commit_alone(const std::set<std::string>& silent, const MarkerSurvey& survey,
                         const group::GroupOptions& options, const FailoverConfig& failover) {
   const GroupState& state = *survey.newest();
-  const auto could_take_over = [&](const std::string& store) {
+  const bool has_primary = silent.contains(state.primary);
+  const auto is_excluded = [&](const std::string& store) {
     const replica::MarkerNote& note = *survey.reached.at(state.primary);
-    const bool is_excluded = note.state.epoch == state.epoch && note.excluded.contains(store);
-    return failover.automatic && !is_excluded && !configured_role(options, store).is_read_replica;
+    return note.state.epoch == state.epoch && note.excluded.contains(store);
   };
-  if (!silent.contains(state.primary) && std::ranges::none_of(silent, could_take_over))
-    return false;
+  const bool has_successor =
+      failover.automatic && std::ranges::any_of(silent, [&](const std::string& store) {
+        return store != state.primary && !configured_role(options, store).is_read_replica &&
+               (has_primary || !is_excluded(store));
+      });
+  if (!has_primary && !has_successor) return false;
   if (options.mode == Mode::async || options.on_insufficient_acks == OnInsufficientAcks::degrade)
     return true;
   if (options.mode == Mode::semi_sync) {
@@ -43,10 +47,11 @@ bool could_commit_alone(const std::set<std::string>& silent, const MarkerSurvey&
     };
     return std::cmp_greater(std::ranges::count_if(silent, votes), options.min_sync_replicas);
   }
-  return std::ranges::none_of(state.members, [&](const MemberState& member) {
-    return member.is_in_sync() && member.name != state.primary &&
-           survey.reached.contains(member.name) && !silent.contains(member.name);
-  });
+  // A `sync` commit needs all in-sync stores, but each failover leaves one store fewer.
+  return has_successor || std::ranges::none_of(state.members, [&](const MemberState& member) {
+           return member.is_in_sync() && member.name != state.primary &&
+                  survey.reached.contains(member.name) && !silent.contains(member.name);
+         });
 }
 
 /// Returns the recorded primary if possible, and otherwise the best store that was reached.

@@ -31,7 +31,7 @@ struct EpochClaim {
 /// three stores and automatic failover:
 ///
 ///   `sync`, primary absent        certain, because each commit has reached a target
-///   `sync`, both targets absent   uncertain, because the targets may have replaced the primary
+///   `semi_sync`, targets absent   uncertain, because the targets may have replaced the primary
 ///   `degrade`, any store absent   uncertain, unless the primary's marker excludes that store
 ///
 /// `to` is an operator's choice of the primary, or empty. Pure; tests/model/markers checks the

@@ -84,10 +84,15 @@ Task<void> MarkerKeeper::claim(const Context& context, const EpochClaim& claim) 
   StoreNames absent;
   for (Member* const member : replicas_.members()) {
     member->claimed_epoch = state.epoch;
-    member->was_behind = state.member(member->name()).is_behind();
     (member->replica->trust().identity().is_reached() ? unclaimed_ : absent).insert(member->name());
   }
   GODWIT_CO_CHECK(role_.learn(state));
+  replica::Roles roles = replicas_.roles();
+  for (const MemberState& member : state.members) {
+    if (member.is_behind() && !options_.merges_diverged_writes())
+      roles.outdated.push_back(member.name);
+  }
+  replicas_.set_roles(roles);
   set_hold(std::nullopt);
   if (!absent.empty()) {
     const std::string stores = fmt::to_string(fmt::join(absent, ", "));
@@ -221,7 +226,7 @@ bool MarkerKeeper::has_standings(const Member& member) const {
           std::ranges::all_of(state.members, is_same));
 }
 
-/// Excludes a store before the primary's marker does, and for as long as that marker may do so.
+/// Keeps a store from rejoining until the primary's marker is current and does not exclude it.
 void MarkerKeeper::update_exclusions() {
   const Member& primary = replicas_.home();
   const Attempt& attempt = attempts_[primary.name()];
@@ -229,8 +234,9 @@ void MarkerKeeper::update_exclusions() {
                           (!attempt.error || excuses_marker(*attempt.error));
   const auto& excluded = (is_settled ? *note_at(primary) : attempt.note).excluded;
   for (Member* const member : replicas_.members()) {
-    member->is_excluded = excluded.contains(options_.names.stored(member->name())) ||
-                          (member->is_excluded && !is_settled);
+    const bool is_behind = role_.state().member(member->name()).is_behind();
+    member->is_excluded =
+        excluded.contains(options_.names.stored(member->name())) || (is_behind && !is_settled);
   }
 }
 
@@ -282,6 +288,15 @@ bool MarkerKeeper::is_recorded(Mode mode) const {
     return unclaimed_.contains(member->name());
   };
   if (std::ranges::any_of(replicas_.members(), is_unclaimed)) return false;
+  // After a switchover, the previous primary must not pass for the current one.
+  const auto is_unaware = [&](const Member* member) {
+    const replica::MarkerNote* const note = note_at(*member);
+    return note != nullptr && note->state.epoch < role_.epoch() &&
+           note->state.primary == options_.names.stored(member->name()) &&
+           role_.state().member(member->name()).is_in_sync() &&
+           !replicas_.is_unavailable(*member->replica);
+  };
+  if (std::ranges::any_of(replicas_.members(), is_unaware)) return false;
   // Where a primary may commit alone, no process proceeds with certainty without that primary.
   if (mode == Mode::async || !options_.undoes_refused_writes()) return true;
   const auto is_holder = [&](const Member* member) { return has_standings(*member); };
@@ -303,7 +318,10 @@ Task<void> MarkerKeeper::until_recorded(const Context& context, Mode mode) {
       const Attempt& attempt = attempts_[member->name()];
       const bool is_fatal =
           member->name() == role_.primary() || (is_overdue && mode != Mode::async);
-      if (is_fatal && attempt.error && attempt.ended > begun && !excuses_marker(*attempt.error))
+      const bool has_failed =
+          attempt.error && attempt.ended > begun && !excuses_marker(*attempt.error);
+      // `run` is about to adopt a newer state that has only now become reachable.
+      if (is_fatal && has_failed && !supersedes(survey().newest(), role_.state()))
         co_return fail(Error(*attempt.error));
       update(*member, kUrgentNoteDelay);
     }

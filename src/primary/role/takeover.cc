@@ -26,10 +26,7 @@ bool may_hold_commits(const MemberState& member) {
 
 /// Returns true if the current epoch was claimed from markers that showed `peer` as behind.
 bool Takeover::was_behind(const replica::Peer& peer) const {
-  return std::ranges::any_of(replicas_.members(), [&](const Member* member) {
-    return member->replica.get() == &peer && member->was_behind &&
-           member->claimed_epoch == role_.epoch();
-  });
+  return std::ranges::count(replicas_.roles().outdated, peer.name()) > 0;
 }
 
 bool Takeover::merges(const Member& primary, const replica::Peer& peer) const {

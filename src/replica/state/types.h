@@ -57,6 +57,8 @@ struct Roles {
   bool is_known = false;                        ///< `primary` and `epoch` come from the group state
   bool may_lack_commits = true;                 ///< see GroupState
   std::vector<std::string> cut_followers = {};  ///< see catalog::FeedPage
+  /// The stores whose rebuilt catalogs cannot tell which of their rows the primary will roll back.
+  std::vector<std::string> outdated = {};
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.

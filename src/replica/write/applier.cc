@@ -12,9 +12,16 @@
 namespace godwit::replica {
 namespace {
 
-/// Returns true if `peer` wrote `offer` as the primary of an epoch that has ended.
-bool is_from_former_primary(const Roles& roles, const Peer& peer, const catalog::FeedEntry& offer) {
-  return offer.own && predates(offer.record, roles.epoch) && peer.name() != roles.primary;
+/// Returns the write in `offer` that the primary must judge: one that `peer` made as the primary of
+/// an epoch that has ended, or any old write of a store in Roles::outdated.
+std::optional<catalog::Dot> write_to_judge(const ReplicaCore& core, const Peer& peer,
+                                           const catalog::FeedEntry& offer) {
+  const Roles& roles = core.roles;
+  if (!predates(offer.record, roles.epoch) || peer.name() == roles.primary) return std::nullopt;
+  if (offer.own) return offer.own->id;
+  const bool is_outdated = core.is_target() && std::ranges::count(roles.outdated, peer.name()) > 0;
+  if (!is_outdated || offer.record.versions.empty()) return std::nullopt;
+  return offer.record.versions.back().dot;
 }
 
 /// Returns true if no client was told that `loser` was written: its acknowledgement needed a
@@ -337,9 +344,10 @@ Task<Applied> Applier::apply_latest(const Context& context, const Held& held, Pe
 
 Task<bool> Applier::is_leftover(const Context& context, const Peer& peer,
                                 const FeedEntry& offer) const {
-  if (!is_from_former_primary(core_.roles, peer, offer)) co_return false;
+  const auto write = write_to_judge(core_, peer, offer);
+  if (!write) co_return false;
   GODWIT_CO_TRY(const catalog::Entry own, co_await core_.catalog.find_latest(context, offer.key));
-  co_return !seen(own.record, core_.catalog.self().clock).covers(offer.own->id);
+  co_return !seen(own.record, core_.catalog.self().clock).covers(*write);
 }
 
 /// Fails if `offer` is a leftover. A target first copies the key from the primary, which has
@@ -351,7 +359,8 @@ Task<void> Applier::check_admitted(const Context& context, const Peer& peer,
   if (must_wait && primary != core_.peers.end()) {
     Peer& source = **primary;
     GODWIT_CO_TRY(const FeedEntry verdict, co_await source.read_key(context, offer.key));
-    if (verdict.record.context.covers(offer.own->id))
+    const auto write = write_to_judge(core_, peer, offer);
+    if (write && verdict.record.context.covers(*write))
       GODWIT_CO_CHECK(co_await apply(context, source, verdict));
     GODWIT_CO_TRY(must_wait, co_await is_leftover(context, peer, offer));
   }

@@ -1,0 +1,67 @@
+"""Tests programs that start with an empty disk, and find their group in the stores' markers."""
+
+import contextlib
+import itertools
+
+import pytest
+
+from godwit import GodwitError
+from godwit import open as open_group
+from support.ports import reserve_port
+from support.serving import client_for, serving, wait_until_well
+
+
+@pytest.fixture
+def container(home):
+    """Returns a context manager that opens the stores a and b with a new data_dir."""
+    numbers = itertools.count()
+
+    @contextlib.contextmanager
+    def start(mode, down="", name="", target="copy"):
+        with contextlib.ExitStack() as stack:
+            if down:
+                (home / down).chmod(0)
+                stack.callback((home / down).chmod, 0o755)
+            disk = home / f"disk{next(numbers)}"
+            store = open_group(f"{home}/a", {target: f"{home}/b"}, name=name, data_dir=disk, mode=mode)
+            stack.callback(store.close, 0 if down else None)
+            yield store
+
+    return start
+
+
+@pytest.mark.parametrize("mode", ["sync", "async"])
+def test_a_new_container_fails_over(container, mode):
+    with container(mode) as store:
+        store.save({"id": "x"})
+        store.full_sync()
+    with container(mode, down="a") as store:
+        assert store.exists("x")
+        store.save({"id": "y"})
+        assert store.list_ids() == ["x", "y"]
+
+
+def test_an_uncertain_container_writes_only_after_an_explicit_failover(container):
+    with container("sync") as store:
+        store.save({"id": "x"})
+    with container("sync", down="b") as store:
+        assert store.list_ids() == ["x"]
+        with pytest.raises(GodwitError, match="'copy' cannot be reached and may hold newer writes"):
+            store.save({"id": "y"})
+        store.move_primary("failover")
+        store.save({"id": "y"})
+
+
+@pytest.mark.slow  # Each program waits to detect whether the previous one is still running.
+def test_programs_with_different_names_take_turns(container, godwit, home):
+    with container("sync") as store:
+        store.save({"id": "x"})
+    ports = "--listen", f"127.0.0.1:{reserve_port()}", "--api-listen", f"127.0.0.1:{reserve_port()}"
+    with serving(godwit, "a", "b", *ports) as access:
+        client_for(access).create_bucket(Bucket="photos")
+        client_for(access).put_object(Bucket="photos", Key="k", Body=b"1")
+        wait_until_well(godwit, access)
+    with container("sync", name="other", target="west") as store:
+        assert store.exists("x")
+        store.save({"id": "y"})
+    assert (home / "b/photos/k").read_bytes() == b"1"
