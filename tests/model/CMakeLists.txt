@@ -13,5 +13,6 @@ set_tests_properties(write_path_model_long PROPERTIES LABELS long)
 
 add_test(NAME epochs_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/epochs)
 add_test(NAME cuts_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cuts)
+add_test(NAME markers_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/markers)
 add_test(NAME members_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/members)
 add_test(NAME ownership_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/ownership)

@@ -1,0 +1,19 @@
+"""Checks the model of the state in the markers, and checks that every mutant is caught.
+
+    python3 tests/model/markers [RUNS] [SEED]
+
+RUNS is the number of random histories for each mode and number of stores. Exits with 1 if a check
+fails.
+"""
+import pathlib
+import sys
+
+sys.dont_write_bytecode = True
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
+
+import runner  # noqa: E402
+from markers import history  # noqa: E402
+from markers.mutants import MUTANTS  # noqa: E402
+
+if __name__ == "__main__":
+    sys.exit(runner.run_histories(__doc__, history, MUTANTS))
