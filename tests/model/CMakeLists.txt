@@ -11,6 +11,7 @@ add_test(NAME write_path_model COMMAND ${write_path})
 add_test(NAME write_path_model_long COMMAND ${write_path} 300)
 set_tests_properties(write_path_model_long PROPERTIES LABELS long)
 
+add_test(NAME dumps_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/dumps)
 add_test(NAME epochs_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/epochs)
 add_test(NAME cuts_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cuts)
 add_test(NAME markers_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/markers)

@@ -1,0 +1,1 @@
+"""A model of the catalog dumps of programs without a lasting disk. See ../README.md."""
