@@ -19,6 +19,10 @@ using Json = nlohmann::json;
 constexpr TextKind kMarkersFile{.name = "godwit-markers", .format = 1};
 constexpr Bytes kMaxMarkersFileSize = kMiB;
 
+std::string markers_path(const std::string& directory, const std::string& group) {
+  return fmt::format("{}/markers-{}", directory, group);
+}
+
 struct MarkersFile {
   std::string directory_name;
   bool is_closed = false;
@@ -54,7 +58,7 @@ Continuity continuity_of(const std::optional<LastMarker>& recorded,
 LastMarkers::LastMarkers(World& world, Options options)
     : world_(world),
       options_(std::move(options)),
-      path_(fmt::format("{}/markers-{}", options_.directory, options_.group)),
+      path_(markers_path(options_.directory, options_.group)),
       marking_(world),
       save_ended_(world.executor()) {}
 
@@ -62,6 +66,15 @@ Task<std::unique_ptr<LastMarkers>> LastMarkers::open(World& world, Options optio
   std::unique_ptr<LastMarkers> markers(new LastMarkers(world, std::move(options)));
   GODWIT_CO_CHECK(co_await markers->load());
   co_return markers;
+}
+
+Task<bool> LastMarkers::exist(World& world, const std::string& directory,
+                              const std::string& group) {
+  auto work = [&disk = world.disk(), path = markers_path(directory, group)] {
+    return read_file_if_there(disk, path, kMaxMarkersFileSize);
+  };
+  GODWIT_CO_TRY(const auto text, co_await run_blocking(world, std::move(work)));
+  co_return text.has_value();
 }
 
 Task<void> LastMarkers::load() {

@@ -63,6 +63,10 @@ class LastMarkers {
   /// Loads the number of each store's last marker object. Errors: corrupted; disk errors.
   [[nodiscard]] static Task<std::unique_ptr<LastMarkers>> open(World& world, Options options);
 
+  /// Returns true if a process has left its numbers in `directory`. Errors: disk errors.
+  [[nodiscard]] static Task<bool> exist(World& world, const std::string& directory,
+                                        const std::string& group);
+
   /// Keeps the numbers of `store` through `save` instead of in the directory, starting at `known`.
   using Save = std::function<Task<void>(const LastMarker&)>;
   void keep_elsewhere(const std::string& store, const LastMarker& known, Save save);

@@ -1,5 +1,5 @@
 godwit_add_library(group
-  SOURCES body_relay.cc catch_up.cc commit_tracker.cc cut_follower.cc
+  SOURCES body_relay.cc catalog_dumps.cc catch_up.cc commit_tracker.cc cut_follower.cc
           events.cc failure_detector.cc follower.cc group.cc health.cc
           record_journal.cc stored_names.cc target_watch.cc
           key_rw_locks.cc maintenance.cc member.cc ping.cc probe.cc quorum.cc read_path.cc

@@ -39,7 +39,8 @@ Group::Group(World& world, kv::Engine& engine, GroupOptions options)
     : background_(Context(world).with_cancel(stopped_.token()).with_request_id("replication")),
       tasks_(world.executor()),
       events_(world),
-      replicas_(world, engine, std::move(options), events_, counts_.copy_time, journal_) {}
+      replicas_(world, engine, std::move(options), events_, counts_.copy_time, journal_),
+      dumps_(engine, replicas_) {}
 
 Task<std::unique_ptr<Group>> Group::open(const Context& context, kv::Engine& engine,
                                          GroupOptions options, std::vector<ReplicaStore> stores) {
@@ -51,7 +52,10 @@ Task<std::unique_ptr<Group>> Group::open(const Context& context, kv::Engine& eng
 }
 
 Task<void> Group::start(const Context& context, std::vector<ReplicaStore> stores) {
+  if (options().uses_dumps) GODWIT_CO_CHECK(co_await dumps_.restore(context, stores));
   GODWIT_CO_CHECK(co_await replicas_.open(std::move(stores)));
+  if (options().uses_dumps) GODWIT_CO_CHECK(co_await dumps_.resume(context));
+  startup_.skip(dumps_.silent_stores());
   GODWIT_CO_CHECK(co_await startup_.claim_stores(context));
   GODWIT_CO_CHECK(co_await replicas_.forget_former_peers());
   GODWIT_CO_CHECK(co_await advance_syncs(replicas_));
@@ -85,6 +89,10 @@ Task<void> Group::close() {
   stopped_.cancel();
   replicas_.wake_followers();
   co_await tasks_.join();
+  if (dumps_.is_due()) {
+    const Context closing = Context(background_.world()).with_request_id("close");
+    replicas_.failures().report({"dump the catalogs", ""}, co_await dumps_.save(closing));
+  }
   co_return co_await replicas_.close();
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "group/catalog_dumps.h"
 #include "group/maintenance.h"
 #include "group/read_path.h"
 #include "group/write_path.h"
@@ -53,6 +54,7 @@ class Group final : public GroupInterface {
   [[nodiscard]] WritePath& writes() { return writes_; }
   [[nodiscard]] ReadPath& reads() { return reads_; }
   [[nodiscard]] RecordJournal& journal() { return journal_; }
+  [[nodiscard]] CatalogDumps& dumps() { return dumps_; }
 
   /// Adds a local store and starts copying the group's objects to it. Errors: see ReplicaSet::add.
   [[nodiscard]] Task<void> add_store(const Context& context, ReplicaStore store, TargetRole role);
@@ -109,6 +111,7 @@ class Group final : public GroupInterface {
   ReadPath reads_{replicas_, counts_};
   LocalView local_view_{replicas_};
   StatusReporter reporter_{background_.world(), replicas_, events_, counts_};
+  CatalogDumps dumps_;
   StartupCheck startup_{replicas_};
   ConditionVariable sync_restarted_;
   Maintenance maintenance_{replicas_, reporter_, events_, tasks_, background_};

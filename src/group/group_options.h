@@ -77,6 +77,9 @@ struct GroupOptions {
   /// The markers hold the group's state, as primary/role/marker_keeper.h explains.
   /// REQUIRES: the group has a primary, and this process serves all stores.
   bool remembers_state = false;
+  /// The catalogs can be dumped to the stores, as catalog_dumps.h explains.
+  /// REQUIRES: `remembers_state`; all catalogs are in `data_dir`.
+  bool uses_dumps = false;
   StoredNames names = {};
 
   /// Returns the group's name in its markers, stamps and records.

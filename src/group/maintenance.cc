@@ -17,8 +17,7 @@ constexpr Duration kHealthyInterval = std::chrono::seconds(5);
 constexpr Duration kUnhealthyInterval = std::chrono::seconds(2);
 /// Minimum interval between the health checks that failed requests trigger.
 constexpr Duration kMinCheckInterval = std::chrono::milliseconds(250);
-/// Maximum interval between full scans of a store, which detect external deletes.
-constexpr Duration kScanInterval = std::chrono::hours(24);
+/// Interval between attempts of a full scan that has failed.
 constexpr Duration kScanRetryInterval = std::chrono::minutes(10);
 /// The same for a scan that has failed in the catalog, whose alert should end with that fault.
 constexpr Duration kCatalogRetryInterval = std::chrono::minutes(2);

@@ -12,6 +12,9 @@ namespace godwit::group {
 /// FailureLog and repeated in the next round. Thread safety: engine executor only.
 class Maintenance {
  public:
+  /// Maximum interval between full scans of a store, which detect external deletes.
+  static constexpr Duration kScanInterval = std::chrono::hours(24);
+
   /// The work runs in `tasks` until `context` is cancelled. All arguments must outlive this object.
   Maintenance(ReplicaSet& replicas, StatusReporter& reporter, Events& events, TaskGroup& tasks,
               const Context& context)

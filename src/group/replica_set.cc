@@ -97,6 +97,7 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .is_configured_primary = store.name == options_.configured_primary,
       .is_shared = options_.is_shared,
       .remembers_state = options_.remembers_state,
+      .uses_dumps = options_.uses_dumps,
       .stored_name = options_.names.stored(store.name)};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
   auto progress = std::make_unique<ProgressMeter>(world_);

@@ -20,6 +20,7 @@ asio::awaitable<void> StartupCheck::read_markers(const Context& context) {
   outdated_.emplace();
   TaskGroup reads(context.world().executor());
   for (Member* const member : replicas_.members()) {
+    if (skipped_.contains(member->name())) continue;
     reads.spawn(add_if_outdated(context, *member, *outdated_));
   }
   co_await reads.join();
@@ -36,9 +37,12 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
   });
   for (Member* const member : replicas_.members()) member->is_held = has_notes;
   if (outdated_->empty()) co_return Result<void>();
-  if (options.on_wait) options.on_wait(timeout + IdleTracker::kPingInterval);
   std::vector<Store*> stores;
-  for (const Member* const member : *outdated_) stores.push_back(&member->replica->store());
+  for (const Member* const member : *outdated_) {
+    // The last process of a sealed store has closed.
+    if (member->replica->trust().dumps().seal() == 0) stores.push_back(&member->replica->store());
+  }
+  if (options.on_wait && !stores.empty()) options.on_wait(timeout + IdleTracker::kPingInterval);
   GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, stores, timeout));
   if (is_taken) {
     co_return fail(Error(Code::precondition_failed, "the group is served by another node")

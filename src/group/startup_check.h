@@ -1,5 +1,8 @@
 #pragma once
 
+#include <set>
+#include <string>
+
 #include "group/replica_set.h"
 
 namespace godwit::group {
@@ -11,6 +14,8 @@ class StartupCheck {
  public:
   explicit StartupCheck(ReplicaSet& replicas) : replicas_(replicas) {}
 
+  /// Leaves `stores`, which have just timed out, to their first health check.
+  void skip(std::set<std::string> stores) { skipped_ = std::move(stores); }
   /// Takes over stores last used by another process, as their ownership marker object shows. Needs
   /// GroupOptions::other_process_timeout, and does nothing if that is 0.
   /// Errors: precondition_failed if that process is still running; cancelled, timed_out.
@@ -24,6 +29,7 @@ class StartupCheck {
   [[nodiscard]] asio::awaitable<void> read_markers(const Context& context);
 
   ReplicaSet& replicas_;
+  std::set<std::string> skipped_;
   /// The stores whose rollback-detection marker is newer than their catalog. Absent until checked.
   std::optional<std::vector<Member*>> outdated_;
 };

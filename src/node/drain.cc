@@ -222,6 +222,7 @@ Task<CloseReport> drain_and_close(Engine& engine, Session& session, std::optiona
     session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
                         {{"error", committed.error().to_string()}});
   }
+  session.stores().dumps().request();
   co_return co_await session.close(Duration::zero());
 }
 

@@ -52,6 +52,25 @@ CloseReport close_report_of(const GroupStatus& status) {
   return report;
 }
 
+primary::PrimaryReplicaOptions primary_options_of(const GroupConfig& config, const Plan& plan,
+                                                  const Hosting& hosting, peers::Links& links) {
+  primary::PrimaryReplicaOptions roles{
+      .first = config.configured_primary,
+      .read_preference = config.read_preference,
+      .max_staleness = config.max_staleness,
+      .failover = config.failover,
+      .nodes = links.nodes(),
+      .has_shared_coordinator = plan.witness || !config.etcd.endpoints.empty()};
+  if (hosting.owners != nullptr) {
+    roles.expects_takeover = [owners = hosting.owners](const std::string& region) {
+      return !owners->candidates_in(region).empty();
+    };
+    roles.offer_to_region = std::bind_front(&Hosting::offer_shard, &hosting);
+  }
+  roles.on_change = std::bind_front(update_settings, std::ref(links));
+  return roles;
+}
+
 }  // namespace
 
 Session::Session(Engine& engine, std::shared_ptr<LogSink> log, Hosting hosting)
@@ -128,6 +147,8 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
   options.is_shared = hosting_.tenure != nullptr;
   options.remembers_state =
       decides_primary && !options.is_shared && !plan.witness && config.etcd.endpoints.empty();
+  options.uses_dumps = options.remembers_state && hosting_.shard.count == 1 &&
+                       std::ranges::all_of(plan.members, &std::string::empty, &Member::catalog);
   auto naming = options.remembers_state && is_first_open
                     ? group::recall_names(context, options, stores)
                     : group::load_names(world(), options);
@@ -142,20 +163,7 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
     group_ = std::move(base);
     co_return Result<void>();
   }
-  primary::PrimaryReplicaOptions roles{
-      .first = config.configured_primary,
-      .read_preference = config.read_preference,
-      .max_staleness = config.max_staleness,
-      .failover = config.failover,
-      .nodes = links_->nodes(),
-      .has_shared_coordinator = plan.witness || !config.etcd.endpoints.empty()};
-  if (hosting_.owners != nullptr) {
-    roles.expects_takeover = [owners = hosting_.owners](const std::string& region) {
-      return !owners->candidates_in(region).empty();
-    };
-    roles.offer_to_region = std::bind_front(&Hosting::offer_shard, &hosting_);
-  }
-  roles.on_change = std::bind_front(update_settings, std::ref(*links_));
+  primary::PrimaryReplicaOptions roles = primary_options_of(config, plan, hosting_, *links_);
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(base)));
   with_primary_ = group.get();

@@ -3,7 +3,7 @@ godwit_add_library(replica
   SOURCES state/archive.cc state/exposed_keys.cc state/external_changes.cc state/local_peer.cc
           state/policy_cache.cc state/push.cc
           trust/classify.cc trust/differences.cc trust/identity.cc trust/marker_note.cc trust/newcomer.cc
-          trust/restored.cc trust/store_trust.cc trust/survey.cc
+          trust/dump_trust.cc trust/restored.cc trust/store_trust.cc trust/survey.cc
           copy/assembler.cc copy/body_finder.cc copy/cut_keeper.cc copy/fetcher.cc
           copy/integrity.cc copy/kept_bodies.cc
           copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc

@@ -1,5 +1,6 @@
 #include "replica/reconcile/importer.h"
 
+#include "replica/format/catalog_dump.h"
 #include "replica/format/protection_record.h"
 #include "replica/format/stored_attributes.h"
 #include "replica/state/archive.h"
@@ -84,6 +85,23 @@ Task<void> Importer::import_removal(const Held& held) {
   const StoredObject no_object;
   GODWIT_CO_CHECK(co_await intents_.record_applied(held, std::nullopt, epoch(), no_object));
   throttle_.forget(held.key());
+  co_return Result<void>();
+}
+
+Task<void> Importer::infer_removal(const Held& held) {
+  core_.world.mark("the delete of a killed process is inferred");
+  const std::string& key = held.key();
+  auto step = [&key](CatalogTables& tables, RowBatch& changes) -> Result<bool> {
+    if (tables.intents().contains(key)) return false;
+    // The lowest epoch whose deletes have an origin, so that the puts of later runs prevail.
+    constexpr std::uint32_t kEpoch = catalog::kFirstEpoch + 1;
+    GODWIT_CHECK(tables.begin(changes, key, std::nullopt, std::nullopt, kEpoch, {}, {},
+                              catalog::Firmness::internal, kInferredOrigin));
+    GODWIT_CHECK(tables.finish(changes, key, StoredObject()));
+    return true;
+  };
+  GODWIT_CO_TRY(const bool is_recorded, co_await core_.catalog.write(step, kv::Durability::later));
+  if (!is_recorded) co_return core_.in_doubt_error(key);
   co_return Result<void>();
 }
 

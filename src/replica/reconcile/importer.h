@@ -26,6 +26,8 @@ class Importer {
                                               const catalog::Version& previous);
   /// Records another program's delete in the catalog, as a delete by this replica.
   [[nodiscard]] Task<void> import_removal(const Held& held);
+  /// Records the delete of a process that has left no catalog. See `kInferredOrigin`.
+  [[nodiscard]] Task<void> infer_removal(const Held& held);
   /// Records a group write that the catalog lacks, using the write ID in the object's metadata.
   [[nodiscard]] Task<void> import_version(const Context& context, const Held& held,
                                           const ObjectInfo& object, const Stamp& stamp);

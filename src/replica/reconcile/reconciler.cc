@@ -82,6 +82,17 @@ Task<void> stash_leftover(const Context& context, ReplicaCore& core, Fetcher& fe
   co_return Result<void>();
 }
 
+/// Returns true if `core` is a target, and the primary's store responds and may have the object
+/// `key`.
+asio::awaitable<bool> is_at_primary(const Context& context, const ReplicaCore& core,
+                                    const std::string& key) {
+  const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
+  if (primary == core.peers.end()) co_return false;
+  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  const auto object = co_await (*primary)->store().head(bounded, key);
+  co_return object || is_refusal(object.error());
+}
+
 }  // namespace
 
 Task<std::optional<Version>> Reconciler::match(const Context& context, const std::string& key,
@@ -298,6 +309,15 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   GODWIT_CO_TRY(const bool is_versioned, co_await core_.policies.is_versioned(context, held.key()));
   const bool is_user_key = !kind_of(held.key()).is_immutable && !is_versioned;
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
+  const bool has_direct_writers = detection.others_write || detection.propagate_deletes;
+  if (trust_.dumps().explains_absence() && is_user_key && !has_direct_writers) {
+    const bool is_current = co_await is_at_primary(context, core_, held.key());
+    GODWIT_CO_CHECK(context.check());
+    if (!is_current) {
+      GODWIT_CO_CHECK(co_await importer_.infer_removal(held));
+      co_return ExternalChange::none;
+    }
+  }
   const bool may_predate_promotion =
       core_.is_unscanned_source() && record.expected && record.expected->epoch < core_.roles.epoch;
   bool is_removal =

@@ -44,6 +44,7 @@ struct ReplicaOptions {
   bool is_configured_primary = false;  ///< the configuration names this store as the primary
   bool is_shared = false;              ///< see GroupOptions
   bool remembers_state = false;        ///< see GroupOptions
+  bool uses_dumps = false;             ///< see GroupOptions
   std::string stored_name = {};        ///< the name in the store's marker; empty: `name`
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }

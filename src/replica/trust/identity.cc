@@ -152,6 +152,7 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   etag_.clear();
   copy_.reset();
   restored_until_ = {};
+  dump_ = 0;
   auto got = co_await store_.get(context, kMarkerKey, options);
   if (!got && got.error().code() == Code::not_found) co_return 0;
   if (!got) co_return std::unexpected(std::move(got).error());
@@ -160,6 +161,7 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   const Json json = Json::parse(text, nullptr, false);
   GODWIT_CO_TRY(MarkerContents marker, parse_marker(store_, text));
   writer_ = json.value("writer", "");
+  if (json.contains("dump") && json["dump"].is_number_unsigned()) json["dump"].get_to(dump_);
   restored_until_ = restored_until(json, got->info.modified);
   if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
   if (copy_) restored_until_ = std::max(restored_until_, copy_->made);
@@ -187,6 +189,18 @@ Task<void> Identity::claim(const Context& context) {
   is_marked_ = was_marked;
   GODWIT_CO_CHECK(claimed);
   co_return Result<void>();
+}
+
+Task<void> Identity::seal(const Context& context, std::uint64_t dump, Continuity continuity) {
+  GODWIT_ASSERT(calls_ == 0);
+  const std::optional<RestoredStore> intact;
+  auto write = [&](std::uint64_t number) { return put(context, number, intact, dump); };
+  if (continuity != Continuity::same) {
+    GODWIT_CO_CHECK(co_await write(number_ + 1));
+    co_return Result<void>();
+  }
+  NextMarker last{.store = name_, .above = number_, .put = write};
+  co_return co_await markers_.mark(std::move(last));
 }
 
 Task<void> Identity::until_published(const Context& context) {
@@ -265,12 +279,13 @@ asio::awaitable<std::string> Identity::pin_new_directory(const Context& context)
 
 /// Writes the store's marker object, and returns the name of the store's current location.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
-                                const std::optional<RestoredStore>& copy) {
+                                const std::optional<RestoredStore>& copy, std::uint64_t dump) {
   if (writer_id_.empty()) writer_id_ = fmt::to_string(context.world().random());
   Json json = {{"format", kFormat},      {"group", group_},
                {"target", stored_name_}, {"number", number},
                {"writer", writer_id_},   {"time", to_number(context.world().wall_now())}};
   if (copy) json["copy"] = to_number(copy->made);
+  if (dump != 0) json["dump"] = dump;
   std::optional<MarkerNote> note = next_note_ ? next_note_ : note_;
   if (note && copy) note->is_complete = false;
   if (note) json["note"] = Json::parse(encode_note(*note));
@@ -299,6 +314,7 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
   etag_ = std::move(put->etag);
   number_ = number;
   copy_ = copy;
+  dump_ = dump;
   note_ = std::move(note);
   is_rolled_back_ = false;
   is_marked_ = true;

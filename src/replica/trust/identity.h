@@ -68,6 +68,18 @@ class Identity {
   /// process has written the marker, or the marker has a later epoch; store errors.
   [[nodiscard]] Task<void> publish(const Context& context, const MarkerNote& note);
 
+  /// Returns the number of the marker that was last read or written, or 0.
+  [[nodiscard]] std::uint64_t number() const { return number_; }
+  /// Returns the dump of the catalogs that this marker names, or 0. See dump_trust.h.
+  [[nodiscard]] std::uint64_t dump() const { return dump_; }
+  /// Returns true if the last `check` has not found the marker that this process had written.
+  [[nodiscard]] bool was_overwritten() const {
+    return !writer_id_.empty() && (!has_marker() || writer_ != writer_id_);
+  }
+  /// Writes an unflagged marker that names `dump`. No other call writes such a marker. `data_dir`
+  /// records the marker only if the last `check` has returned Continuity::same as `continuity`.
+  [[nodiscard]] Task<void> seal(const Context& context, std::uint64_t dump, Continuity continuity);
+
  private:
   class Call;
 
@@ -79,7 +91,8 @@ class Identity {
   [[nodiscard]] Task<bool> has_moved(const Context& context);
   [[nodiscard]] asio::awaitable<std::string> pin_new_directory(const Context& context);
   [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number,
-                                      const std::optional<RestoredStore>& copy);
+                                      const std::optional<RestoredStore>& copy,
+                                      std::uint64_t dump = 0);
 
   Store& store_;
   LastMarkers& markers_;
@@ -93,6 +106,7 @@ class Identity {
   std::optional<RestoredStore> copy_;
   std::string writer_id_;   ///< the ID that this process writes into marker objects
   bool is_marked_ = false;  ///< this process has written the store's marker object
+  std::uint64_t dump_ = 0;
   bool is_reached_ = false;
   bool is_rolled_back_ = false;  ///< from the `check` that has found this until the next marker
   bool keeps_notes_ = false;

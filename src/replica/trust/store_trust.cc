@@ -44,6 +44,7 @@ bool StoreTrust::is_outdated(Continuity continuity) const {
 Task<bool> StoreTrust::is_outdated(const Context& context) {
   const Context probe = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(probe));
+  dumps_.observe(continuity);
   co_return is_outdated(continuity);
 }
 
@@ -92,6 +93,10 @@ Task<void> StoreTrust::verify(const Context& context) {
   if (refusal_) readiness_changed_.notify_all();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
+  dumps_.observe(continuity);
+  // A store that was rolled back is unsealed by the marker that flags it as a copy.
+  if (dumps_.seal() != 0 && continuity != Continuity::rolled_back)
+    GODWIT_CO_CHECK(co_await dumps_.unseal(context, continuity));
   const bool has_lost_marker = continuity == Continuity::rolled_back && !identity_.has_marker();
   if (has_lost_marker && surveys_on_marker_loss()) {
     GODWIT_CO_TRY(const bool needs_refill, co_await handle_marker_loss(context));
@@ -111,6 +116,8 @@ Task<void> StoreTrust::verify(const Context& context) {
     copy_ = RestoredStore();
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
+  if (needs_recovery_ && is_outdated(continuity))
+    GODWIT_CO_CHECK(co_await dumps_.import_deletes(context));
   if (needs_recovery_) GODWIT_CO_CHECK(co_await recover_(context));
   needs_recovery_ = false;
   const bool is_same = continuity == Continuity::same && core_.catalog.self().is_complete;
@@ -180,6 +187,7 @@ Task<bool> StoreTrust::compare_store(const Context& context, Continuity continui
     co_return false;
   }
   lacks_objects_ = false;
+  dumps_.record_comparison();
   if (continuity != Continuity::same || !copy_) co_return !is_rolled_back;
   const Context probe = context.with_timeout(core_.options.probe_timeout);
   GODWIT_CO_TRY(const Continuity now, co_await identity_.check(probe));

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "replica/state/replica_core.h"
+#include "replica/trust/dump_trust.h"
 #include "replica/trust/identity.h"
 #include "replica/trust/newcomer.h"
 #include "replica/trust/survey.h"
@@ -57,6 +58,7 @@ class StoreTrust {
   [[nodiscard]] Task<void> claim(const Context& context) { return identity_.claim(context); }
   /// Returns the state of the store's marker.
   [[nodiscard]] const Identity& identity() const { return identity_; }
+  [[nodiscard]] DumpTrust& dumps() { return dumps_; }
   /// Calls `until_open`, and then Identity::publish. May run during `verify`.
   [[nodiscard]] Task<void> publish(const Context& context, const MarkerNote& note);
   /// Gives an outdated catalog a new replica ID, so that no write ID is reused.
@@ -139,6 +141,7 @@ class StoreTrust {
   Recover recover_;
   bool needs_recovery_ = false;
   Identity identity_;
+  DumpTrust dumps_{core_, identity_};
   Newcomer newcomer_;
   Knowledge knowledge_ = Knowledge::none;
   std::optional<Error> refusal_;

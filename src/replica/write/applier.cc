@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "replica/format/catalog_dump.h"
 #include "replica/format/cut_record.h"
 #include "replica/format/upload_state.h"
 #include "replica/format/version_attributes.h"
@@ -149,6 +150,18 @@ bool overwrites_cut(const catalog::CutState& cut, const catalog::FeedEntry& chan
 template <class T>
 bool is_out_of_space(const Result<T>& result) {
   return !result && result.error().code() == Code::no_space;
+}
+
+/// Archives the store's object if the inferred delete `offer` is about to remove that object.
+Task<void> archive_before_delete(const Context& context, const ReplicaCore& core, Fetcher& fetcher,
+                                 const catalog::FeedEntry& offer) {
+  GODWIT_CO_TRY(const catalog::Entry own, co_await core.catalog.find_latest(context, offer.key));
+  const auto version = core.winner(own.record.versions);
+  if (!version || !offer.record.context.covers(version->dot)) co_return Result<void>();
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core.store, offer.key));
+  if (!object) co_return Result<void>();
+  co_return co_await fetcher.archive_object(context, *object,
+                                            resolved_key(version->dot, offer.key));
 }
 
 }  // namespace
@@ -444,6 +457,8 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
     // If the peer's time is too far ahead, still store its version but leave the clock unchanged.
     (void)core_.clock.observe(version.time, core_.world.wall_now());
   }
+  if (is_inferred_delete(offer.record))
+    GODWIT_CO_CHECK(co_await archive_before_delete(context, core_, fetcher_, offer));
   Applied applied;
   std::optional<catalog::Version> archived;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
