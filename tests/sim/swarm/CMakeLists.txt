@@ -7,7 +7,7 @@ godwit_use_precompiled(godwit_s3_model)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc recovery_test.cc DEPS s3_model)
 
-add_library(godwit_swarm_client STATIC catalog_check.cc client.cc hostile.cc story.cc subscriber.cc)
+add_library(godwit_swarm_client STATIC catalog_check.cc client.cc hostile.cc programs.cc story.cc subscriber.cc)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 godwit_use_precompiled(godwit_swarm_client)
 
@@ -20,10 +20,10 @@ godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc recor
 godwit_add_test(after_failover_test SOURCES after_failover_test.cc protections_test.cc
                 script_fixture.cc DEPS swarm_client)
 godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS swarm_client)
-godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc DEPS swarm_client)
+godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc catalog_dumps_test.cc DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
-  SOURCES backup_tool.cc disaster.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
+  SOURCES backup_tool.cc disaster.cc lost_disks.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
           store_faults.cc workload.cc
   DEPS swarm_client allocator)
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/integer.h"
+#include "sim/swarm/lost_disks.h"
 #include "sim/swarm/run.h"
 
 namespace {
@@ -71,7 +72,8 @@ int main(int argc, char** argv) {
   }
   fmt::print("group: {}\ningredients: {}\n", plan->shape(), to_text(plan->enabled));
   std::fflush(stdout);  // the run may crash
-  const Report report = run(*plan, detail);
+  const bool has_jobs = plan->drawn.contains(godwit::swarm::Ingredient::lost_disks);
+  const Report report = has_jobs ? run_with_lost_disks(*plan, detail) : run(*plan, detail);
   for (const auto& [path, times] : report.coverage_marks) fmt::print("mark: {} {}\n", times, path);
   fmt::print("trace: {:016x}\nevents:{}\n", report.trace, report.story);
   for (const auto& [rule, details] : report.violations)

@@ -59,6 +59,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"prefilled", 15, kPrimary},
     {"direct_writer", 12, kPrimary},
     {"backups", 10, kPrimary},
+    {"lost_disks", 0, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
@@ -180,6 +181,33 @@ void prepare_lossy_failovers(Plan& plan) {
     plan.drawn.insert(Ingredient::backups);
 }
 
+/// Returns a plan for `Ingredient::lost_disks`, which has its own mix of faults and no episodes.
+Plan draw_jobs(std::uint64_t seed, const Ingredients& required) {
+  using enum Ingredient;
+  constexpr std::array kModes{Mode::async, Mode::async, Mode::semi_sync, Mode::sync};
+  constexpr auto kPercents =
+      std::to_array<std::pair<Ingredient, std::size_t>>({{degrade, 40},
+                                                         {stop, 25},
+                                                         {kill, 75},
+                                                         {forced_failover, 20},
+                                                         {store_away, 80},
+                                                         {mid_request, 25},
+                                                         {late_writes, 12},
+                                                         {clock_skew, 20},
+                                                         {distance, 40}});
+  Dice dice(seed, "lost_disks");
+  Plan plan{.seed = seed,
+            .mode = dice.any_of(kModes),
+            .stores = 2 + dice.below(2),
+            .has_node_per_store = false,
+            .drawn = required};
+  for (const auto& [ingredient, percent] : kPercents) {
+    if (dice.chance(percent)) plan.drawn.insert(ingredient);
+  }
+  plan.enabled = plan.drawn;
+  return plan;
+}
+
 }  // namespace
 
 std::string_view name_of(Ingredient ingredient) {
@@ -209,6 +237,7 @@ Result<Ingredients> parse_ingredients(std::string_view text) {
 }
 
 Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
+  if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
   Dice dice{seed};
   Plan plan{.seed = seed};
   draw_group(dice, plan);

@@ -46,6 +46,7 @@ enum class Ingredient : std::uint8_t {
   prefilled,       ///< the first primary's store has objects before the group exists
   direct_writer,   ///< another program keeps writing to that store
   backups,         ///< a `BackupTool` runs, and its packs are slow to reach the targets
+  lost_disks,      ///< short jobs take the place of the nodes (lost_disks.h); never drawn by chance
   // Faults that last for an episode.
   switchover,
   stop,

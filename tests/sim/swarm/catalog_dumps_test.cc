@@ -1,0 +1,161 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "sim/region.h"
+#include "sim/swarm/programs.h"
+#include "support/run_task.h"
+#include "support/store_calls.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+class CatalogDumps : public testing::Test {
+ protected:
+  using Objects = std::map<std::string, std::string>;
+  using Stores = std::set<std::string>;
+
+  ~CatalogDumps() override { EXPECT_FALSE(programs_.has_reused_write_id()); }
+
+  template <class T>
+  T run(Task<T> task) {
+    Result<T> result = test::run_task(world_, std::move(task));
+    if (!result) throw std::runtime_error(result.error().to_string());
+    return std::move(result).value();
+  }
+  /// Starts a job while the stores `down` are unreachable. An empty value deletes its key.
+  void begin(const Objects& writes, const Stores& down = {}) {
+    programs_.set_down(down);
+    run(programs_.start());
+    for (const auto& [key, value] : writes) run(programs_.write(key, value));
+  }
+  void job(const Objects& writes = {}, const Stores& down = {}) {
+    begin(writes, down);
+    run(programs_.close());
+  }
+  void kill() {
+    programs_.kill();
+    run(programs_.close());
+  }
+  void scribble(const std::string& store, const std::string& key, const std::string& value) {
+    run(test::put_object(context_, programs_.store(store), key, value));
+  }
+  void expect_everywhere(const Objects& objects) {
+    EXPECT_EQ(run(programs_.contents("a")), objects);
+    EXPECT_EQ(run(programs_.contents("b")), objects);
+  }
+  std::uint64_t times(const std::string& mark) {
+    return world_.marks().contains(mark) ? world_.marks().at(mark) : 0;
+  }
+  std::uint64_t resumes() { return times("a process resumes from a dump of the catalogs"); }
+  std::uint64_t scans() { return times("a store is compared with its catalog"); }
+
+  SimWorld world_{1};
+  const Context context_{world_};
+  Programs programs_{world_, {}};
+};
+
+TEST_F(CatalogDumps, a_save_after_a_clean_close_needs_no_scan) {
+  Objects items;
+  for (int i = 0; i < 120; ++i) items[std::to_string(i)] = "item";
+  job(items);
+  const std::uint64_t first_scans = scans();
+  for (const char* const key : {"x", "y"}) {
+    job({{key, items[key] = "new"}});
+    EXPECT_LE(programs_.requests(), 70U);
+  }
+  EXPECT_EQ(scans(), first_scans);
+  expect_everywhere(items);
+}
+
+TEST_F(CatalogDumps, a_killed_job_leads_to_a_scan_that_keeps_the_deletes) {
+  job({{"old", "1"}});
+  job({{"old", ""}}, {"b"});
+  begin({{"new", "2"}}, {"b"});
+  kill();
+  job({{"newer", "3"}});
+  expect_everywhere({{"new", "2"}, {"newer", "3"}});
+}
+
+TEST_F(CatalogDumps, a_job_resumes_again_after_a_scan) {
+  begin({{"x", "1"}});
+  kill();
+  job({{"y", "2"}});
+  job({{"z", "3"}});
+  EXPECT_EQ(resumes(), 1U);
+  EXPECT_LE(programs_.requests(), 80U);
+}
+
+TEST_F(CatalogDumps, jobs_that_reached_different_stores_keep_their_puts_and_deletes) {
+  job({{"x", "1"}, {"y", "1"}});
+  job({{"x", ""}, {"at-a", "2"}}, {"b"});
+  job({{"y", ""}, {"at-b", "3"}}, {"a"});
+  job();
+  expect_everywhere({{"at-a", "2"}, {"at-b", "3"}});
+}
+
+TEST_F(CatalogDumps, a_store_that_returns_during_a_job_brings_its_deletes) {
+  job({{"x", "1"}});
+  job({{"x", ""}}, {"b"});
+  begin({{"y", "2"}}, {"a"});
+  programs_.set_down({});
+  run(programs_.close());
+  expect_everywhere({{"y", "2"}});
+}
+
+TEST_F(CatalogDumps, the_delete_of_a_killed_job_is_inferred_and_its_object_archived) {
+  job({{"x", "1"}});
+  begin({{"x", ""}}, {"b"});
+  kill();
+  job();
+  expect_everywhere({});
+  EXPECT_THAT(run(programs_.contents("b", ".godwit/conflicts/")),
+              testing::ElementsAre(testing::Pair(testing::EndsWith("/x"), "1")));
+}
+
+TEST_F(CatalogDumps, an_emptied_primary_deletes_nothing) {
+  job({{"x", "1"}});
+  ASSERT_TRUE(world_.run(sim::remove_all(context_, programs_.store("a"))));
+  job({{"y", "2"}});
+  expect_everywhere({{"x", "1"}, {"y", "2"}});
+}
+
+TEST_F(CatalogDumps, a_process_that_kept_its_disk_unseals_the_stores) {
+  job({{"x", "1"}});
+  run(programs_.start(Programs::Disk::kept));
+  run(programs_.write("y", "2"));
+  kill();
+  job({{"z", "3"}});
+  EXPECT_EQ(resumes(), 0U);
+  expect_everywhere({{"x", "1"}, {"y", "2"}, {"z", "3"}});
+}
+
+TEST_F(CatalogDumps, a_damaged_dump_is_ignored) {
+  job({{"x", "1"}});
+  for (const char* const store : {"a", "b"}) scribble(store, replica::kDumpKey, "damaged");
+  job({{"y", "2"}});
+  EXPECT_EQ(resumes(), 0U);
+  expect_everywhere({{"x", "1"}, {"y", "2"}});
+}
+
+TEST_F(CatalogDumps, a_store_with_direct_writers_is_still_listed) {
+  programs_.options().detection.others_write = true;
+  job({{"x", "1"}});
+  scribble("a", "direct", "2");
+  job();
+  EXPECT_EQ(resumes(), 1U);
+  expect_everywhere({{"direct", "2"}, {"x", "1"}});
+}
+
+TEST_F(CatalogDumps, short_jobs_scan_the_stores_once_a_day) {
+  job({{"x", "1"}});
+  const std::string key = "x";
+  run(remove_one(context_, programs_.store("b"), key));
+  run(context_.sleep(25h));
+  job();
+  expect_everywhere({{"x", "1"}});
+}
+
+}  // namespace
+}  // namespace godwit::swarm

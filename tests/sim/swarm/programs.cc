@@ -1,0 +1,264 @@
+#include "sim/swarm/programs.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "coordination/local_coordinator.h"
+#include "objects/tasks/replay.h"
+#include "sim/node_world.h"
+#include "sim/region.h"
+#include "store/layers/forwarding.h"
+#include "store/memory/memory_store.h"
+#include "support/sim/sim_engine.h"
+#include "support/store_calls.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Makes each page of a listing a request like any other, by sending a HEAD along with it.
+class PagesAsRequests final : public ForwardingStore {
+ public:
+  using ForwardingStore::ForwardingStore;
+
+  std::unique_ptr<Listing> list(const ListOptions& options) override {
+    return std::make_unique<Pages>(inner(), options);
+  }
+
+ private:
+  class Pages final : public Listing {
+   public:
+    Pages(Store& store, const ListOptions& options)
+        : store_(store), pages_(store.list(options)), page_size_(options.page_size) {}
+
+    Task<std::vector<ListEntry>> next(const Context& context) override {
+      const std::string any_key = "page";
+      if (has_more_) GODWIT_CO_CHECK(co_await head_if_exists(context, store_, any_key));
+      GODWIT_CO_TRY(std::vector<ListEntry> page, co_await pages_->next(context));
+      has_more_ = page.size() >= page_size_;
+      co_return page;
+    }
+
+   private:
+    Store& store_;
+    std::unique_ptr<Listing> pages_;
+    std::size_t page_size_;
+    bool has_more_ = true;
+  };
+};
+
+}  // namespace
+
+struct Programs::Process {
+  explicit Process(SimWorld& shared)
+      : world(shared), engine([&shared] { return shared.random(); }), replays(shared.executor()) {}
+
+  sim::NodeWorld world;
+  kv::SimEngine engine;
+  TaskGroup replays;
+  CancelSource ended;
+  bool is_killed = false;
+  std::unique_ptr<Coordinator> coordinator;
+  std::unique_ptr<primary::PrimaryReplica> group;
+  std::map<catalog::ReplicaId, std::uint64_t> first_counters;
+};
+
+Programs::Programs(SimWorld& world, Options options) : world_(world), options_(std::move(options)) {
+  registry_.add(memory_scheme());
+  for (const std::string& name : options_.stores)
+    stores_[name] = registry_.open(world_, {.scheme = "memory", .name = name}).value();
+}
+
+Programs::~Programs() = default;
+
+std::unique_ptr<Store> Programs::reach(const std::string& name) {
+  const auto count = [this] {
+    if (++requests_ == kill_at_) kill();
+  };
+  const auto lateness = [this]() -> std::optional<Duration> {
+    if (!sim::happens(world_, options_.late)) return std::nullopt;
+    return sim::up_to(world_, group::GroupOptions().late_write_window / 2);
+  };
+  sim::Border border{
+      .away = &away_[name],
+      .on_call = count,
+      .lateness = lateness,
+      .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
+      .region = &store(name),
+      .world = &world_};
+  auto reached = sim::with_border(
+      registry_.open(world_, {.scheme = "memory", .name = name}).value(), std::move(border));
+  const Duration round_trip = name == options_.stores.front() ? 0s : options_.round_trip;
+  return std::make_unique<PagesAsRequests>(sim::with_latency(std::move(reached), round_trip));
+}
+
+Task<void> Programs::start(Disk disk) {
+  if (disk == Disk::empty) {
+    process_ = std::make_unique<Process>(world_);
+    ++disks_;
+    if (options_.clock_skew > 0s)
+      process_->world.set_clock_error(sim::up_to(world_, options_.clock_skew));
+  }
+  process_->engine.restart();
+  process_->ended = CancelSource();
+  process_->is_killed = false;
+  requests_ = 0;
+  set_down(down_);
+  Result<void> opened = co_await open();
+  if (!opened) GODWIT_CO_CHECK(co_await close());
+  co_return opened;
+}
+
+/// Opens the group as `node::Session` does.
+Task<void> Programs::open() {
+  Process& process = *process_;
+  const Context context = call();
+  const std::string& first = options_.stores.front();
+  const FailoverConfig failover;
+  group::GroupOptions options{.group = "g",
+                              .data_dir = fmt::format("/disk-{}", disks_),
+                              .topology = Topology::primary_replica,
+                              .configured_primary = first,
+                              .mode = options_.mode,
+                              .on_insufficient_acks = options_.on_insufficient_acks,
+                              .diverged_writes = options_.diverged_writes,
+                              .detection = options_.detection,
+                              .log = options_.log};
+  options.other_process_timeout = 3 * failover.check_interval + failover.check_timeout;
+  options.remembers_state = options.uses_dumps = true;
+  GODWIT_CO_TRY(process.coordinator, co_await LocalCoordinator::open(context, options.data_dir));
+  GODWIT_CO_TRY(const auto saved, co_await process.coordinator->read(context, options.group));
+  options.primary = saved.revision == 0 ? first : saved.state.primary;
+
+  std::vector<group::ReplicaStore> stores;
+  for (const std::string& name : options_.stores) stores.push_back({name, name, reach(name)});
+  GODWIT_CO_TRY(auto base, co_await group::Group::open(context, process.engine, std::move(options),
+                                                       std::move(stores)));
+  primary::PrimaryReplicaOptions roles{.first = first, .failover = failover};
+  GODWIT_CO_TRY(process.group,
+                co_await primary::PrimaryReplica::open(context, *process.coordinator,
+                                                       std::move(roles), std::move(base)));
+  process.first_counters = counters();
+  if (options_.diverged_writes == DivergedWrites::replay) {
+    const Context background = Context(process.world).with_cancel(process.ended.token());
+    process.replays.spawn(objects::run_replays(background, group(), group().stores()));
+  }
+  co_return Result<void>();
+}
+
+bool Programs::is_drained() {
+  const GroupStatus status = group().status();
+  const auto is_done = [this](const TargetStatus& target) {
+    return target.caught_up || target.state == State::paused || down_.contains(target.name);
+  };
+  return down_.contains(status.primary) || std::ranges::all_of(status.targets, is_done);
+}
+
+std::map<catalog::ReplicaId, std::uint64_t> Programs::counters() {
+  std::map<catalog::ReplicaId, std::uint64_t> all;
+  for (const group::Member* const member : group().stores().replicas().members())
+    all[member->replica->self().id] = member->replica->self().counter;
+  return all;
+}
+
+Task<void> Programs::close(Duration drain_for) {
+  Process& process = *process_;
+  Result<void> closed;
+  if (process.group) {
+    const Context draining = Context(world_).with_timeout(drain_for);
+    while (!is_killed() && !is_drained()) {
+      if (!co_await draining.sleep(20ms)) break;
+    }
+    process.ended.cancel();
+    co_await process.replays.join();
+    for (const auto& [id, last] : counters()) {
+      const std::uint64_t first = process.first_counters[id];
+      has_reused_write_id_ |= first < std::min(last, issued_[id]);
+      issued_[id] = std::max(issued_[id], last);
+    }
+    group().stores().dumps().request();
+    closed = co_await group().close();
+    process.group.reset();
+  }
+  if (process.coordinator) GODWIT_CO_CHECK(co_await process.coordinator->close());
+  process.coordinator.reset();
+  kill_at_ = 0;
+  co_return is_killed() ? Result<void>() : closed;
+}
+
+void Programs::kill() {
+  process_->is_killed = true;
+  process_->engine.crash(Crash::process);
+  process_->ended.cancel();
+  set_down(down_);
+}
+
+bool Programs::is_killed() const { return process_ && process_->is_killed; }
+
+void Programs::set_down(std::set<std::string> stores) {
+  down_ = std::move(stores);
+  for (const std::string& name : options_.stores) away_[name] = is_killed() || down_.contains(name);
+}
+
+asio::awaitable<void> Programs::finish() { co_await landings_.join(); }
+
+primary::PrimaryReplica& Programs::group() { return *process_->group; }
+
+Context Programs::call() {
+  return Context(process_->world).with_cancel(process_->ended.token()).with_timeout(30s);
+}
+
+Task<void> Programs::write(std::string key, std::string value) {
+  const Context context = call();
+  const WriteParams plain;
+  MemoryBody body(value);
+  const transfer::Incoming incoming{.body = &body, .size = value.size()};
+  auto writing = value.empty() ? group().remove(context, key, plain)
+                               : group().put(context, key, incoming, plain);
+  GODWIT_CO_CHECK(co_await std::move(writing));
+  co_return Result<void>();
+}
+
+Task<std::string> Programs::read(std::string key) {
+  const Context context = call();
+  const ReadOptions plain;
+  const auto got = co_await group().get(context, key, plain);
+  if (replica::is_not_found(got)) co_return "";
+  if (!got) co_return std::unexpected(got.error());
+  co_return co_await read_all(*got->object.body, kMiB);
+}
+
+Task<std::set<std::string>> Programs::list() {
+  const Context context = call();
+  const auto listing = group().list({}, {});
+  for (std::set<std::string> keys;;) {
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    if (page.empty()) co_return keys;
+    for (const ListEntry& entry : page) keys.insert(entry.key);
+  }
+}
+
+Task<MoveReport> Programs::fail_over() {
+  const Context context = call();
+  const MoveOptions failover{.kind = MoveKind::failover};
+  co_return co_await group().move_primary(context, failover);
+}
+
+Task<std::map<std::string, std::string>> Programs::contents(std::string name, std::string prefix) {
+  const Context context(world_);
+  const auto listing = store(name).list({.prefix = prefix});
+  for (std::map<std::string, std::string> objects;;) {
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    if (page.empty()) co_return objects;
+    for (const ListEntry& entry : page) {
+      if (prefix.empty() && entry.key.starts_with(kOwnKeys)) continue;
+      GODWIT_CO_TRY(objects[entry.key],
+                    co_await test::read_object(context, store(name), entry.key));
+    }
+  }
+}
+
+}  // namespace godwit::swarm
