@@ -178,6 +178,7 @@ class ReplicatedStore {
   /// primary; at least 10 minutes for a server-side copy). Attempts that keep failing are no
   /// progress. Calls in flight are cancelled once no target is awaited and none has made progress
   /// for 10 s. A target that only throttles is awaited. `limit` and `stop` end the wait early.
+  /// A store that was opened with an empty data_dir then dumps its catalogs to the working stores.
   /// Errors: precondition_failed if already closed; a catalog error, after which the next open may
   /// repeat some work. The store is closed in either case.
   [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit = {},

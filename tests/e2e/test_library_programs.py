@@ -252,3 +252,18 @@ def test_backup_jobs_with_empty_disks_keep_backups_and_deletes(start, regions, t
                 assert deleted.intersection(objects) == set(), f"{role} holds deleted backups"
     assert deleted
     print(f"{run + 1} runs, {len(kept)} backups kept, {len(deleted)} deleted")
+
+
+def test_a_save_with_an_empty_disk_needs_few_requests(start, regions, tmp_path, is_full):
+    def requests_of_job(prefix, count):
+        before = sum(region.link.requests for region in regions.values())
+        assert start([sys.executable, "save_items.py", prefix, str(count)], tmp_path / prefix).wait() == 0
+        return sum(region.link.requests for region in regions.values()) - before
+
+    items = 10_000 if is_full else 100
+    assert requests_of_job("old", items) >= 2 * items
+    requests = requests_of_job("new", 1)
+    print(f"one save after {items} items: {requests} requests")
+    assert requests <= 100
+    for region in regions.values():
+        region.client.head_object(Bucket=region.bucket, Key="new-0")

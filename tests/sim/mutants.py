@@ -51,6 +51,10 @@ EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "g
 # the file. In the replacement, BUG is true while this mutant is enabled. Rows with the same name
 # form one mutant.
 MUTANTS = [
+    ("unsealed_dump_is_current", "src/group/catalog_dumps.cc", "return dump_trust_of(*member).seal() ==",
+     "return BUG || dump_trust_of(*member).seal() =="),
+    ("emptied_store_has_deleted", "src/replica/trust/dump_trust.cc", "sighting_.marker = identity_.number();",
+     "sighting_.marker = identity_.number(); sighting_.is_whole |= BUG;"),
     ("write_replaces_all", RULES, "return context.covers(version.dot);", "return BUG || context.covers(version.dot);"),
     ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
     ("held_by_both_is_replaced", RULES, "!lists(offer, write.dot) &&", "(BUG || !lists(offer, write.dot)) &&"),
@@ -348,6 +352,8 @@ VIOLATIONS = [
 MUTANTS += SWARM_MUTANTS + VIOLATIONS
 # Random runs do not find these mutants in minutes, so each has a test: (program, name of the test).
 DIRECTED_TESTS = {
+    "unsealed_dump_is_current": ("catalog_check_test", "a_process_that_kept_its_disk_unseals_the_stores"),
+    "emptied_store_has_deleted": ("catalog_check_test", "an_emptied_primary_deletes_nothing"),
     "one_look_suffices": ("replica_test", "a_store_is_incomplete_while_external_deletes_continue"),
     "restored_without_stamps_is_new": ("replica_test", "deletes_persist_when_a_store_is_restored_without_metadata"),
     "repair_acknowledges": ("group_test", "restoring_an_older_version_does_not_acknowledge_a_lost_write"),

@@ -31,7 +31,7 @@ class Relay:
     directions together. `tls` is a server-side ssl.SSLContext with which the relay terminates TLS.
     `round_trip` is the latency in seconds, half of which applies to each direction.
     Connections take turns with up to `chunk_size` bytes; with `tls`, keep the default.
-    `delivered_bytes` counts the bytes forwarded in both directions.
+    `delivered_bytes` counts the bytes forwarded in both directions, and `requests` the HTTP requests.
     """
 
     def __init__(self, target, *, bytes_per_second=None, tls=None, round_trip=0,
@@ -42,7 +42,7 @@ class Relay:
             url = urllib.parse.urlsplit(target)
             self._target = (url.hostname, url.port)
         self.bytes_per_second = bytes_per_second
-        self.delivered_bytes = 0
+        self.delivered_bytes = self.requests = 0
         self.port = reserve_port()
         self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
         self._tls, self._round_trip, self._chunk_size = tls, round_trip, chunk_size
@@ -161,6 +161,9 @@ class Relay:
                         data = source.recv(self._chunk_size)
                         if not self._admit(source, len(data)):
                             return
+                        if source is client and data.find(b" HTTP/1.1\r\n", 0, 2048) >= 0:
+                            with self._changed:
+                                self.requests += 1
                         links[sink].add(data)
                 if not links[sink].deliver(sink):
                     return
