@@ -6,7 +6,7 @@ import {bytes, count, duration, plural} from './format.js';
 import {PublicAccess, PublicMark} from './public_access.js';
 import {kCors, kLifecycle, kTags, Rules} from './rules.js';
 import {href, useLoad, useSession, useSorting, useState} from './state.js';
-import {Card, Empty, Facts, Field, html, Icon, loaded, PageHeader, Table, Time} from './ui.js';
+import {Badge, Card, Empty, Facts, Field, html, Icon, loaded, PageHeader, Table, Time} from './ui.js';
 
 const kGiB = 1024 ** 3;
 const kRuleCards = [['lifecycle', 'Lifecycle rules', kLifecycle], ['cors', 'CORS rules', kCors], ['tagging', 'Tags', kTags]];
@@ -21,6 +21,11 @@ export const NoEndpoint = () => html`
   <${Empty} icon="buckets" title="This daemon has no S3 endpoint">
     Add an <code>[s3]</code> section to the config to use buckets and access keys.
   <//>`;
+
+export const BucketMarks = ({bucket}) => html`
+  <${PublicMark} bucket=${bucket}/> ${bucket.versioning === 'enabled' && html`<${Badge}>versioned<//>`}
+  ${bucket.versioning === 'suspended' && html`<${Badge}>versioning suspended<//>`}
+  ${' '}${bucket.object_lock && html`<${Badge} tone="accent">object lock<//>`}`;
 
 export function Buckets() {
   const {s3, groups, canOperate} = useSession();
@@ -56,7 +61,7 @@ function BucketTable() {
             <a class="entry" href=${href('objects', {group: bucket.group, bucket: bucket.name})}>
               <${Icon} name="buckets"/>${bucket.name}
             </a>
-            <${PublicMark} bucket=${bucket}/>
+            <${BucketMarks} bucket=${bucket}/>
           </div>`],
         ['Group', ({group}) => group, 'optional'],
         ['Objects', (bucket) => usageOf(bucket.objects, bucket.max_objects, count), 'number'],

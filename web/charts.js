@@ -22,6 +22,8 @@ const kPatterns = [null, [7, 3], [2, 2], [9, 3, 2, 3]];
 const kSampleInterval = 5000;
 const kMinTimeSpan = 60_000;
 const kMaxSpanWithSeconds = 360_000;
+const kLabelHeight = 14;
+const kLabelGap = 6;
 
 export function useHistory(group) {
   return useLoad(() => get(api`/groups/${group.name}/history`), [group.name], kSampleInterval);
@@ -109,15 +111,26 @@ function optionsOf({field, samples, marks, start, end}) {
       y: {axisLabelFormatter: (value) => format(value), axisLabelWidth: 60, pixelsPerLabel: 32},
     },
     underlayCallback: (canvas, area, graph) =>
-      marks.forEach(({at, text}) => drawMark(canvas, area, graph.toDomXCoord(at), text)),
+      drawMarks(canvas, area, marks.map(({at, text}) => ({x: graph.toDomXCoord(at), text}))),
   };
 }
 
-function drawMark(canvas, area, x, text) {
-  const isOnRight = x > area.x + area.w / 2;
+/** Draws a line for each mark. Labels that would overlap take further rows, the newest first, while rows remain. */
+export function drawMarks(canvas, area, marks) {
   canvas.fillStyle = colour('bad');
-  canvas.fillRect(x - 1.5, area.y, 1.5, area.h);
   canvas.font = `600 11px ${getComputedStyle(document.body).fontFamily}`;
-  canvas.textAlign = isOnRight ? 'right' : 'left';
-  canvas.fillText(text, x + (isOnRight ? -7 : 6), area.y + 11);
+  canvas.textAlign = 'left';
+  for (const {x} of marks) canvas.fillRect(x - 1.5, area.y, 1.5, area.h);
+  const rows = Array.from({length: Math.floor(area.h / kLabelHeight)}, () => []);
+  for (const {x, text} of [...marks].sort((a, b) => b.x - a.x)) {
+    const {width} = canvas.measureText(text);
+    const left = Math.max(area.x, x > area.x + area.w / 2 ? x - kLabelGap - width : x + kLabelGap);
+    const right = left + width + kLabelGap;
+    const row = rows.findIndex((labels) => labels.every((other) => other.right <= left || right <= other.left));
+    if (row < 0) continue;
+    rows[row].push({left, right});
+    const top = area.y + row * kLabelHeight;
+    canvas.clearRect(left, top, width, kLabelHeight);  // interrupts the lines of other marks
+    canvas.fillText(text, left, top + 11);
+  }
 }

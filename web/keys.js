@@ -27,7 +27,8 @@ function KeyTable() {
   return loaded(useLoad(() => get(api`/keys`), []), ({keys}) => (keys.length === 0
     ? html`<${Empty} icon="keys" title="No access keys yet"/>`
     : html`<${Table} items=${keys} keyOf=${({name}) => name} columns=${[
-      ['Access key ID', ({name}) => html`<strong>${name}</strong>`],
+      ['Access key ID', ({name, imported_policy: policy}) => html`
+        <strong>${name}</strong> ${policy && html`<${Badge}>limited by its imported policy<//>`}`],
       ['Rights', (key) => html`<${Grants} accessKey=${key} canEdit=${canOperate && !key.configured}/>`],
       ['Actions', actions, 'actions'],
     ]}/>`));

@@ -4,13 +4,12 @@
 // group, so they include the bucket's prefix. `link(changes)` returns the URL of a related view.
 
 import {api, get} from './api.js';
-import {BucketSettings} from './buckets.js';
+import {BucketMarks, BucketSettings} from './buckets.js';
 import {Button, perform} from './dialog.js';
 import {bytes, plural, visible} from './format.js';
 import {kPageSize, listDeleted, listObjects} from './listing.js';
 import {createFolder, deleteEntries, download, uploadFiles} from './object_actions.js';
 import {ObjectDetails} from './object_details.js';
-import {PublicMark} from './public_access.js';
 import {restoreToTime, restoreVersion, undeleteFolder} from './restore.js';
 import {href, refresh, useListener, useLoad, useRef, useSession, useSorting, useState} from './state.js';
 import {Check, Empty, html, Icon, Key, loaded, PageHeader, Table, Time} from './ui.js';
@@ -33,7 +32,7 @@ export function Objects({group, route}) {
     };
     const tabs = [['', 'Objects'], ['deleted', 'Deleted'], ...name ? [['settings', 'Settings']] : []];
     return html`
-      <${PageHeader} title=${html`${name ?? group.name} <${PublicMark} bucket=${info}/>`}
+      <${PageHeader} title=${html`${name ?? group.name} <${BucketMarks} bucket=${info}/>`}
                      subtitle=${info.objects >= 0 && `${plural(info.objects, 'object')} · ${bytes(info.bytes)}`}>
         <${FolderActions} folder=${folder} tab=${tab}/>
       <//>

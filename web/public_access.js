@@ -45,6 +45,7 @@ export function PublicAccess({bucket, settings: {documents, policy_unreadable: i
         ${grants.length === 0 && html`<li class="quiet">Neither the bucket's policy nor its ACL allows public access.</li>`}
         ${grants.length > 0 && !bucket.public && html`
           <li class="quiet">The bucket is not public: a condition, its public access block or its ownership controls restrict this access.</li>`}
+        ${bucket.ignores_acls && html`<li class="quiet">The bucket ignores public ACLs.</li>`}
         ${bucket.public_objects && html`<li>Some objects have had a public ACL. Change those ACLs with an S3 client.</li>`}
         ${documents.policy && html`
           <li><details><summary>Bucket policy</summary><pre tabindex="0">${documents.policy}</pre></details></li>`}

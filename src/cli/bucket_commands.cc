@@ -27,8 +27,19 @@ std::string quota_text(const ServiceJson& bucket) {
   return limits.empty() ? "none" : fmt::to_string(fmt::join(limits, ", "));
 }
 
+std::string versioning_text(const ServiceJson& bucket) {
+  return bucket.value("versioning", "unknown") +
+         (bucket.value("object_lock", false) ? ", object lock" : "");
+}
+
+std::string access_text(const ServiceJson& bucket) {
+  if (bucket.value("public", false)) return "public";
+  return bucket.value("public_objects", false) ? "may have public objects" : "private";
+}
+
 void print_buckets(Session& session, const ServiceJson& buckets, const std::string& note = "") {
-  std::vector<std::vector<std::string>> rows{{"BUCKET", "OBJECTS", "SIZE", "QUOTA", "LOCATION"}};
+  std::vector<std::vector<std::string>> rows{
+      {"BUCKET", "OBJECTS", "SIZE", "QUOTA", "VERSIONING", "ACCESS", "LOCATION"}};
   std::string losses;
   for (const ServiceJson& bucket : buckets) {
     for (const ServiceJson& line : list_of(bucket, "not_imported")) {
@@ -38,7 +49,7 @@ void print_buckets(Session& session, const ServiceJson& buckets, const std::stri
     const bool is_counted = bucket.contains("objects");
     rows.push_back({text_of(bucket, "name"), is_counted ? count_text(bucket, "objects") : "unknown",
                     is_counted ? format_bytes(count_of(bucket, "bytes")) : "unknown",
-                    quota_text(bucket),
+                    quota_text(bucket), versioning_text(bucket), access_text(bucket),
                     text_of(bucket, "group") + ":" + text_of(bucket, "prefix")});
   }
   print_list(session, buckets, table(rows) + losses + note);
@@ -118,7 +129,8 @@ CLI::App& add_bucket_command(CLI::App& app, ChosenCommand& chosen) {
                       run_bucket_list)
       .alias("ls")
       ->footer("\nExamples:\n  godwit bucket list --json");
-  add("info", "print the usage and the quota of a bucket", run_bucket_info, "photos");
+  add("info", "print a bucket's usage, quota, versioning, object lock and public access",
+      run_bucket_info, "photos");
   CLI::App* quota =
       add("quota", "limit the size of a bucket", run_bucket_quota, "photos --max-size 100GiB");
   quota->add_option("--max-size", a->max_size, "maximum total size of the objects; 0: no limit");

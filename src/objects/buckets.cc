@@ -255,6 +255,14 @@ S3Task<BucketInfo> Buckets::info(const std::string& name, const std::string& req
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
   GODWIT_CO_TRY(BucketInfo described, describe(name));
   if (const Result<group::Usage> usage = co_await bucket.usage()) described.usage = *usage;
+  if (!check_versioning_support(bucket)) {
+    described.versioning.emplace();
+    co_return described;
+  }
+  const Context context = bucket.operation_context();
+  const std::string any_key = bucket.prefix + "k";
+  const auto versioning = co_await bucket.group->local_view().versioning(context, any_key);
+  if (versioning) described.versioning = *versioning;
   co_return described;
 }
 

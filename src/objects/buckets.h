@@ -17,6 +17,7 @@ struct BucketInfo {
   bool is_configured = false;  ///< defined in the config file
   BucketSettings settings;
   std::optional<group::Usage> usage = {};  ///< absent if not requested, or unknown on this node
+  std::optional<replica::VersioningPolicy> versioning = {};  ///< likewise; this node's copy
 };
 
 /// The set of buckets: those in the config, and the top-level folders of `new_buckets_in`.
