@@ -41,10 +41,10 @@ void restore_key(const std::string& key, ObjectInfo& info) {
 
 class EscapingStore final : public ForwardingStore {
  public:
-  EscapingStore(std::unique_ptr<Store> backend, KeyRule rule, LockTest test_lock, NameLimits limits)
+  EscapingStore(std::unique_ptr<Store> backend, KeyRule rule, BackendTests tests, NameLimits limits)
       : ForwardingStore(std::move(backend)),
         backend_(inner()),
-        mapper_(backend_, std::move(rule), std::move(test_lock)),
+        mapper_(backend_, std::move(rule), std::move(tests)),
         placement_(backend_, mapper_, std::move(limits)),
         identity_(backend_.identity()) {
     // Use a distinct service name, so that no server-side copy bypasses the mapping of its source.
@@ -100,8 +100,9 @@ class EscapingStore final : public ForwardingStore {
     std::vector<std::string> names;
     for (const std::string& key : keys) {
       GODWIT_CO_TRY(std::string name, co_await placement_.find(context, key));
-      if (name == key && placement_.has_two_names(key)) {
-        // A late write can have hidden an escaped object, which must not appear again.
+      if (name == key &&
+          (placement_.has_two_names(key) || mapper_.fit(key) == KeyFit::if_present)) {
+        // A late or external write can have hidden an escaped object, which must not appear again.
         const std::string hidden = escaped_name(key);
         Result<void> removed = co_await remove_one(context, backend_, hidden);
         if (!removed) co_return fail(std::move(removed).error().with(Outcome::not_applied));
@@ -257,9 +258,9 @@ Result<bool> take_escape_keys(StoreSpec& spec) {
 }
 
 std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule,
-                                     LockTest test_lock, NameLimits limits) {
+                                     BackendTests tests, NameLimits limits) {
   GODWIT_ASSERT(backend->capabilities().user_metadata);
-  return std::make_unique<EscapingStore>(std::move(backend), std::move(rule), std::move(test_lock),
+  return std::make_unique<EscapingStore>(std::move(backend), std::move(rule), std::move(tests),
                                          std::move(limits));
 }
 

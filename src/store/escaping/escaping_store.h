@@ -20,6 +20,6 @@ inline constexpr const char* kEscapeKeys = "escape_keys";
 /// `Multipart::list` returns an upload with a truncated name under that name.
 /// REQUIRES: `backend` supports user metadata.
 [[nodiscard]] std::unique_ptr<Store> with_escaping(std::unique_ptr<Store> backend, KeyRule rule,
-                                                   LockTest test_lock = {}, NameLimits limits = {});
+                                                   BackendTests tests = {}, NameLimits limits = {});
 
 }  // namespace godwit::escaping

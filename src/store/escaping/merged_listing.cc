@@ -54,9 +54,14 @@ class OrdinaryEntries {
   /// Appends the entries of one more page, which may be none, to `ready`.
   Task<void> read(const Context& context, std::deque<ListEntry>& ready) {
     if (!listing_) {
-      GODWIT_CO_TRY(has_ended_, co_await mapper_.is_folder_escaped(context, options_.prefix));
-      if (has_ended_) co_return Result<void>();
-      listing_ = backend_.list(without_dot_segments(options_));
+      const std::string& prefix = options_.prefix;
+      GODWIT_CO_TRY(const bool is_escaped, co_await mapper_.is_folder_escaped(context, prefix));
+      if (is_escaped) {
+        GODWIT_CO_TRY(const bool has_names, co_await mapper_.has_unsafe_names(context, prefix));
+        has_ended_ = !has_names;
+        if (has_ended_) co_return Result<void>();
+      }
+      listing_ = backend_.list(is_escaped ? options_ : without_dot_segments(options_));
     }
     if (names_.empty()) {
       GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));

@@ -81,21 +81,29 @@ Error Client::failed(const Call& call, Error error) const {
   return std::move(error).at(error_location(call));
 }
 
-Result<void> check_segments(std::string_view key) {
+std::size_t find_unsafe_segment(std::string_view key) {
   for (std::size_t begin = 0; begin < key.size();) {
     const std::size_t end = std::min(key.find_first_of("/\\", begin), key.size());
     const std::string_view segment = key.substr(begin, end - begin);
-    if (segment == "." || segment == "..") {
-      return fail(Code::invalid_argument, "a key in an S3 store cannot have a '.' or '..' segment");
-    }
+    if (segment == "." || segment == "..") return begin;
     begin = end + 1;
   }
-  return {};
+  return std::string_view::npos;
+}
+
+Result<void> check_segments(std::string_view key) {
+  if (find_unsafe_segment(key) == std::string_view::npos) return {};
+  return fail(Code::invalid_argument, "a key in an S3 store cannot have a '.' or '..' segment");
+}
+
+Result<void> Client::check_path(std::string_view key) const {
+  // A proxy that resolves the segments then only invalidates the signature.
+  return dialect().keeps_dot_segments ? Result<void>() : check_segments(key);
 }
 
 Result<void> Client::check_key(const Call& call) const {
   Result<void> checked = godwit::check_key(*call.key);
-  if (checked) checked = check_segments(*call.key);
+  if (checked) checked = check_path(*call.key);
   if (checked && config_.prefix.size() + call.key->size() > kLongestKey) {
     checked = fail(Code::invalid_argument, "a key has at most 1024 bytes, its prefix included");
   }
@@ -273,7 +281,7 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
 }
 
 Task<http::Response> Client::send_as_is(const Context& context, Call& call) {
-  if (auto safe = check_segments(call.key == nullptr ? std::string_view() : *call.key); !safe) {
+  if (auto safe = check_path(call.key == nullptr ? std::string_view() : *call.key); !safe) {
     co_return fail(std::move(safe).error().at(error_location(call)));
   }
   // The ID can come from a client, and SeaweedFS uses it as a path in a URL of its own.

@@ -90,6 +90,8 @@ class Client {
   [[nodiscard]] Where error_location(const Call& call) const;
   /// Fails with invalid_argument if the key is invalid or too long with the store's prefix.
   [[nodiscard]] Result<void> check_key(const Call& call) const;
+  /// Applies `check_segments`, unless the service is known to keep such segments.
+  [[nodiscard]] Result<void> check_path(std::string_view key) const;
   /// Returns the encoded "/bucket/prefix-key" for the x-amz-copy-source header.
   [[nodiscard]] std::string copy_source(const std::string& key) const;
 
@@ -140,6 +142,8 @@ class Client {
 /// Returns the hex SHA-256 of an in-memory body.
 [[nodiscard]] std::string payload_hash(std::string_view body);
 
+/// Returns the position of the first segment that `check_segments` rejects, or npos.
+[[nodiscard]] std::size_t find_unsafe_segment(std::string_view key);
 /// Rejects a key with a "." or ".." segment between slashes or backslashes. Some services and
 /// proxies resolve such segments, which would reach objects outside the store's prefix.
 /// Errors: invalid_argument.

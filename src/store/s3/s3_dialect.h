@@ -36,11 +36,12 @@ struct Dialect {
   bool has_conditional_delete = true;
   bool has_conditional_completion = true;
   bool has_bulk_delete = true;
-  bool needs_checksums = false;    ///< as a bucket with a default retention does
-  bool has_opaque_etags = false;   ///< some or all ETags are not MD5s
-  std::optional<bool> keeps_tags;  ///< nullopt until the first tagged write
-  bool versions_own_keys = false;  ///< the bucket that holds the internal objects is versioned
-  bool refuses_purges = false;     ///< those versions cannot be listed or deleted
+  bool needs_checksums = false;     ///< as a bucket with a default retention does
+  bool has_opaque_etags = false;    ///< some or all ETags are not MD5s
+  std::optional<bool> keeps_tags;   ///< nullopt until the first tagged write
+  bool versions_own_keys = false;   ///< the bucket that holds the internal objects is versioned
+  bool refuses_purges = false;      ///< those versions cannot be listed or deleted
+  bool keeps_dot_segments = false;  ///< the service has listed a name such as "a/../b"
   Software software = Software::other;
 
   /// Returns true if '_' in the names of user metadata becomes '-'.

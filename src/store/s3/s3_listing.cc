@@ -181,7 +181,7 @@ class S3Listing final : public Listing {
     const std::string_view folder = std::string_view(options_.prefix).substr(0, folder_end);
     const bool is_alias_of_own_keys =
         !folder.empty() && !folder.starts_with(kOwnKeys) && !check_user_key(folder);
-    ended_ = ended_ || !check_segments(folder) || is_alias_of_own_keys;
+    ended_ = ended_ || !client_.check_path(folder) || is_alias_of_own_keys;
     while (!ended_) {
       if (client_.list_order() == ListOrder::folders) co_return co_await next_by_folders(context);
       std::optional<std::string> from;

@@ -18,7 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kMetadataTimeout = 2s;
-constexpr Bytes kMaxResponseSize = 64 * kKiB;
+constexpr Bytes kMaxCredentialsSize = 64 * kKiB;
 constexpr const char* kContainerHost = "http://169.254.170.2";
 constexpr const char* kInstanceHost = "http://169.254.169.254";
 constexpr const char* kRolePath = "/latest/meta-data/iam/security-credentials/";
@@ -30,7 +30,7 @@ Task<std::string> fetch(const Context& context, http::Transport& transport,
                         http::Request& request) {
   const Context limited = context.with_timeout(kMetadataTimeout);
   GODWIT_CO_TRY(http::Response response, co_await transport.send(limited, request));
-  GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kMaxResponseSize));
+  GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kMaxCredentialsSize));
   if (response.status == 200) co_return body;
   co_return fail(Code::permission_denied,
                  fmt::format("the credentials service at {} returned HTTP {}",

@@ -44,7 +44,7 @@ Result<void> add_copy_source(const Client& client, const CopySource& source, Cal
     return fail(
         Error(Code::unsupported, "the source is not an s3: store").at(client.error_location(call)));
   }
-  GODWIT_CHECK(check_segments(source.key));
+  GODWIT_CHECK(from->check_path(source.key));
   call.source = from;
   call.source_key = source.key;
   call.headers.add("x-amz-copy-source", from->copy_source(source.key));

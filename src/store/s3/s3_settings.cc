@@ -1,5 +1,6 @@
 #include "store/s3/s3_settings.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "store/escaping/escaping_store.h"
@@ -10,6 +11,9 @@ namespace godwit::s3 {
 namespace {
 
 constexpr Duration kSettingTimeout = std::chrono::minutes(1);
+/// The owner of all buckets in every MinIO. Unlike the header Server, this ID passes any proxy.
+constexpr std::string_view kMinioOwner =
+    "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4";
 
 Task<std::string> get_text(const Context& context, Client& client, Call& call) {
   const Context limited = context.with_timeout(kSettingTimeout);
@@ -54,6 +58,22 @@ Task<std::vector<std::string>> SettingsReader::buckets(const Context& context) {
   co_return names;
 }
 
+Task<ServiceDefaults> SettingsReader::defaults(const Context& context) {
+  if (defaults_) co_return *defaults_;
+  GODWIT_CO_TRY(Client* const client, client_for(""));
+  const Context limited = context.with_timeout(kSettingTimeout);
+  Call call{.operation = "list buckets"};
+  call.headers.add("origin", "http://godwit.invalid");
+  GODWIT_CO_TRY(const http::Response response, co_await client->send(limited, call));
+  GODWIT_CO_TRY(const std::string xml, co_await read_all(*response.body, s3::kMaxResponseSize));
+  const bool is_minio = find_text(xml, "ID") == kMinioOwner;
+  defaults_ = ServiceDefaults{
+      .is_minio = is_minio,
+      .ignores_acls = is_minio || client->dialect().software == Software::seaweedfs,
+      .allows_any_origin = response.headers.find("Access-Control-Allow-Origin").has_value()};
+  co_return *defaults_;
+}
+
 Task<std::optional<std::string>> SettingsReader::read(const Context& context, std::string bucket,
                                                       std::string subresource, std::string key,
                                                       std::string version_id) {
@@ -79,6 +99,9 @@ Task<VersionsPage> SettingsReader::list_versions(const Context& context, std::st
   Call call{.operation = "list versions", .query = "versions=&encoding-type=url" + position};
   GODWIT_CO_TRY(const std::string xml, co_await get_text(context, *client, call));
   std::optional<VersionsPage> page = parse_versions_page(xml);
+  const auto has_dots = [](const ListedVersion& each) { return !check_segments(each.entry.key); };
+  if (page && std::ranges::any_of(page->versions, has_dots))
+    client->dialect().keeps_dot_segments = true;
   if (page && (position.empty() || page->continuation != position)) co_return *std::move(page);
   co_return fail(Code::corrupted, "the service's listing of versions is invalid");
 }

@@ -9,6 +9,13 @@
 
 namespace godwit::s3 {
 
+/// The behaviour of a service that no setting of a bucket shows.
+struct ServiceDefaults {
+  bool is_minio = false;
+  bool ignores_acls = false;       ///< known to accept public ACLs without publishing anything
+  bool allows_any_origin = false;  ///< sends CORS headers without a bucket's rules
+};
+
 /// Reads what a `Store` does not show of a whole service: its buckets' settings and versions.
 /// Sends only GET and HEAD requests. Errors of all calls: the service's.
 /// Use only on the event loop thread.
@@ -19,6 +26,8 @@ class SettingsReader {
 
   /// Lists the buckets, without the system bucket.
   [[nodiscard]] Task<std::vector<std::string>> buckets(const Context& context);
+  /// Returns the service's defaults. Sends a request until one call has succeeded.
+  [[nodiscard]] Task<ServiceDefaults> defaults(const Context& context);
   /// Returns a subresource, such as "policy", of a bucket or of the object `key`. Returns nullopt
   /// if the subresource is not set, or if the service does not implement it.
   [[nodiscard]] Task<std::optional<std::string>> read(const Context& context, std::string bucket,
@@ -42,6 +51,7 @@ class SettingsReader {
   http::Transport& transport_;
   StoreSpec spec_;
   std::map<std::string, Client> clients_;
+  std::optional<ServiceDefaults> defaults_;
 };
 
 }  // namespace godwit::s3

@@ -388,9 +388,10 @@ bool is_plain_path(std::string_view key) {
 escaping::KeyFit fit_of(const Config& config, std::string_view key) {
   const bool is_service = config.bucket == kAllBuckets;
   const bool has_bucket = !is_service || address_of(key, config.system_bucket);
-  if (!has_bucket || !check_segments(key) || config.prefix.size() + key.size() > kLongestKey) {
+  if (!has_bucket || config.prefix.size() + key.size() > kLongestKey)
     return escaping::KeyFit::never;
-  }
+  if (!check_segments(key))
+    return key.starts_with(kOwnKeys) ? escaping::KeyFit::never : escaping::KeyFit::if_present;
   const bool is_reserved_bucket = is_service && key.starts_with("minio/");
   if (is_reserved_bucket || !is_plain_path(key)) return escaping::KeyFit::if_verbatim;
   if (is_service) key.remove_prefix(key.find('/') + 1);
@@ -415,6 +416,36 @@ Task<bool> has_object_lock(Client* client, const Context& context) {
   co_return std::unexpected(error);
 }
 
+/// Returns true if `store` lists the first dot segment of `path`. Sends no such segment.
+Task<bool> lists_unsafe_segment(const Context& context, Store& store, const std::string& path) {
+  const std::string folder = path.substr(0, find_unsafe_segment(path));
+  // '-' and '/' are the neighbours of '.'.
+  const auto listing = store.list({.prefix = folder,
+                                   .start_after = folder + "-~",
+                                   .end_before = folder + "/",
+                                   .depth = Depth::level});
+  const auto has_segment = [&](const ListEntry& entry) {
+    return path.starts_with(entry.key) && !check_segments(entry.key);
+  };
+  for (;;) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+    if (std::ranges::any_of(page, has_segment)) co_return true;
+    if (page.empty() || page.back().key > path) co_return false;
+  }
+}
+
+/// Implements escaping::NameSearch. Only a service that keeps dot segments can list one.
+Task<std::string> first_unsafe_name(Store* store, Dialect* dialect, const Context& context,
+                                    std::string prefix) {
+  if (dialect->has_real_folders()) co_return std::string();
+  GODWIT_CO_TRY(const bool is_listed, co_await lists_unsafe_segment(context, *store, prefix));
+  if (!is_listed) co_return std::string();
+  dialect->keeps_dot_segments = true;
+  const auto listing = store->list({.prefix = prefix, .page_size = 1});
+  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+  co_return page.empty() ? std::string() : page.front().key;
+}
+
 Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transport,
                                           StoreSpec spec) {
   GODWIT_TRY(const bool escapes, escaping::take_escape_keys(spec));
@@ -437,9 +468,10 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
     store = std::make_unique<S3Store>(world, transport, config, spec);
   }
   if (!escapes) return store;
-  escaping::LockTest test_lock;
+  escaping::BackendTests tests{
+      .first_name = std::bind_front(first_unsafe_name, store.get(), config.dialect.get())};
   if (Client* const client = client_of(store.get()))
-    test_lock = std::bind_front(has_object_lock, client);
+    tests.has_lock = std::bind_front(has_object_lock, client);
   const std::shared_ptr<const Dialect> dialect = config.dialect;
   store = escaping::with_overflow(world, std::move(store), [dialect](Metadata& metadata) {
     return take_unportable_fields(*dialect, metadata);
@@ -447,8 +479,7 @@ Result<std::unique_ptr<Store>> open_store(World& world, http::Transport& transpo
   const escaping::NameLimits limits{
       .safe_length = kMaxPortableKey - std::min(config.prefix.size(), kMaxPortableKey),
       .paths_collide = [dialect] { return dialect->has_real_folders(); }};
-  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config), test_lock,
-                                 limits);
+  return escaping::with_escaping(std::move(store), std::bind_front(fit_of, config), tests, limits);
 }
 
 }  // namespace
