@@ -62,12 +62,16 @@ S3Result<NotificationRule> parse_notification_rule(const XmlElement& element) {
     return refuse(kInvalidArgument, "<Id> is limited to 255 bytes");
   GODWIT_TRY(rule.webhook, webhook_in(element.text_of(target)));
   for (const XmlElement* const event : element.all("Event")) {
+    // `mc event add` asks for reads by default, together with writes and deletes.
+    if (event->text.starts_with("s3:ObjectAccessed:")) continue;
     if (std::ranges::count(kEventNames, event->text) == 0) {
       return refuse(kInvalidArgument, fmt::format("the event '{}' must be one of {}", event->text,
                                                   fmt::join(kEventNames, ", ")));
     }
     rule.events.push_back(event->text);
   }
+  if (rule.events.empty())
+    return refuse(kInvalidArgument, "godwit sends no events for reads (s3:ObjectAccessed)");
   if (const XmlElement* const filter = element.find("Filter"))
     GODWIT_CHECK(add_key_filter(*filter, rule));
   return rule;

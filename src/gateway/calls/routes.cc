@@ -26,11 +26,13 @@ constexpr std::string_view kListParameters =
     "fetch-owner";
 constexpr std::string_view kUploadListParameters =
     "prefix delimiter max-uploads key-marker upload-id-marker encoding-type";
-constexpr std::string_view kReadParameters =
-    "response-content-type response-cache-control response-content-disposition "
-    "response-content-encoding response-content-language response-expires versionId partNumber";
-/// Query parameters allowed on any request: those of SigV2, and the operation name that SDKs add.
-constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id";
+constexpr std::string_view kReadParameters = "versionId partNumber";
+/// The parameters that select an operation of S3 or MinIO that godwit lacks, in lower case.
+constexpr std::string_view kOtherObjectOperations =
+    "append encryption lambdaarn renameobject restore select torrent";
+constexpr std::string_view kOtherBucketOperations =
+    "accelerate analytics events intelligent-tiering inventory logging metadataconfiguration "
+    "metadatatable metrics replication replication-metrics requestpayment session website";
 
 /// The first route whose selector is in the query wins, or else the route without a selector.
 constexpr std::array kRoutes = std::to_array<Route>({
@@ -109,7 +111,7 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"AbortMultipartUpload", "DELETE", Level::object, "uploadId", iam("AbortMultipartUpload"),
      abort_upload},
     {"GetBucketLifecycleConfiguration", "GET", Level::bucket, "lifecycle",
-     iam("GetLifecycleConfiguration"), get_lifecycle, "withUpdatedAt"},
+     iam("GetLifecycleConfiguration"), get_lifecycle},
     {"PutBucketLifecycleConfiguration", "PUT", Level::bucket, "lifecycle",
      iam("PutLifecycleConfiguration"), put_lifecycle},
     {"DeleteBucketLifecycle", "DELETE", Level::bucket, "lifecycle",
@@ -155,17 +157,30 @@ bool contains_word(std::string_view words, std::string_view word) {
   return false;
 }
 
-/// Returns true for a parameter that a listing ignores, such as another vendor's extension. A name
-/// without a value, or "events" of MinIO, selects an operation that must not return a listing.
+/// Returns true if `name` selects an operation, a version or a part at `level`. Ignores case, so
+/// that "DELETE ?versionid=1" cannot delete the current version.
+bool selects_at(Level level, std::string_view name) {
+  const std::string lowered = lower(name);
+  if (lowered == "versionid" || lowered == "partnumber" || lowered == "uploadid") return true;
+  const auto is_selected = [&](const Route& route) {
+    return route.level == level && !name.empty() && equals_ignoring_case(route.selector, name);
+  };
+  return std::ranges::any_of(kRoutes, is_selected) ||
+         contains_word(level == Level::object ? kOtherObjectOperations : kOtherBucketOperations,
+                       lowered);
+}
+
+/// Returns true if a request keeps its meaning without a parameter that `route` does not use.
 bool is_ignored(const Route& route, std::string_view name, std::string_view value) {
-  return route.name.starts_with("List") &&
-         (!route.selector.empty() || (!value.empty() && name != "events"));
+  if (selects_at(route.level, name)) return false;
+  // A name without a value may be a subresource that S3 has added since. Ignoring that name could
+  // overwrite an object with a setting, delete a bucket, or return a listing as a setting.
+  return !value.empty() || !route.selector.empty() || route.handler == &get_object;
 }
 
 S3Result<void> check_supported(const Request& request, const Route& route) {
   for (const auto& [name, value] : request.query) {
     const bool is_supported = name == route.selector || contains_word(route.parameters, name) ||
-                              contains_word(kCommonParameters, name) ||
                               lower(name).starts_with("x-amz-");
     if (is_supported || is_ignored(route, name, value)) continue;
     return refuse(kNotImplemented, fmt::format("godwit does not support '?{}' here", name));

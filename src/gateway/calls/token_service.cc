@@ -25,12 +25,20 @@ bool is_session_name(std::string_view name) {
          });
 }
 
-/// Returns ID from "arn:aws:iam::ACCOUNT:role/ID".
-S3Result<std::string> role_in(const std::string& arn) {
+/// Returns ID from "arn:aws:iam::ACCOUNT:role/ID", or "" for any other text.
+std::string role_in(const std::string& arn) {
   constexpr std::string_view kRole = ":role/";
-  if (!arn.starts_with("arn:") || !arn.contains(kRole) || arn.ends_with('/'))
-    return refuse(kValidationError, "RoleArn must be arn:aws:iam:::role/ACCESS_KEY_ID");
-  return arn.substr(arn.find(kRole) + kRole.size());
+  return arn.contains(kRole) ? arn.substr(arn.find(kRole) + kRole.size()) : "";
+}
+
+/// Returns true for a parameter that could limit the credentials only through a trust policy or a
+/// condition key, neither of which godwit has.
+bool is_inert_sts_parameter(const Query::value_type& parameter) {
+  constexpr std::array kNames{"ExternalId",        "ProviderId", "SourceIdentity",        "Tags",
+                              "TransitiveTagKeys", "Version",    "WebIdentityAccessToken"};
+  const auto& [name, value] = parameter;
+  return std::ranges::count(kNames, name.substr(0, name.find('.'))) > 0 ||
+         (value.empty() && (name.starts_with("Role") || name == "PolicyArns"));
 }
 
 }  // namespace
@@ -46,6 +54,7 @@ bool is_sts_request(const http::RequestHead& head, std::string_view domain) {
 
 S3Result<RoleRequest> RoleRequest::parse(std::string_view form) {
   GODWIT_TRY(Query parameters, parse_query(form));
+  std::erase_if(parameters, is_inert_sts_parameter);
   for (const auto& [name, value] : parameters) {
     if (value.empty())
       return refuse(kValidationError, fmt::format("'{}' is empty", name.substr(0, 64)));
@@ -55,6 +64,7 @@ S3Result<RoleRequest> RoleRequest::parse(std::string_view form) {
     return entry ? entry.mapped() : std::string(fallback);
   };
   RoleRequest request{.action = take("Action"),
+                      .role = role_in(take("RoleArn")),
                       .session_name = take("RoleSessionName", "unnamed"),
                       .policy = take("Policy")};
   if (request.action == "AssumeRoleWithWebIdentity") {
@@ -64,16 +74,12 @@ S3Result<RoleRequest> RoleRequest::parse(std::string_view form) {
   } else if (request.action != "AssumeRole") {
     return refuse(kInvalidAction, "Action must be AssumeRole or AssumeRoleWithWebIdentity");
   }
-  if (parameters.contains("RoleArn")) {
-    GODWIT_TRY(request.role, role_in(take("RoleArn")));
-  }
   const int seconds = parse_integer<int>(take("DurationSeconds", "3600")).value_or(0);
   if (seconds < 900 || seconds > 43'200)
     return refuse(kValidationError, "DurationSeconds must be from 900 to 43200");
   request.duration = std::chrono::seconds(seconds);
   if (!is_session_name(request.session_name))
     return refuse(kValidationError, "RoleSessionName may have 64 letters, digits and _+=,.@-");
-  parameters.erase("Version");
   if (parameters.empty()) return request;
   return refuse(kValidationError, fmt::format("godwit does not support the parameter '{}'",
                                               parameters.begin()->first.substr(0, 64)));
@@ -86,6 +92,12 @@ struct TokenService::Applicant {
   identity::Person person;
   std::string subject;  ///< of the identity token, if any
 };
+
+/// Returns true if `role` is certain to name no access key. SDKs require a RoleArn, so programs for
+/// MinIO invent one.
+bool TokenService::is_placeholder(const std::string& role) {
+  return role.empty() || (registry_.keys().is_loaded() && !authenticator_().permanent_key(role));
+}
 
 S3Result<void> TokenService::check_signature(const http::RequestHead& head, std::string_view body,
                                              Applicant& applicant) {
@@ -100,7 +112,7 @@ S3Result<void> TokenService::check_signature(const http::RequestHead& head, std:
   // A session could otherwise shed its policy, and renew itself forever.
   if (!signer->key->person.empty())
     return refuse(kAccessDenied, "temporary credentials cannot call AssumeRole");
-  if (!applicant.request.role.empty() && applicant.request.role != signer->key->id)
+  if (applicant.request.role != signer->key->id && !is_placeholder(applicant.request.role))
     return refuse(kAccessDenied, "this key can assume only arn:aws:iam:::role/" + signer->key->id);
   applicant.parent = signer->key;
   applicant.person.name = "session " + applicant.request.session_name;
@@ -118,7 +130,10 @@ S3Task<void> TokenService::check_identity(const Context& context, Applicant& app
   record.person = applicant.person.name;
   std::vector<std::string> keys = applicant.person.keys(providers_);
   const std::string& role = applicant.request.role;
-  std::erase_if(keys, [&](const std::string& id) { return !role.empty() && id != role; });
+  if (!role.empty() && !registry_.keys().is_configured(role))
+    GODWIT_CO_CHECK(co_await registry_.keys().wait_until_loaded());
+  if (std::ranges::count(keys, role) > 0 || !is_placeholder(role))
+    std::erase_if(keys, [&](const std::string& id) { return id != role; });
   if (keys.empty())
     co_return refuse(kAccessDenied, "no grant in [identity] gives the token this role" +
                                         applicant.person.missing_claims_note());

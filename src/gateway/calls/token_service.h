@@ -17,7 +17,7 @@ namespace godwit::gateway {
 /// The parameters of AssumeRole or AssumeRoleWithWebIdentity.
 struct RoleRequest {
   std::string action;
-  std::string role;  ///< the access key ID in RoleArn; empty without RoleArn
+  std::string role;  ///< the access key ID in RoleArn; empty if there is none
   std::string session_name;
   std::string policy;
   std::string identity_token;  ///< empty exactly for AssumeRole
@@ -53,6 +53,7 @@ class TokenService {
   struct Applicant;
 
   [[nodiscard]] S3Task<Applicant> identify(http::Exchange& exchange, AccessRecord& record);
+  [[nodiscard]] bool is_placeholder(const std::string& role);
   [[nodiscard]] S3Result<void> check_signature(const http::RequestHead& head, std::string_view body,
                                                Applicant& applicant);
   [[nodiscard]] S3Task<void> check_identity(const Context& context, Applicant& applicant,

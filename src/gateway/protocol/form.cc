@@ -10,6 +10,7 @@
 #include "base/checksum.h"
 #include "base/integer.h"
 #include "base/text.h"
+#include "gateway/protocol/subresources.h"
 #include "http/url.h"
 #include "objects/tags.h"
 #include "store/s3/s3_xml.h"
@@ -151,8 +152,11 @@ S3Result<std::string> tagging_header(std::string_view xml) {
 }  // namespace
 
 bool is_form_upload(const Request& request) {
+  const auto is_selector = [](const auto& parameter) {
+    return parameter.second.empty() || is_subresource(parameter.first);
+  };
   return request.method == "POST" && !request.bucket.empty() && request.key.empty() &&
-         request.query.empty();
+         std::ranges::none_of(request.query, is_selector);
 }
 
 S3Result<Form> Form::parse(std::string_view content_type, std::string_view body) {
@@ -216,7 +220,9 @@ S3Result<SizeRange> Form::check_policy(const std::string& bucket, WallTime now) 
 S3Result<Request> Form::to_put(Request post) const {
   post.method = "PUT";
   post.key = field("key");
-  post.headers = {};  // the policy does not cover the headers of the POST
+  // The policy covers neither the headers nor the query of the POST.
+  post.headers = {};
+  post.query = {};
   for (const auto& [name, value] : fields) {
     if (name == "tagging" && !value.empty()) {
       GODWIT_TRY(std::string tags, tagging_header(value));

@@ -9,6 +9,7 @@
 #include "base/checksum.h"
 #include "base/percent.h"
 #include "base/text.h"
+#include "gateway/protocol/subresources.h"
 #include "store/s3/s3_headers.h"
 
 namespace godwit::gateway {
@@ -62,6 +63,23 @@ void add_header(http::Headers& headers, const std::string& name, const std::stri
   }
 }
 
+/// Parses the query of a download. Web pages append text that is malformed or repeats a name, which
+/// is an error only for the parameters that a download uses.
+S3Result<Query> parse_download_query(std::string_view text) {
+  Query query;
+  for (std::string_view item : split(text, '&')) {
+    S3Result<Query> parsed = parse_query(item);
+    if (parsed) query.merge(*parsed);
+    if (parsed && parsed->empty()) continue;
+    const std::string name = decoded(take_until(item, '='), Plus::space).value_or("");
+    const bool is_used = is_subresource(name) || name.starts_with("response-") ||
+                         lower(name).starts_with("x-amz-") || name == "AWSAccessKeyId" ||
+                         name == "Expires" || name == "Signature";
+    if (is_used) return parse_query(text);  // names the error
+  }
+  return query;
+}
+
 }  // namespace
 
 std::optional<std::string_view> Request::parameter(std::string_view name) const {
@@ -91,7 +109,6 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
   const std::string_view raw_path = take_until(target, '?');
   Request request{
       .method = head.method, .host = std::string(host), .raw_path = std::string(raw_path)};
-  GODWIT_TRY(request.query, parse_query(target));
   GODWIT_TRY(const std::string path, decoded(raw_path.substr(1), Plus::itself));
   ObjectName name{bucket_of_host(host, domain), path};
   request.is_bucket_in_host = !name.bucket.empty();
@@ -100,6 +117,8 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
     return refuse(kInvalidUri, "the path has no bucket name");
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
+  const bool is_download = request.is_read() && !request.key.empty();
+  GODWIT_TRY(request.query, is_download ? parse_download_query(target) : parse_query(target));
   for (const auto& [field, value] : head.headers.fields())
     add_header(request.headers, lower(field), value);
   GODWIT_CHECK(add_query_headers(request));
