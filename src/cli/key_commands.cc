@@ -20,6 +20,7 @@ struct KeyArguments {
   std::string id;
   std::string pattern;
   std::string minio_export;
+  std::string root_user;
   std::vector<std::string> rights;
   bool dry_run = false;
   bool discard = false;
@@ -40,7 +41,9 @@ std::string rights_text(const ServiceJson& key) {
   for (const auto& [pattern, names] : rights) {
     grants.push_back(fmt::format("{} ({})", escape_key(pattern), fmt::join(names, ", ")));
   }
-  return grants.empty() ? "none" : fmt::to_string(fmt::join(grants, ", "));
+  if (grants.empty()) return "none";
+  if (key.contains("imported_policy")) grants.emplace_back("within its imported policy");
+  return fmt::to_string(fmt::join(grants, ", "));
 }
 
 void print_keys(Session& session, const ServiceJson& keys) {
@@ -92,8 +95,11 @@ Task<int> run_key_create(Session& session, const KeyArguments& a) {
 /// Creates a key with its rights. A key that the daemon rejects, as one that exists, is reported.
 Task<void> create_minio_key(ServiceClient& client, config::MinioKey& found,
                             const ServiceJson& rights) {
-  const ServiceCall create{
-      "POST", "/api/v1/keys", {{"name", found.key.id}, {"secret", found.key.secret}}};
+  const ServiceCall create{"POST",
+                           "/api/v1/keys",
+                           {{"name", found.key.id},
+                            {"secret", found.key.secret},
+                            {"imported_policy", text_of(rights, "imported_policy")}}};
   const Result<ServiceJson> created = co_await client.call(create);
   if (!created && created.error().code() == Code::precondition_failed) {
     found.is_usable = false;
@@ -118,7 +124,7 @@ Task<void> create_minio_key(ServiceClient& client, config::MinioKey& found,
 Task<int> import_minio_keys(Session& session, const KeyArguments& a) {
   GODWIT_CO_TRY(const std::string zip,
                 read_file(session.world().disk(), session.absolute(a.minio_export), 64 * kMiB));
-  GODWIT_CO_TRY(std::vector<config::MinioKey> keys, config::parse_minio_export(zip));
+  GODWIT_CO_TRY(std::vector<config::MinioKey> keys, config::parse_minio_export(zip, a.root_user));
   ServiceJson results = ServiceJson::array();
   std::vector<std::vector<std::string>> rows{{"ACCESS KEY", "RIGHTS"}};
   std::string warnings;
@@ -129,6 +135,7 @@ Task<int> import_minio_keys(Session& session, const KeyArguments& a) {
                        {"write", key.write},
                        {"delete", key.remove},
                        {"list", key.list}};
+    if (key.imported_policy) result["imported_policy"] = key.imported_policy->lines;
     if (found.is_usable && !a.dry_run) {
       GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
       GODWIT_CO_CHECK(co_await create_minio_key(client, found, result));
@@ -145,8 +152,9 @@ Task<int> import_minio_keys(Session& session, const KeyArguments& a) {
     result["warnings"] = found.warnings;
     results.push_back(std::move(result));
   }
+  const char* const root = "The export lacks the root user's own key: see godwit key import ID.\n";
   print_list(session, results,
-             table(rows) + warnings + (a.dry_run ? "Nothing was changed.\n" : ""));
+             table(rows) + warnings + root + (a.dry_run ? "Nothing was changed.\n" : ""));
   co_return warnings.empty() ? kDone : kDifferences;
 }
 
@@ -253,6 +261,10 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen) {
   CLI::Option* const minio = importer->add_option(
       "--minio", a->minio_export,
       "the ZIP file of mc admin cluster iam export; exits with 1 if any key differs");
+  importer
+      ->add_option("--root-user", a->root_user,
+                   "MINIO_ROOT_USER, to import that user's service accounts too")
+      ->needs(minio);
   importer->add_flag("-n,--dry-run", a->dry_run, "print the keys without adding them")
       ->needs(minio);
   add("list", "list the access keys and their rights", run_key_list, "--json")->alias("ls");

@@ -16,12 +16,12 @@ namespace {
 /// Prints what adopting the whole service `spec` would import, and what it would not.
 Task<int> preview_import(Session& session, StoreSpec spec) {
   const std::string url = spec.to_url();
-  GODWIT_CO_TRY(const auto plans, co_await daemon::plan_imports(session.context(), session.client(),
-                                                                std::move(spec)));
+  GODWIT_CO_TRY(const auto preview, co_await daemon::plan_imports(
+                                        session.context(), session.client(), std::move(spec)));
   std::string text;
   ServiceJson buckets = ServiceJson::array();
   bool is_complete = true;
-  for (const auto& plan : plans) {
+  for (const auto& plan : preview.buckets) {
     const std::vector<std::string> imported = plan.imported();
     text += escape_key(plan.bucket) + "\n";
     if (!imported.empty()) text += fmt::format("  imports       {}\n", fmt::join(imported, ", "));
@@ -31,8 +31,12 @@ Task<int> preview_import(Session& session, StoreSpec spec) {
         {{"name", plan.bucket}, {"imported", imported}, {"not_imported", plan.not_imported}});
     is_complete = is_complete && plan.not_imported.empty();
   }
+  text += "In all buckets\n";
+  for (const std::string& line : preview.changes) text += fmt::format("  CHANGES       {}\n", line);
   text += "Nothing was changed. For the users, see godwit key import --minio FILE --dry-run.\n";
-  print_result(session, {{"store", url}, {"buckets", std::move(buckets)}}, text);
+  print_result(session,
+               {{"store", url}, {"buckets", std::move(buckets)}, {"changes", preview.changes}},
+               text);
   co_return is_complete ? kDone : kDifferences;
 }
 

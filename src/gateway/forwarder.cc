@@ -126,7 +126,8 @@ S3Task<std::string> view_of(const Call& call) {
   const AccessKey& key = call.signer;
   Packer packer;
   pack_into(packer, kForwardingFormat, config.region, config.domain, config.new_buckets_in,
-            config.cluster_secret, key.id, key.read, key.write, key.remove, key.list);
+            config.cluster_secret, key.id, key.read, key.write, key.remove, key.list,
+            key.incarnation);
   if (call.request.bucket.empty()) {
     for (const auto& [name, location] : config.buckets) packer.add(name);
   }

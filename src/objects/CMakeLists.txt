@@ -1,6 +1,6 @@
 godwit_add_library(objects
   SOURCES protocol/config.cc protocol/listing.cc protocol/s3_error.cc
-          protocol/xml.cc
+          protocol/policy_pattern.cc protocol/xml.cc
           records/access_keys.cc records/cluster_secret.cc records/data_keys.cc
           records/import_state.cc records/key_record.cc records/record_folder.cc
           tasks/expiry.cc tasks/inventory.cc tasks/lifecycle_pass.cc tasks/restore.cc

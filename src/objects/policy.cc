@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "objects/protocol/wildcard.h"
+#include "objects/protocol/policy_pattern.h"
 
 namespace godwit::objects {
 namespace {
@@ -13,6 +13,9 @@ namespace {
 using nlohmann::json;
 
 constexpr Bytes kMaxPolicySize = 20 * kKiB;
+/// Limits the sum of `search_length` over a policy, and so the time that a tenant's policy can
+/// take.
+constexpr std::size_t kMaxPolicySearch = 1024;
 constexpr std::string_view kResourceArn = "arn:aws:s3:::";
 /// The principal of each statement of a session policy. Matches no key's ID.
 constexpr std::string_view kSessionHolder = "(session)";
@@ -20,11 +23,6 @@ constexpr std::string_view kUserArn = "arn:aws:iam:::user/";
 
 std::unexpected<S3Error> bad_policy(std::string_view element, std::string_view problem) {
   return refuse(kMalformedPolicy, fmt::format("'{}' {}", element.substr(0, 100), problem));
-}
-
-/// Returns true if the resource of an action is an object, and false if it is the bucket.
-bool is_object_action(std::string_view name) {
-  return !name.contains("Bucket") && !name.ends_with("Configuration");
 }
 
 /// Returns true if `s3:ExistingObjectTag` applies to an action.
@@ -88,9 +86,29 @@ S3Result<std::vector<std::string>> policy_strings(const json& object, const std:
   return values;
 }
 
-S3Result<void> check_policy_pattern(std::string_view pattern) {
-  if (is_wildcard_pattern(pattern) && !pattern.contains('?')) return {};
-  return bad_policy(pattern, "may have at most one '*' and no '?'");
+bool matches_any_pattern(const std::vector<std::string>& patterns, std::string_view text) {
+  return std::ranges::any_of(
+      patterns, [&](const std::string& pattern) { return matches_policy_pattern(pattern, text); });
+}
+
+S3Result<void> check_search_length(const std::vector<PolicyStatement>& statements) {
+  std::size_t length = 0;
+  for (const PolicyStatement& statement : statements) {
+    for (const std::string& pattern : statement.resources) length += search_length(pattern);
+    for (const PolicyCondition& condition : statement.conditions) {
+      for (const std::string& pattern : condition.values) length += search_length(pattern);
+    }
+  }
+  if (length <= kMaxPolicySearch) return {};
+  return bad_policy("Policy", "has more than 1,024 characters between the '*' of its patterns");
+}
+
+/// Returns true for an action of a feature that godwit lacks, which no request can perform.
+bool is_unimplemented_action(std::string_view name) {
+  constexpr std::array kFeatures{"Accelerate",    "Analytics", "Inventory", "Listen",
+                                 "Logging",       "Metrics",   "Replicat",  "RequestPayment",
+                                 "RestoreObject", "Torrent",   "Website"};
+  return std::ranges::any_of(kFeatures, [&](const char* word) { return name.contains(word); });
 }
 
 S3Result<void> add_principals(const json& principal, PolicyStatement& statement) {
@@ -113,11 +131,10 @@ S3Result<void> add_principals(const json& principal, PolicyStatement& statement)
 /// Adds the actions that `pattern` names. REQUIRES: the effect and the principals are set.
 S3Result<void> add_actions(const std::string& pattern, PolicyStatement& statement) {
   GODWIT_ASSERT(!statement.principals.empty());
-  GODWIT_CHECK(check_policy_pattern(pattern));
   const bool is_deny = statement.effect == PolicyEffect::deny;
   const bool is_public = !is_deny && statement.principals.contains("*");
   const auto matches = [lowered = lower(pattern)](std::string_view name) {
-    return matches_wildcard(lowered, "s3:" + lower(name));
+    return matches_policy_pattern(lowered, "s3:" + lower(name));
   };
   std::set<std::string_view> names;
   for (const Action& action : kActions) {
@@ -150,11 +167,10 @@ S3Result<void> add_resources(const std::vector<std::string>& arns, const std::st
   bool has_bucket = false;
   bool has_objects = false;
   for (const std::string& arn : arns) {
-    GODWIT_CHECK(check_policy_pattern(arn));
     std::string pattern = arn.starts_with(kResourceArn) ? arn.substr(kResourceArn.size()) : "";
     if (bucket.empty() && arn == "*") pattern = arn;
     const std::string named = pattern.substr(0, pattern.find('/'));
-    if (bucket.empty() ? named.empty() : !matches_wildcard(named, bucket)) {
+    if (bucket.empty() ? named.empty() : !matches_policy_pattern(named, bucket)) {
       return bad_policy(arn, fmt::format("is not a Resource in {}{}", kResourceArn, bucket));
     }
     has_bucket = has_bucket || !pattern.contains('/');
@@ -234,9 +250,6 @@ S3Result<PolicyCondition> parse_condition(std::string_view operation, const json
     return bad_policy(key, fmt::format("is not a supported condition key of {}", operation));
   }
   GODWIT_TRY(condition.values, policy_strings(block, key));
-  for (const std::string& value : condition.values) {
-    if (condition.has_wildcards) GODWIT_CHECK(check_policy_pattern(value));
-  }
   const auto applies = [&](std::string_view action) {
     if (condition.key == PolicyCondition::Key::prefix) return action.starts_with("ListBucket");
     return condition.tags == &PolicyTags::existing ? sees_object_tags(action)
@@ -276,7 +289,9 @@ S3Result<PolicyStatement> parse_statement(const json& object, const std::string&
   } else {
     GODWIT_CHECK(add_principals(object.at("Principal"), statement));
   }
-  GODWIT_TRY(const auto actions, policy_strings(object, "Action"));
+  GODWIT_TRY(auto actions, policy_strings(object, "Action"));
+  if (!std::ranges::all_of(actions, is_unimplemented_action))
+    std::erase_if(actions, is_unimplemented_action);
   for (const std::string& pattern : actions) GODWIT_CHECK(add_actions(pattern, statement));
   GODWIT_TRY(const auto resources, policy_strings(object, "Resource"));
   GODWIT_CHECK(add_resources(resources, bucket, statement));
@@ -285,7 +300,7 @@ S3Result<PolicyStatement> parse_statement(const json& object, const std::string&
 }
 
 bool has_value(const PolicyCondition& condition, std::string_view value) {
-  return condition.has_wildcards ? matches_any_wildcard(condition.values, value)
+  return condition.has_wildcards ? matches_any_pattern(condition.values, value)
                                  : std::ranges::count(condition.values, value) > 0;
 }
 
@@ -341,12 +356,31 @@ PolicyEffect effect_of(const std::vector<PolicyStatement>& statements, std::stri
   for (const PolicyStatement& statement : statements) {
     const auto holds = [&](const auto& condition) { return is_met(condition, statement.effect); };
     if (is_about(statement, principal, action) &&
-        matches_any_wildcard(statement.resources, resource) &&
+        matches_any_pattern(statement.resources, resource) &&
         std::ranges::all_of(statement.conditions, holds)) {
       effect = std::max(effect, statement.effect);
     }
   }
   return effect;
+}
+
+S3Result<std::vector<SessionPolicy>> parse_policy_lines(std::string_view lines) {
+  if (lines.size() > kMaxPolicySize) return bad_policy("Policy", "exceeds 20 KiB");
+  std::vector<SessionPolicy> policies;
+  for (const std::string_view line : split(lines, '\n')) {
+    GODWIT_TRY(policies.emplace_back(), SessionPolicy::parse(line));
+  }
+  if (policies.empty()) return bad_policy("Policy", "is empty");
+  return policies;
+}
+
+/// Returns the action that MinIO checks for a request that needs `action` in S3.
+Action action_in_minio(Action action) {
+  const std::string_view name = action.name;
+  if (name.ends_with("Acl") || name.ends_with("AccessBlock") || name.ends_with("OwnershipControls"))
+    return name.starts_with("Get") ? iam("GetBucketPolicy") : iam("PutBucketPolicy");
+  const auto* const unversioned = std::ranges::find(kActions, name, &Action::version_name);
+  return unversioned == kActions.end() ? action : *unversioned;
 }
 
 }  // namespace
@@ -361,13 +395,14 @@ S3Result<BucketPolicy> BucketPolicy::parse(std::string_view text, const std::str
   }
   BucketPolicy policy{bucket_name};
   const json& listed = document.at("Statement");
-  if (!listed.is_array()) {
+  if (listed.is_array()) {
+    for (const json& statement : listed) {
+      GODWIT_TRY(policy.statements.emplace_back(), parse_statement(statement, bucket_name));
+    }
+  } else {
     GODWIT_TRY(policy.statements.emplace_back(), parse_statement(listed, bucket_name));
-    return policy;
   }
-  for (const json& statement : listed) {
-    GODWIT_TRY(policy.statements.emplace_back(), parse_statement(statement, bucket_name));
-  }
+  GODWIT_CHECK(check_search_length(policy.statements));
   return policy;
 }
 
@@ -385,6 +420,33 @@ bool SessionPolicy::allows(Action action, const std::string& bucket, std::string
                            const PolicyTags& tags, const ClientOrigin& origin) const {
   return effect_of(statements, kSessionHolder, action, bucket, key, tags, origin) ==
          PolicyEffect::allow;
+}
+
+S3Result<std::shared_ptr<const ImportedPolicy>> import_policy(std::string lines) {
+  GODWIT_CHECK(parse_policy_lines(lines));
+  return std::make_shared<const ImportedPolicy>(ImportedPolicy{std::move(lines)});
+}
+
+bool import_allows(const AccessKey& client, Action action, const std::string& bucket,
+                   std::string_view key, const PolicyTags& tags, const ClientOrigin& origin) {
+  if (!client.imported_policy) return true;
+  auto& policies = client.imported_policy->parsed;
+  if (!policies) {
+    auto parsed = parse_policy_lines(client.imported_policy->lines);
+    if (!parsed) return false;
+    policies = std::make_shared<std::vector<SessionPolicy>>(*std::move(parsed));
+  }
+  return std::ranges::all_of(*policies, [&](const SessionPolicy& policy) {
+    const auto has = [&](PolicyEffect effect, Action asked) {
+      return effect_of(policy.statements, kSessionHolder, asked, bucket, key, tags, origin) ==
+             effect;
+    };
+    using enum PolicyEffect;
+    if (has(deny, action)) return false;
+    if (action.name.ends_with("Attributes") && !has(allow, iam("GetObject"))) return false;
+    return action.is_implied || has(allow, action_in_minio(action)) ||
+           (action.name == "ListBucketVersions" && has(allow, iam("ListBucket")));
+  });
 }
 
 bool BucketPolicy::needs_object_tags(std::string_view principal, Action action) const {
@@ -433,7 +495,7 @@ bool BucketPolicy::publishes_by_tag(std::string_view key, const Tags& tags) cons
   return std::ranges::any_of(statements, [&](const PolicyStatement& statement) {
     return (statement.principals.contains("*") ||
             statement.principals.contains(kBlockedEveryone)) &&
-           matches_any_wildcard(statement.resources, resource) &&
+           matches_any_pattern(statement.resources, resource) &&
            std::ranges::any_of(statement.conditions, is_met);
   });
 }

@@ -97,6 +97,14 @@ struct SessionPolicy {
                             const PolicyTags& tags, const ClientOrigin& origin) const;
 };
 
+/// Validates one policy per line. Errors: those of `SessionPolicy::parse`.
+[[nodiscard]] S3Result<std::shared_ptr<const ImportedPolicy>> import_policy(std::string lines);
+/// Returns true if `client` has no imported policy, or if that policy allows the action by MinIO's
+/// rules.
+[[nodiscard]] bool import_allows(const AccessKey& client, Action action, const std::string& bucket,
+                                 std::string_view key, const PolicyTags& tags,
+                                 const ClientOrigin& origin);
+
 [[nodiscard]] S3Result<std::string> normalize_policy(std::string_view text,
                                                      const std::string& bucket);
 inline constexpr BucketSetting kPolicySetting{.field = kPolicyField,

@@ -186,7 +186,12 @@ Task<Reply> list_keys(Registry& registry, const Call& /*call*/) {
 
 Task<Reply> create_key(Registry& registry, const Call& call) {
   const std::string secret = field(call, "secret");
-  GODWIT_CO_TRY(const auto info, co_await registry.keys().create(field(call, "name"), secret));
+  std::shared_ptr<const objects::ImportedPolicy> policy;
+  if (call.body.contains("imported_policy")) {
+    GODWIT_CO_TRY(policy, to_result(objects::import_policy(field(call, "imported_policy"))));
+  }
+  GODWIT_CO_TRY(const auto info,
+                co_await registry.keys().create(field(call, "name"), secret, policy));
   co_return Reply{.body = shape_of(info, secret.empty() ? info.key.secret : "").json()};
 }
 
@@ -339,7 +344,8 @@ std::vector<Route> key_routes() {
   using objects::AccessKeys;
   const std::vector<Argument> credentials = {
       {.name = "name", .help = "the access key ID (default: generated)"},
-      {.name = "secret", .help = "an existing secret to import (default: generated)"}};
+      {.name = "secret", .help = "an existing secret to import (default: generated)"},
+      {.name = "imported_policy", .help = "MinIO's policies, one per line, which limit the key"}};
   const std::vector<Argument> grant = {
       {.name = "pattern", .required = true, .help = "BUCKET or BUCKET/PREFIX; BUCKET may end in *"},
       {.name = "rights", .required = true, .help = "some of read,write,delete,list"}};

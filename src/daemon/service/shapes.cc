@@ -32,8 +32,9 @@ Shape shape_of(const DeletedPage& page) {
            {"next", page.next, "empty on the last page; otherwise pass as `start_after`"}}};
 }
 
+constexpr std::array kVersioningStates{"off", "enabled", "suspended"};
+
 Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& versioning) {
-  constexpr std::array kStates{"off", "enabled", "suspended"};
   constexpr std::array kModes{"none", "governance", "compliance"};
   const replica::DefaultRetention& retention = versioning.retention;
   JsonValue documents(JsonValue::Json::object(), "{string}");
@@ -43,8 +44,8 @@ Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& 
   }
   return {
       "BucketSettings",
-      {{"versioning",
-        JsonValue(kStates.at(std::to_underlying(versioning.state)), "off|enabled|suspended")},
+      {{"versioning", JsonValue(kVersioningStates.at(std::to_underlying(versioning.state)),
+                                "off|enabled|suspended")},
        {"object_lock", versioning.has_lock},
        {"retention_mode",
         JsonValue(kModes.at(std::to_underlying(retention.mode)), "none|governance|compliance"),
@@ -59,6 +60,8 @@ Shape shape_of(const BucketSettings& settings, const replica::VersioningPolicy& 
 Shape shape_of(const BucketInfo& bucket) {
   const group::Usage usage = bucket.usage.value_or(group::Usage());
   const BucketSettings& settings = bucket.settings;
+  const auto versioning = bucket.versioning.value_or(replica::VersioningPolicy());
+  const std::string state = kVersioningStates.at(std::to_underlying(versioning.state));
   return {"Bucket",
           {{"name", bucket.name},
            {"group", bucket.location.group},
@@ -66,6 +69,10 @@ Shape shape_of(const BucketInfo& bucket) {
            {"configured", bucket.is_configured, "true if the config file defines the bucket"},
            {"public", settings.is_public(), "the policy or the ACL allows something to everyone"},
            {"public_objects", settings.has_public_objects, "some object has had a public ACL"},
+           {"ignores_acls", settings.ignores_acls(), "public ACLs have no effect"},
+           {"versioning", only_if(bucket.versioning.has_value(), state),
+            "off, enabled or suspended; absent if unknown"},
+           {"object_lock", only_if(bucket.versioning.has_value(), versioning.has_lock)},
            {"created", only_if(settings.created != WallTime(), settings.created)},
            {"objects", only_if(bucket.usage.has_value(), usage.objects), "absent if unknown"},
            {"bytes", only_if(bucket.usage.has_value(), usage.bytes)},
@@ -76,6 +83,7 @@ Shape shape_of(const BucketInfo& bucket) {
 }
 
 Shape shape_of(const KeyInfo& info, const std::string& new_secret) {
+  const auto& imported = info.key.imported_policy;
   return {"AccessKey",
           {{"name", info.key.id, "the access key ID"},
            {"secret", if_any(new_secret), "only in the response that generates the secret"},
@@ -84,6 +92,8 @@ Shape shape_of(const KeyInfo& info, const std::string& new_secret) {
            {"write", info.key.write},
            {"delete", info.key.remove},
            {"list", info.key.list},
+           {"imported_policy", if_any(imported ? imported->lines : std::string()),
+            "MinIO's policies, one per line, which limit the key"},
            {"error", if_any(info.error), "why this node cannot use the key"}}};
 }
 

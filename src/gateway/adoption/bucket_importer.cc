@@ -204,6 +204,8 @@ Task<void> BucketImporter::import_setting(const Bucket& bucket, const ImportPlan
                                           std::vector<std::string>& not_imported) {
   const char* const field = setting.kind.field;
   const Fields& fields = bucket.state->settings->fields;
+  // After the first import, the bucket's owners decide whether to keep the service's defaults.
+  if (setting.reproduces != nullptr && has_import(fields)) co_return Result<void>();
   const auto own = fields.find(field);
   if (own != fields.end()) {
     if (own->second != setting.document)

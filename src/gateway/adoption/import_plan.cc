@@ -36,6 +36,52 @@ constexpr std::array kForeignSettings = std::to_array<ForeignSetting>({
     {"website", "<WebsiteConfiguration", "godwit hosts no websites"},
 });
 
+constexpr const char* kIgnoreAcls =
+    "<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>"
+    "</PublicAccessBlockConfiguration>";
+
+/// tests/e2e/test_migration_differences.py compares these lines with a real MinIO.
+constexpr std::array kChangesFromMinio{
+    "bucket policies: a Deny also applies to signed requests",
+    "ACLs: the headers x-amz-grant-* get 501",
+    "public links: response-* parameters need a signature",
+    "ListBuckets: shows only buckets in which the key has a right, and may be empty instead of 403",
+    "CreateBucket: an existing bucket gets 200 instead of 409",
+    "DeleteObjects: a client that may delete nothing gets 403 instead of an error for each key",
+    "locked versions: a delete gets 403 instead of 400",
+    "missing buckets: an unsigned request gets 404 instead of 403",
+    "AssumeRole: credentials last at most 12 hours, and service accounts can get them too",
+    "events: reads cause no events",
+    "quotas: set them again with godwit bucket quota"};
+
+std::vector<std::string> changes_from(const s3::ServiceDefaults& service) {
+  std::vector<std::string> lines{
+      "checksums: existing objects lose their additional checksums and their part boundaries"};
+  lines.emplace_back(service.ignores_acls
+                         ? "new buckets: they obey public ACLs, except those of imported users"
+                         : "ACLs: existing objects are private, whatever their ACLs");
+  if (service.allows_any_origin) lines.emplace_back("new buckets: browsers need CORS rules there");
+  if (service.is_minio)
+    lines.insert(lines.end(), kChangesFromMinio.begin(), kChangesFromMinio.end());
+  return lines;
+}
+
+/// Returns CORS rules that allow everything. Only a rule without the origin "*" admits cookies.
+std::string cors_for_any_origin() {
+  XmlWriter xml("CORSConfiguration");
+  for (const char* const origin : {"http*", "*"}) {
+    xml.open("CORSRule").add("AllowedOrigin", origin).add("AllowedHeader", "*");
+    for (const char* const method : {"GET", "HEAD", "PUT", "POST", "DELETE"})
+      xml.add("AllowedMethod", method);
+    for (const char* const header : {"Accept-Ranges", "Content-Disposition", "Content-Encoding",
+                                     "Content-Range", "Date", "ETag", "*"}) {
+      xml.add("ExposeHeader", header);
+    }
+    xml.close();
+  }
+  return xml.finish();
+}
+
 /// Returns true if a policy may have a Deny statement.
 bool may_deny(const std::string& policy) {
   const auto parsed = nlohmann::json::parse(policy, nullptr, /*allow_exceptions=*/false);
@@ -71,6 +117,7 @@ class ImportPlanner {
       if (document && document->contains(foreign.text))
         omit(foreign.subresource, foreign.consequence);
     }
+    GODWIT_CO_CHECK(co_await plan_defaults());
     if (is_closed_ || unreadable_.contains("versioning") || unreadable_.contains("object-lock")) {
       if (std::erase_if(plan_.settings, is_lifecycle) > 0)
         omit("lifecycle", "the rules could delete objects whose protection is missing");
@@ -98,6 +145,7 @@ class ImportPlanner {
   /// Reads a setting. Reports a setting that the service refuses to show, and returns nullopt.
   Task<std::optional<std::string>> read(const char* subresource) {
     auto document = co_await service_.read(context_, plan_.bucket, subresource);
+    if (document && document->has_value()) present_.insert(subresource);
     if (document || !is_permanent_refusal(document.error())) co_return document;
     omit(subresource, "cannot be read: " + document.error().message());
     unreadable_.insert(subresource);
@@ -166,6 +214,30 @@ class ImportPlanner {
     co_return Result<void>();
   }
 
+  /// Turns the service's defaults into settings, where the bucket has none of its own.
+  Task<void> plan_defaults() {
+    GODWIT_CO_TRY(const s3::ServiceDefaults defaults, co_await service_.defaults(context_));
+    const auto reproduce = [this](const char* name, const BucketSetting& kind,
+                                  const std::string& xml, Role role) {
+      const auto is_same = [&](const ImportPlan::Setting& own) {
+        return std::string_view(own.kind.field) == kind.field;
+      };
+      if (std::ranges::any_of(plan_.settings, is_same)) return;
+      const S3Result<std::string> document = kind.normalize(xml, plan_.bucket);
+      GODWIT_ASSERT(document.has_value());
+      plan_.settings.push_back({kind, *document, role == Role::protection, name});
+    };
+    if (defaults.ignores_acls || !present_.contains("acl"))
+      reproduce("ignored ACLs", kAccessBlockSetting, kIgnoreAcls, Role::protection);
+    if (present_.contains("cors")) co_return Result<void>();
+    if (defaults.allows_any_origin) {
+      reproduce("CORS for any origin", kCorsSetting, cors_for_any_origin(), Role::convenience);
+    } else if (defaults.is_minio) {
+      omit("cors", "add a CORS rule for the origins in MinIO's cors_allow_origin");
+    }
+    co_return Result<void>();
+  }
+
   /// Replaces the policy with one that denies all requests.
   void close() {
     const auto is_policy = [](const ImportPlan::Setting& setting) {
@@ -182,6 +254,7 @@ class ImportPlanner {
   s3::SettingsReader& service_;
   ImportPlan plan_;
   std::set<std::string> unreadable_;
+  std::set<std::string> present_;
   bool is_closed_ = false;
 };
 
@@ -199,7 +272,8 @@ std::vector<std::string> ImportPlan::imported() const {
   if (versioning.state != Versioning::off) names.emplace_back("versioning");
   if (versioning.has_lock) names.emplace_back("object lock");
   for (const Setting& setting : settings) {
-    if (!setting.document.contains(kClosingStatement)) names.emplace_back(setting.kind.field);
+    if (setting.document.contains(kClosingStatement)) continue;
+    names.emplace_back(setting.reproduces != nullptr ? setting.reproduces : setting.kind.field);
   }
   return names;
 }
@@ -210,10 +284,11 @@ Task<ImportPlan> plan_import(const Context& context, s3::SettingsReader& service
   co_return co_await planner.run();
 }
 
-Task<std::vector<ImportPlan>> plan_imports(const Context& context, http::Transport& transport,
-                                           StoreSpec spec) {
+Task<ImportPreview> plan_imports(const Context& context, http::Transport& transport,
+                                 StoreSpec spec) {
   s3::SettingsReader service(context.world(), transport, std::move(spec));
   GODWIT_CO_TRY(const std::vector<std::string> names, co_await service.buckets(context));
+  GODWIT_CO_TRY(const s3::ServiceDefaults defaults, co_await service.defaults(context));
   std::vector<ImportPlan> plans(names.size());
   // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto plan_one = [&](std::size_t i) -> Task<void> {
@@ -231,7 +306,7 @@ Task<std::vector<ImportPlan>> plan_imports(const Context& context, http::Transpo
   };
   GODWIT_CO_CHECK(
       co_await for_each_index(context.world(), names.size(), kConcurrentPlans, plan_one));
-  co_return plans;
+  co_return ImportPreview{std::move(plans), changes_from(defaults)};
 }
 
 }  // namespace godwit::gateway

@@ -21,6 +21,8 @@ struct ImportPlan {
     BucketSetting kind;
     std::string document;        ///< normalized
     bool is_protection = false;  ///< the bucket must not be served without this setting
+    /// Names the default of the service that this setting reproduces. Null for a bucket's own.
+    const char* reproduces = nullptr;
   };
 
   std::string bucket;
@@ -38,9 +40,14 @@ struct ImportPlan {
 [[nodiscard]] Task<ImportPlan> plan_import(const Context& context, s3::SettingsReader& service,
                                            std::string bucket);
 
+struct ImportPreview {
+  std::vector<ImportPlan> buckets;
+  /// One line for each way in which godwit responds differently from the service, in any bucket.
+  std::vector<std::string> changes;
+};
+
 /// Plans the import of all buckets of the `s3://*` store `spec`, as a dry run.
-[[nodiscard]] Task<std::vector<ImportPlan>> plan_imports(const Context& context,
-                                                         http::Transport& transport,
-                                                         StoreSpec spec);
+[[nodiscard]] Task<ImportPreview> plan_imports(const Context& context, http::Transport& transport,
+                                               StoreSpec spec);
 
 }  // namespace godwit::gateway

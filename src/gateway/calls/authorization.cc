@@ -26,8 +26,12 @@ struct Attempt {
            !client.session_policy->allows(action, bucket, key, tags, origin);
   }
 
+  [[nodiscard]] bool exceeds_import() const {
+    return !import_allows(client, action, bucket, key, tags, origin);
+  }
+
   [[nodiscard]] PolicyEffect decide() const {
-    if (exceeds_session()) return PolicyEffect::deny;
+    if (exceeds_session() || exceeds_import()) return PolicyEffect::deny;
     const bool has_right = action.right == Right::any ? client.may_somewhere(Right::any, bucket)
                                                       : client.may(action.right, bucket, key);
     // An owner can always repair the policy.
@@ -51,6 +55,8 @@ struct Attempt {
   [[nodiscard]] std::string reason_for_denial() const {
     if (exceeds_session())
       return fmt::format("the session policy does not allow s3:{} here", action.name);
+    if (exceeds_import())
+      return fmt::format("the key's imported policy does not allow s3:{} here", action.name);
     if (is_anonymous(client))
       return fmt::format("the request is not signed, and s3:{} is not public here", action.name);
     if (settings != nullptr && settings->is_policy_unreadable) {
@@ -168,16 +174,18 @@ S3Task<void> authorize_route(Call& call, const Route& route) {
   const bool is_listing = action.right == Right::list;
   const std::string_view key = is_listing ? request.parameter("prefix").value_or("") : request.key;
   Attempt attempt = attempt_of(call, action, key);
-  if (call.signer.session_policy || (call.settings != nullptr && call.settings->policy))
+  if (call.signer.session_policy || call.signer.imported_policy ||
+      (call.settings != nullptr && call.settings->policy))
     attempt.tags.encryption = requested_encryption(request, route);
   if (action.name == "PutObject" && request.headers.find("x-amz-tagging")) {
-    const Attempt tagging = attempt_of(call, iam("PutObjectTagging"), key);
+    const Attempt tagging = attempt_of(call, iam("PutObjectTagging").implied(), key);
     if (tagging.decide() == PolicyEffect::deny) co_return tagging.check();
     attempt.tags.requested = requested_tags(request);
   }
   const PolicyEffect effect = attempt.decide();
   const bool handler_checks =
-      route.name == "DeleteObjects" || (route.name == "CreateBucket" && !attempt.exceeds_session());
+      route.name == "DeleteObjects" ||
+      (route.name == "CreateBucket" && !attempt.exceeds_session() && !attempt.exceeds_import());
   if (effect == PolicyEffect::allow || (handler_checks && attempt.is_allowed_somewhere())) {
     co_return S3Result<void>();
   }

@@ -7,6 +7,7 @@
 #include "gateway/calls/other_shards.h"
 #include "gateway/calls/version_calls.h"
 #include "http/url.h"
+#include "objects/policy.h"
 
 namespace godwit::gateway {
 namespace {
@@ -47,6 +48,15 @@ void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
     if (!entry.is_prefix) continue;
     xml.open("CommonPrefixes").add("Prefix", encode_listed_name(request, entry.key)).close();
   }
+}
+
+bool may_see_bucket(const Call& call, const std::string& name) {
+  const auto allows = [&](Action action, const std::string& bucket) {
+    return import_allows(call.signer, action, bucket, "", {}, call.origin);
+  };
+  return call.signer.may_somewhere(Right::any, name) &&
+         (allows(iam("ListAllMyBuckets"), "") || allows(iam("ListBucket"), name) ||
+          allows(iam("GetBucketLocation"), name));
 }
 
 std::string region_of_bucket(const Call& call) {
@@ -112,7 +122,7 @@ Reply list_buckets(const Call& call) {
     const std::string region = call.config.region_of(bucket.location.group);
     return request.parameter("bucket-region").value_or(region) != region ||
            bucket.name <= query.after || !bucket.name.starts_with(query.prefix) ||
-           !call.signer.may_somewhere(Right::any, bucket.name);
+           !may_see_bucket(call, bucket.name);
   });
   XmlWriter xml("ListAllMyBucketsResult");
   add_owner(xml);

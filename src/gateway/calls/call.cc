@@ -199,7 +199,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   const bool copies_tags = !metadata.tags.empty() && !call.request.query.contains("uploadId") &&
                            headers.find("x-amz-tagging-directive") != "REPLACE";
   if (copies_tags) {
-    const Action tagging = iam("GetObjectTagging").on_version(object.version_id);
+    const Action tagging = iam("GetObjectTagging").on_version(object.version_id).implied();
     GODWIT_CO_CHECK(co_await call.authorize(tagging, name.bucket, name.key));
   }
   co_return OpenSource{std::move(source.object), std::move(stream)};

@@ -86,7 +86,7 @@ S3Task<WrittenObject> write_copy(const Call& call, const Object& object, WritePa
   auto tags = has_tags ? options.metadata.tags : source.info.metadata.tags;
   if (!has_tags && !tags.empty()) {
     // Inherited tags can publish or expire the copy, just like tags in the request.
-    const Action tagging = iam("PutObjectTagging");
+    const Action tagging = iam("PutObjectTagging").implied();
     GODWIT_CO_CHECK(co_await call.authorize(tagging, call.request.bucket, call.request.key));
     GODWIT_CO_CHECK(authorize_new_tags(call, tags));
   }

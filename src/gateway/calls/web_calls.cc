@@ -24,6 +24,15 @@ S3Result<Acl> acl_in_header(const Call& call) {
   return name.empty() ? Acl::owner_only : parse_canned_acl(name);
 }
 
+/// Returns the ACL of a new object or bucket. An ACL that would have no effect is dropped, so that
+/// it needs no right, and cannot publish the object later. MinIO ignores the ACLs of all its users.
+S3Result<Acl> initial_acl(const Call& call) {
+  const AccessLimits limits = call.settings != nullptr ? call.settings->limits : AccessLimits();
+  const bool is_ignored = limits.ignores_public_acls || call.signer.imported_policy;
+  if (is_ignored && check_public_acl(limits)) return Acl::owner_only;
+  return acl_in_header(call);
+}
+
 /// Returns the ACL of a PutBucketAcl or PutObjectAcl request.
 S3Task<Acl> read_acl(const Call& call) {
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
@@ -129,7 +138,7 @@ Reply get_object_acl(const Call& call) {
 
 Reply create_bucket(const Call& call) {
   const std::string& name = call.request.bucket;
-  GODWIT_CO_TRY(const Acl acl, acl_in_header(call));
+  GODWIT_CO_TRY(const Acl acl, initial_acl(call));
   const bool is_public = acl != Acl::owner_only;
   const auto ownership = call.request.headers.find("x-amz-object-ownership");
   const bool disables_acls = ownership == kOwnerEnforced;
@@ -169,7 +178,7 @@ Reply create_bucket(const Call& call) {
 
 S3Task<void> apply_requested_acl(const Call& call, const Object& object, Metadata& metadata) {
   metadata.user.erase(kAclMetadata);
-  GODWIT_CO_TRY(const Acl acl, acl_in_header(call));
+  GODWIT_CO_TRY(const Acl acl, initial_acl(call));
   if (acl == Acl::owner_only) co_return S3Result<void>();
   GODWIT_CO_CHECK(authorize_public_write(call));
   const ObjectAcl stored = call.acl_of(object);

@@ -6,6 +6,7 @@
 
 #include "http/sigv4.h"
 #include "http/url.h"
+#include "objects/policy.h"
 
 namespace godwit::gateway {
 
@@ -29,8 +30,10 @@ Task<std::string> presign_get(Registry& registry, const LinkRequest& request) {
   GODWIT_CO_CHECK(co_await registry.keys().wait_until_loaded());
   const std::vector<AccessKey> keys = registry.keys().usable();
   const auto signer = std::ranges::find_if(keys, [&](const AccessKey& candidate) {
+    const ClientOrigin anyone{.is_secure = request.endpoint.scheme != http::Scheme::http};
     return (request.access_key.empty() || request.access_key == candidate.id) &&
-           candidate.may(Right::read, name, key);
+           candidate.may(Right::read, name, key) &&
+           import_allows(candidate, iam("GetObject"), name, key, {}, anyone);
   });
   if (signer == keys.end()) {
     co_return fail(Error(Code::not_found, "no matching access key may read the object")

@@ -13,12 +13,19 @@ struct Action {
   std::string_view name;               ///< as in bucket policies, without "s3:"
   Right right;                         ///< the right of an access key that permits the action
   std::string_view version_name = {};  ///< replaces `name` if the request names a version
+  bool is_implied = false;  ///< the request only includes this action, as a copy includes tagging
 
   /// Returns the action on the given version, or this action if `version_id` is empty.
   [[nodiscard]] constexpr Action on_version(std::string_view version_id) const {
     return version_id.empty() || version_name.empty() ? *this : Action{version_name, right};
   }
+  [[nodiscard]] constexpr Action implied() const { return {name, right, version_name, true}; }
 };
+
+/// Returns true if the resource of an action is an object, and false if it is the bucket.
+[[nodiscard]] constexpr bool is_object_action(std::string_view name) {
+  return !name.contains("Bucket") && !name.ends_with("Configuration");
+}
 
 inline constexpr std::array kActions = std::to_array<Action>({
     {"AbortMultipartUpload", Right::write},

@@ -23,6 +23,13 @@ inline constexpr std::array kRights{Right::read, Right::write, Right::remove, Ri
 
 struct SessionPolicy;
 
+/// Limits an access key to the requests that MinIO has allowed its user (decision 78). policy.h
+/// evaluates this value, which only one thread may do.
+struct ImportedPolicy {
+  std::string lines;  ///< the user's policy, and then that of a service account
+  mutable std::shared_ptr<const std::vector<SessionPolicy>> parsed = {};  ///< by the first request
+};
+
 /// An S3 access key and its permissions.
 struct AccessKey {
   std::string id;
@@ -35,6 +42,8 @@ struct AccessKey {
   std::vector<std::string> list = {};
   std::uint32_t rate_limit = 0;  ///< requests per second; 0: unlimited
   std::string incarnation = {};  ///< differs between run-time keys that reuse an ID
+  /// If set, must allow each request too. Never changes within an incarnation.
+  std::shared_ptr<const ImportedPolicy> imported_policy = {};
   // Temporary credentials have the ID of their parent key, and these two fields.
   std::string person = {};  ///< the holder, for logs; empty for a permanent key
   std::shared_ptr<const SessionPolicy> session_policy =

@@ -227,10 +227,12 @@ Result<void> check_credentials(const std::string& id, const std::string& secret)
   return {};
 }
 
-Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
+Task<KeyInfo> AccessKeys::create(std::string id, std::string secret,
+                                 std::shared_ptr<const ImportedPolicy> policy) {
   const AccessKey key{.id = id.empty() ? "GW" + new_secret(world_, 9) : id,
                       .secret = secret.empty() ? new_secret(world_) : secret,
-                      .incarnation = new_grant_id(world_)};
+                      .incarnation = new_grant_id(world_),
+                      .imported_policy = policy};
   GODWIT_CO_CHECK(check_credentials(key.id, key.secret));
   const KeyEdit add = [&](KeyRecord& record, const GrantIds& revoked) -> Result<void> {
     if (record.has_key(revoked)) {
@@ -241,7 +243,8 @@ Task<KeyInfo> AccessKeys::create(std::string id, std::string secret) {
       return fail(Code::precondition_failed, "the limit of 10,000 access keys is reached");
     }
     record.grant_id = key.incarnation;
-    record.encrypt(world_, config_.cluster_secret, {.secret = key.secret});
+    record.encrypt(world_, config_.cluster_secret,
+                   {.secret = key.secret, .imported_policy = policy});
     return {};
   };
   GODWIT_CO_CHECK(co_await update(key.id, add));

@@ -77,7 +77,8 @@ class AccessKeys {
 
   /// Adds a key without rights. Generates an empty `id` or `secret`.
   /// Errors: invalid_argument; precondition_failed if the ID is taken.
-  [[nodiscard]] Task<KeyInfo> create(std::string id, std::string secret);
+  [[nodiscard]] Task<KeyInfo> create(std::string id, std::string secret,
+                                     std::shared_ptr<const ImportedPolicy> policy = {});
   /// Adds rights to a key. Errors: invalid_argument; not_found.
   [[nodiscard]] Task<KeyInfo> allow(std::string id, Grant grant);
   /// Removes the rights that a key has within `grant.pattern`. Errors: not_found; invalid_argument

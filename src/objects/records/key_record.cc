@@ -53,6 +53,8 @@ Result<KeyContent> KeyRecord::decrypt(std::string_view secrets) const {
   }
   GODWIT_TRY(Fields fields, decode_fields(decrypted.text));
   KeyContent content{.secret = fields["secret"]};
+  if (fields.contains("policy"))
+    content.imported_policy = std::make_shared<ImportedPolicy>(ImportedPolicy{fields["policy"]});
   for (const Right right : kRights) {
     for (std::string_view line : split(fields[name_of(right)], '\n')) {
       const std::string_view grant = take_until(line, ' ');
@@ -64,13 +66,17 @@ Result<KeyContent> KeyRecord::decrypt(std::string_view secrets) const {
 
 void KeyRecord::encrypt(World& world, std::string_view secrets, const KeyContent& content) {
   Fields fields{{"secret", content.secret}};
+  if (content.imported_policy) fields["policy"] = content.imported_policy->lines;
   for (const GrantedRight& granted : content.rights)
     fields[name_of(granted.right)] += fmt::format("{} {}\n", granted.grant_id, granted.pattern);
   encrypted = encrypt_record(world, secrets, key_label(*this), encode_fields(fields));
 }
 
 AccessKey KeyRecord::to_key(const KeyContent& content, const GrantIds& revoked) const {
-  AccessKey key{.id = id, .secret = content.secret, .incarnation = grant_id};
+  AccessKey key{.id = id,
+                .secret = content.secret,
+                .incarnation = grant_id,
+                .imported_policy = content.imported_policy};
   for (const GrantedRight& granted : content.rights) {
     if (!revoked.contains(granted.grant_id))
       (key.*patterns_of(granted.right)).push_back(granted.pattern);

@@ -36,6 +36,7 @@ struct GrantedRight {
 struct KeyContent {
   std::string secret;
   std::vector<GrantedRight> rights = {};
+  std::shared_ptr<const ImportedPolicy> imported_policy = {};
 };
 
 struct KeyRecord {
