@@ -286,6 +286,52 @@ TEST_F(GatewayWebTest, a_public_access_block_rejects_new_acls_or_suspends_existi
   EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
 }
 
+TEST_F(GatewayWebTest, an_ignored_acl_needs_no_right_and_never_takes_effect) {
+  block("IgnorePublicAcls");
+  EXPECT_EQ(status(with_acl("/data/k", "public-read")), "200");
+  EXPECT_EQ(as("tenant", with_acl("/data/own/k", "public-read-write")), "200");
+  EXPECT_EQ(status({"DELETE", "/data?publicAccessBlock"}), "204");
+  EXPECT_EQ(as("", {"GET", "/data/k"}), denied_);
+  EXPECT_EQ(as("", {"GET", "/data/own/k"}), denied_);
+}
+
+TEST_F(GatewayWebTest, a_policy_may_have_several_wildcards_within_a_limit) {
+  ASSERT_EQ(status(policy({statement("Allow", "*", "GetObject", "data/*/pictures/*"),
+                           statement("Allow", "*", "G*Obj*t", "data/v?/*a*a?"),
+                           statement("Deny", "*", "GetObject", "data/*/*draft*.jpg")})),
+            "204");
+  const std::map<std::string, bool> is_public{{"u/pictures/a.jpg", true},
+                                              {"u/pic/pictures/b", true},
+                                              {"u/private/a.jpg", false},
+                                              {"pictures/a.jpg", false},
+                                              {"u/pictures/a-draft-2.jpg", false},
+                                              {"u/pictures/draft.jpg2", true},
+                                              {"v%C3%A9/aa%C3%A9", true},
+                                              {"v12/aab", false},
+                                              {"v1/ab", false}};
+  for (const auto& [key, expected] : is_public) {
+    put("/data/" + key, "1");
+    EXPECT_EQ(as("", {"GET", "/data/" + key}), expected ? "200" : denied_) << key;
+  }
+  const std::string costly = statement("Deny", "*", "*", "data/*" + std::string(600, '?') + "*");
+  EXPECT_EQ(status(policy({costly, costly})), "400 MalformedPolicy");
+}
+
+TEST_F(GatewayWebTest, a_parameter_is_ignored_unless_it_may_select_an_operation) {
+  ASSERT_EQ(status(policy({statement("Allow", "*", "GetObject", "data/*")})), "204");
+  put("/data/k?trace=1", "1");
+  for (const std::string query : {"v=4.6.9", "1700000000", "location=berlin", "a=1&a=2", "w=100%"})
+    EXPECT_EQ(as("", {"GET", "/data/k?" + query}), "200") << query;
+  EXPECT_EQ(as("", {"GET", "/data/k?versionId=null&versionId=1"}), "400 InvalidArgument");
+  const std::vector<S3Request> refused{
+      {"GET", "/data/k?torrent"},    {"GET", "/data?events=all"},
+      {"PUT", "/data/k?unheard-of"}, {"PUT", "/data/k?partNumber=1"},
+      {"DELETE", "/data/k?acl=1"},   {"DELETE", "/data/k?versionid=1"},
+      {"DELETE", "/data?unheard-of"}};
+  for (const S3Request& request : refused) EXPECT_EQ(status(request), "501 NotImplemented");
+  EXPECT_EQ(get("/data/k"), "1");
+}
+
 TEST_F(GatewayWebTest, a_public_access_block_rejects_or_suspends_only_a_public_policy) {
   put("/data/k", "1");
   const auto allow = [](const std::string& range) {

@@ -102,9 +102,31 @@ def test_a_service_that_accepts_odd_keys_keeps_their_names(gateway, s3):
     assert_all_stores_hold(gateway, {"old//key": b"old", "/new": b"new"})
 
 
+def test_objects_of_other_tools_are_replicated_despite_their_dot_segments(gateway, s3):
+    objects = s3.memory.buckets["bucket"].objects
+    bodies = {key: key.encode() for key in ("./a", "../b", "c/../d", "c/.", "e\\..\\f")}
+    objects.update({f"group/{key}": Object(body) for key, body in bodies.items()})
+    start(gateway, "s3")
+    assert_all_stores_hold(gateway, bodies)
+
+    # An existing object keeps its name until it is deleted. A new key is escaped.
+    for key in ("./a", "c/../new"):
+        gateway.put(key, b"new")
+        bodies[key] = b"new"
+    gateway.s3.delete_object(Bucket="bucket", Key="../b")
+    del bodies["../b"]
+    assert objects["group/./a"].body == b"new" and not {"group/../b", "group/c/../new"} & objects.keys()
+    gateway.daemon.wait_settled().stop()
+    shutil.rmtree(gateway.daemon.data_dir)
+    start(gateway, "s3")
+    assert_all_stores_hold(gateway, bodies)
+
+
 def test_ceph_keeps_the_names_that_it_accepts_and_holds_all_other_keys(gateway, ceph):
     gateway.use_ceph(ceph.a)
+    ceph.a.client.put_object(Bucket=gateway.ceph_bucket, Key="x/./y", Body=b"old")
     gateway.start("ceph")
+    assert_all_stores_hold(gateway, {"x/./y": b"old"})
     for key in KEYS:
         gateway.put(key, key.encode())
     assert ceph.a.client.get_object(Bucket=gateway.ceph_bucket, Key="a//b")["Body"].read() == b"a//b"

@@ -218,6 +218,12 @@ def test_failover_of_a_store_is_announced_and_marked_on_the_charts(page, daemon)
     page.click("Activity")
     page.wait_text(f"Failover triggered from a to {new}", "#events")
     assert page.find(f".plot[aria-label*='Failover to {new} at']")
+    rows = page.module("charts.js", """
+        const canvas = document.createElement('canvas').getContext('2d'), rows = [];
+        canvas.fillText = (text, x, y) => rows.push(y);
+        m.drawMarks(canvas, {x: 0, y: 0, w: 900, h: 30}, [5, 880, 885, 890].map((x) => ({x, text: 'Failover'})));
+        return rows""")
+    assert rows == [11, 25, 11], "close labels take a row each, or are omitted"
 
 
 def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, etcd):
@@ -347,6 +353,7 @@ def test_bucket_is_created_configured_and_deleted(page, gateway):
     page.click("Enable versioning")
     page.click("Enable")
     page.wait_text("S3 versioning enabled")
+    page.wait_text("photos versioned", "h1")
     assert gateway.s3.get_bucket_versioning(Bucket="photos")["Status"] == "Enabled"
     page.click("Delete bucket")
     page.click("Delete")

@@ -1,8 +1,10 @@
 """Event notifications. The swarm simulation and `tests/chaos takeovers` add failovers."""
+import subprocess
+
 import pytest
 
 from support.daemon import GROUP
-from support.gateway import KEY, MIB, etag_of, noise, raises_s3_error
+from support.gateway import KEY, MIB, SECRET, etag_of, noise, raises_s3_error
 from support.wait import eventually
 from support.webhook import Webhook, key_of, rule, subscribe
 
@@ -117,12 +119,23 @@ def test_rules_are_validated_returned_and_removed(gateway, hook):
     for wrong, message in [(rule("other"), "no [s3.webhooks.other]"),
                            ({**rule(), "QueueArn": "http://127.0.0.1/"}, "arn:aws:sqs:::WEBHOOK"),
                            (rule(events=["s3:ObjectTagging:*"]), "must be one of"),
+                           (rule(events=["s3:ObjectAccessed:*"]), "no events for reads"),
                            (rule(infix="a"), "one prefix and one suffix")]:
         with raises_s3_error(400, "InvalidArgument", message):
             subscribe(s3, "bucket", wrong)
     assert rules() == [rule(prefix="a")]
     subscribe(s3, "bucket")
     assert rules() is None
+
+
+def test_the_default_events_of_mc_announce_writes_and_deletes(gateway, hook, tool, tmp_path):
+    s3 = gateway.start(extra=hook.section).s3
+    for command in (["alias", "set", "it", gateway.endpoint, KEY, SECRET, "--api", "S3v4"],
+                    ["event", "add", "it/bucket", "arn:minio:sqs::hook:webhook"]):
+        subprocess.run([tool("mc"), *command], check=True, env={"HOME": str(tmp_path)})
+    gateway.put("k")
+    s3.delete_object(Bucket="bucket", Key="k")
+    assert summary(hook.wait_for("k", 2), "size") == [("Put", 1), ("Delete", None)]
 
 
 def test_a_refused_delete_is_not_announced_after_a_later_delete(gateway, hook):

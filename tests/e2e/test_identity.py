@@ -86,7 +86,7 @@ def client(node, credentials, service="s3", **config):
 
 def assume(node, proof, role="app", **parameters):
     """Returns temporary credentials. `proof` is an identity token, or credentials."""
-    parameters.update(RoleArn=f"arn:aws:iam:::role/{role}", RoleSessionName="job")
+    parameters = {"RoleArn": f"arn:aws:iam:::role/{role}", "RoleSessionName": "job", **parameters}
     if isinstance(proof, dict):
         return client(node, proof, "sts").assume_role(**parameters)["Credentials"]
     sts = client(node, APP, "sts")
@@ -528,3 +528,14 @@ def test_deleting_the_cluster_secret_ends_sessions_without_a_restart(node, shard
     assert node.request("POST", "/api/v1/keys", {"name": "app"})[0] == 409
     with raises_s3_error(501, "NotImplemented"):
         s3.put_object(Bucket="photos", Key="k", ServerSideEncryption="AES256")
+
+
+def test_a_placeholder_role_stands_for_the_only_possible_key(node, oidc):
+    start(node, oidc.start().section(GRANT))
+    for proof, parameters in ((APP, {"RoleArn": "arn:xxx:xxx:xxx:xxxx"}),
+                              (APP, {"RoleArn": "arn:aws:iam::123456789012:role/any", "ExternalId": "unused"}),
+                              (oidc.token(), {"RoleArn": "arn:minio:iam:::role/dummy-internal"})):
+        credentials = assume(node, proof, **parameters)
+        assert read(node, credentials) == b"1"
+        with raises_s3_error(403, "AccessDenied"):
+            client(node, credentials).get_object(Bucket="private", Key="k")

@@ -1,6 +1,5 @@
 """Adopting a MinIO: its buckets' settings, versions and locks, its users, and the report of what is lost."""
 import contextlib
-import datetime
 import json
 import re
 import shutil
@@ -8,57 +7,25 @@ import subprocess
 import threading
 import time
 
+import boto3
+import botocore.config
 import botocore.exceptions
 import pytest
 
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
-from support.gateway import KEY_SECTION, client_of, raises_s3_error
+from support.gateway import client_of, raises_s3_error
 from support.memory_s3 import Object, Response
+from support.migration import UNTIL, adopt, policy, service_url, statement, when_served, write_iam_export
 from support.minio import Minio
-from support.ports import reserve_port
 from support.vendors import credentials_of
 from support.wait import eventually
 
-UNTIL = datetime.datetime(2090, 1, 1, tzinfo=datetime.timezone.utc)
 LOCK = {"ObjectLockEnabled": "Enabled",
         "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 3}}}
 RULES = [{"ID": "tmp", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}]
 LONG_KEY = "/".join(["x" * 199] * 5)  # Too long to have older versions in godwit.
+DEFAULTS = ["ignored ACLs", "CORS for any origin"]
 TAGS = [{"Key": "team", "Value": "web"}]
-
-
-def policy(*statements):
-    return json.dumps({"Version": "2012-10-17", "Statement": list(statements)})
-
-
-def statement(effect, action, resource, **more):
-    return {"Effect": effect, "Action": action, "Resource": f"arn:aws:s3:::{resource}", **more}
-
-
-def service_url(minio):
-    return f"s3://*?endpoint={minio.url}"
-
-
-def adopt(daemon, url, env, target=None, primary="old"):
-    """Starts a daemon in front of the service at `url`, and returns an S3 client of that daemon."""
-    port = reserve_port()
-    daemon.configure(stores={"old": url, "new": target or f"file://{daemon.home}/new"}, primary=primary,
-                     node='cluster_secret = "0123456789abcdef0123456789abcdef"\n',
-                     extra=f'[s3]\nlisten = "127.0.0.1:{port}"\nnew_buckets_in = "g"\n{KEY_SECTION}')
-    daemon.start(env=env)
-    return client_of(f"http://127.0.0.1:{port}")
-
-
-def when_served(call, **arguments):
-    """Repeats a request while it gets 503, and returns the first other response."""
-    def attempt():
-        try:
-            return call(**arguments)
-        except botocore.exceptions.ClientError as error:
-            if error.response["ResponseMetadata"]["HTTPStatusCode"] != 503:
-                raise
-            return None
-    return eventually(attempt)
 
 
 def attention(daemon):
@@ -131,10 +98,13 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     assert "versions (1): their keys" in losses(daemon, "versioned")
     assert "aws:UserAgent" in daemon.cli("bucket", "info", "restricted").stdout
     assert losses(daemon, "public") == ""
+    assert re.search("enabled, object lock +private", daemon.cli("bucket", "info", "locked").stdout)
+    assert re.search("off +public", daemon.cli("bucket", "info", "public").stdout)
     eventually(lambda: "for 'restricted', 'versioned'" in attention(daemon).get("not_imported", ""))
 
     # A restart neither forgets the report nor imports a setting that an owner has deleted.
     s3.delete_bucket_policy(Bucket="public")
+    s3.delete_bucket_cors(Bucket="public")
     s3.delete_bucket_policy(Bucket="restricted")
     daemon.stop()
     daemon.start(env=credentials_of(minio))
@@ -146,6 +116,9 @@ def test_settings_and_locks_are_imported_and_the_rest_is_reported(daemon, minio,
     daemon.cli("bucket", "import", "public")
     eventually(lambda: "only the first import" in losses(daemon, "public"))
     assert not s3.get_bucket_policy_status(Bucket="public")["PolicyStatus"]["IsPublic"]
+
+    with raises_s3_error(404, "NoSuchCORSConfiguration"):
+        s3.get_bucket_cors(Bucket="public")
 
     # The current object survives a delete at the other site too.
     s3.delete_object(Bucket="versioned", Key="k")
@@ -483,8 +456,8 @@ def test_a_client_that_creates_an_adopted_bucket_does_not_prevent_its_import(dae
 def test_a_dry_run_lists_what_is_lost_and_writes_nothing(godwit, minio, old):
     result = godwit("doctor", service_url(minio), "--json", env=credentials_of(minio), expect=1)
     plans = {each["name"]: each for each in json.loads(result.stdout)["buckets"]}
-    assert plans["public"] == {"name": "public", "imported": ["policy", "tagging"], "not_imported": []}
-    assert plans["locked"]["imported"] == ["versioning", "object lock"]
+    assert plans["public"] == {"name": "public", "imported": ["policy", "tagging", *DEFAULTS], "not_imported": []}
+    assert plans["locked"]["imported"] == ["versioning", "object lock", *DEFAULTS]
     assert [line.split(":")[0] for line in plans["versioned"]["not_imported"]] == ["lifecycle", "versions (1)"]
     assert plans["locked"]["not_imported"] == []
     assert [line.split(":")[0] for line in plans["restricted"]["not_imported"]] == ["policy", "access"]
@@ -598,7 +571,7 @@ def test_users_are_imported_without_gaining_rights(daemon, minio, tool, tmp_path
                 for key in daemon.get_json("/api/v1/keys")["keys"] if not key["configured"]}
 
     report = daemon.cli("key", "import", "--minio", export, "--dry-run", expect=1).stdout
-    for line in ("gone: the key is disabled", "'limited' has a Deny", "'homes/*.tmp'"):
+    for line in ("gone: the key is disabled", "root user's own key", "within its imported policy"):
         assert line in report
     assert secret not in report and rights() == {}
 
@@ -606,9 +579,12 @@ def test_users_are_imported_without_gaining_rights(daemon, minio, tool, tmp_path
     imported = daemon.wait_settled().cli("key", "import", "--minio", export, expect=1)
     assert "'short' has fewer than 16" in imported.stderr
     home = ["homes/alice/"]
-    assert rights() == {"alice": [home, home, [], home], "bob": [["*"]] * 4, "carol": [[]] * 4,
-                        "robot": [home, [], [], []], "short": [[]] * 4}
+    assert rights() == {"alice": [home, home, ["homes"], home], "bob": [["*"]] * 4, "carol": [["*"]] * 4,
+                        "robot": [home, [], ["homes"], []], "short": [[]] * 4}
     when_served(client_of(endpoint, "bob", secret).list_objects_v2, Bucket=minio.BUCKET)
+    for user, bucket in (("alice", "homes"), ("robot", "homes"), ("carol", "secrets")):
+        with raises_s3_error(403, "AccessDenied", "imported policy"):
+            client_of(endpoint, user, secret).delete_object(Bucket=bucket, Key="alice/k")
 
     daemon.cli("key", "deny", "bob", "*", "--delete")
     assert "already exists" in daemon.cli("key", "import", "--minio", export, expect=1).stdout
@@ -618,3 +594,49 @@ def test_users_are_imported_without_gaining_rights(daemon, minio, tool, tmp_path
     for damaged in (whole[:-30], whole[:80] + bytes(8) + whole[88:]):
         export.write_bytes(damaged)
         assert "invalid IAM export" in daemon.cli("key", "import", "--minio", export, expect=2).stderr
+
+
+def test_a_key_never_exceeds_a_policy_that_godwit_cannot_enforce(gateway, tmp_path):
+    gateway.start(node=f'cluster_secret = "{"5e" * 32}"\n').put("k")
+    everything, agent = statement("Allow", "s3:*", "*"), {"StringLike": {"aws:UserAgent": "Boto*"}}
+    policies = {
+        "omitted": [statement("Allow", "s3:PutObject", "*"), statement("Allow", "s3:*", "*", Condition=agent)],
+        "widened": [everything, statement("Deny", "s3:GetObject", "*", Condition=agent)],
+        "negated": [everything, {"Effect": "Deny", "NotAction": "s3:Put*", "Resource": "arn:aws:s3:::bucket/k"}]}
+    account = {"secretKey": "a-secret-of-sufficient-length", "status": "enabled"}
+    write_iam_export(tmp_path / "iam.zip", policies={name: {"Statement": each} for name, each in policies.items()},
+                     users=dict.fromkeys(policies, account), svcaccts={"orphan": {**account, "parent": "root"}},
+                     user_mappings={name: {"policy": name} for name in policies})
+    report = gateway.daemon.cli("key", "import", "--minio", tmp_path / "iam.zip", expect=1).stdout
+    assert re.search("NOT IMPORTED +orphan: .* --root-user", report)
+    gateway.crash_and_restart()
+    options = {"endpoint_url": gateway.endpoint, "region_name": "us-east-1",
+               "config": botocore.config.Config(proxies={})}
+    for name in policies:
+        assert re.search(f"DIFFERS +{name}: ", report)
+        own = client_of(gateway.endpoint, name, account["secretKey"])
+        when_served(own.put_object, Bucket="bucket", Key="other")
+        sts = boto3.client("sts", aws_access_key_id=name, aws_secret_access_key=account["secretKey"], **options)
+        issued = sts.assume_role(RoleArn="arn:xxx:xxx:xxx:xxxx", RoleSessionName="job")["Credentials"]
+        session = boto3.client("s3", aws_access_key_id=issued["AccessKeyId"], aws_session_token=issued["SessionToken"],
+                               aws_secret_access_key=issued["SecretAccessKey"], **options)
+        for s3 in (own, session):
+            with raises_s3_error(403, "AccessDenied", "imported policy"):
+                s3.get_object(Bucket="bucket", Key="k")
+
+
+def test_a_minio_with_chosen_origins_is_opened_to_no_page_and_by_no_acl(daemon, tool, request):
+    tool("minio")
+    minio = Minio(daemon.home / "old", {"MINIO_API_CORS_ALLOW_ORIGIN": "https://app.example.com"})
+    request.addfinalizer(minio.kill)
+    s3, bucket = adopt(daemon, service_url(minio), credentials_of(minio)), {"Bucket": minio.BUCKET}
+    with raises_s3_error(404, "NoSuchCORSConfiguration"):
+        when_served(s3.get_bucket_cors, **bucket)
+    assert "cors_allow_origin" in losses(daemon, minio.BUCKET)
+    s3.put_object(**bucket, Key="put", ACL="public-read")
+    s3.copy_object(**bucket, Key="copy", CopySource=f"{minio.BUCKET}/put", ACL="public-read")
+    anyone = client_of(s3.meta.endpoint_url, signature_version=botocore.UNSIGNED)
+    for key in ("put", "copy"):
+        with raises_s3_error(403, "AccessDenied"):
+            anyone.get_object(**bucket, Key=key)
+    daemon.stop()
