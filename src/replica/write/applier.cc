@@ -37,10 +37,8 @@ bool was_never_acknowledged(const ReplicaCore& core, const catalog::Version& los
 /// Returns true if this target's version `held` is a protection that may have been acknowledged,
 /// and that the sender of `offer` has not seen. A hidden version has no value, so the primary could
 /// neither replay the protection nor list it for review once `offer` has been applied.
-bool is_unseen_protection(const ReplicaCore& core, const catalog::Version& held,
-                          const catalog::FeedEntry& offer) {
-  return core.is_target() && core.roles.may_lack_commits && catalog::is_protection(offer.key) &&
-         !offer.record.context.covers(held.dot);
+bool is_unseen_protection(const catalog::Version& held, const catalog::FeedEntry& offer) {
+  return catalog::is_protection(offer.key) && !offer.record.context.covers(held.dot);
 }
 
 /// Returns true if `keep_versions` has kept `loser`, and S3 versioning has kept the same version as
@@ -213,7 +211,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   GODWIT_CO_CHECK(co_await trust_.until_known(context));
   const bool has_unmanaged = reconciler_.has_unmanaged();
   const std::uint32_t epoch = core_.roles.epoch;
-  const bool is_primary = !core_.is_target();
+  const bool has_primary = core_.roles.has_primary;
+  const bool is_primary = has_primary && !core_.is_target();
   std::set<std::string> skippable;
   for (const FeedEntry& offer : offers) {
     core_.catalog.will_read(offer.key);
@@ -238,10 +237,9 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       if (is_settled && skippable.contains(offer.key) && !expects_object(old)) {
         GODWIT_CHECK(take_skipped(tables, changes, offer));
       } else if (is_settled && !needs_store) {
-        const bool is_echo = is_primary && core_.roles.has_primary &&
-                             is_outdated_echo(offer.record, old.record, tables.self().clock);
-        if (core_.roles.has_primary &&
-            repeats_version(offer.record, old.record, tables.self().clock))
+        const bool is_echo =
+            is_primary && is_outdated_echo(offer.record, old.record, tables.self().clock);
+        if (has_primary && repeats_version(offer.record, old.record, tables.self().clock))
           offer.record.context = old.record.context;
         if (!is_echo) GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
@@ -514,13 +512,15 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
   const Record& offer = change.record;
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
   const bool is_target = core_.is_target();
+  const bool may_hold_lost_commit = is_target && core_.roles.may_lack_commits;
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     if (tables.intents().contains(key)) return Effect{.is_unknown = true};
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     Effect effect = effect_of(offer, old, tables.self().clock);
     if (is_target && overwrites_cut(tables.self().cut, change, effect.before, effect.after))
       return Effect{.awaits_cut = true};
-    if (effect.hides_before && is_unseen_protection(core_, *effect.before, change)) return effect;
+    if (effect.hides_before && may_hold_lost_commit && is_unseen_protection(*effect.before, change))
+      return effect;
     if (!kind_of(key).archives(/*is_deleted=*/!effect.after)) effect.loser.reset();
     // The store that has the data of a losing hole archives it.
     if ((effect.loser == effect.before ? old.stored : change.stored).is_hole())
