@@ -107,6 +107,7 @@ class EscapingStore final : public ForwardingStore {
         Result<void> removed = co_await remove_one(context, backend_, hidden);
         if (!removed) co_return fail(std::move(removed).error().with(Outcome::not_applied));
       }
+      placement_.will_remove(context, name);
       names.push_back(std::move(name));
     }
     co_return co_await backend_.remove(context, names, options);

@@ -12,6 +12,9 @@ namespace godwit::escaping {
 namespace {
 
 constexpr std::size_t kMaxConcurrentHeads = 8;
+/// SeaweedFS removes one level of folders in up to three minutes.
+constexpr Duration kFolderRemovalTime = std::chrono::hours(1);
+constexpr std::size_t kMaxEmptiedFolders = 100'000;
 
 /// Returns "a" and "a/b" for "a/b/c".
 std::vector<std::string> parents_of(const std::string& key) {
@@ -30,6 +33,19 @@ Task<void> write_test_object(const Context& context, Store& store, const std::st
 }
 
 }  // namespace
+
+void EmptiedFolders::add(const std::string& folder, MonoTime now) {
+  if (now >= since_ + kFolderRemovalTime || recent_.size() == kMaxEmptiedFolders) {
+    older_ = std::exchange(recent_, {});
+    since_ = now;
+  }
+  recent_.insert(std::hash<std::string>()(folder));
+}
+
+bool EmptiedFolders::contains(const std::string& folder, MonoTime now) const {
+  const std::size_t hash = std::hash<std::string>()(folder);
+  return now < since_ + 2 * kFolderRemovalTime && (recent_.contains(hash) || older_.contains(hash));
+}
 
 bool Placement::has_two_names(std::string_view key) const {
   const bool is_limited =
@@ -72,6 +88,7 @@ Task<Placement::Place> Placement::place(const Context& context, const std::strin
   auto looked = co_await for_each_index(context.world(), names.size(), kMaxConcurrentHeads, look);
   if (!looked) co_return fail(std::move(looked).error().with(Outcome::not_applied));
   if (has_own_name) co_return own;
+  is_blocked |= emptied_.contains(key, context.world().mono_now());
 
   if (!is_blocked && key.size() > limits_.safe_length) {
     Result<bool> accepts = co_await accepts_long_names(context);
@@ -80,6 +97,12 @@ Task<Placement::Place> Placement::place(const Context& context, const std::strin
   }
   if (is_blocked) co_return Place{escaped_name(key)};
   co_return own;
+}
+
+void Placement::will_remove(const Context& context, const std::string& name) {
+  if (!paths_collide()) return;
+  for (const std::string& folder : parents_of(name))
+    emptied_.add(folder, context.world().mono_now());
 }
 
 bool Placement::collides_with_claim(const std::string& key) const {

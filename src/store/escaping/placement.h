@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_set>
 
 #include "store/escaping/key_mapper.h"
 
@@ -17,6 +18,20 @@ struct NameLimits {
   std::size_t safe_length = std::numeric_limits<std::size_t>::max();
   /// Returns true if the service cannot hold "a" next to "a/b". May be null.
   std::function<bool()> paths_collide = {};
+};
+
+/// Remembers the folders of the objects that were deleted in the last hour, up to 100,000 folders.
+/// SeaweedFS removes emptied folders later and by name, and then deletes an object that has taken
+/// such a name meanwhile. May remember twice as much.
+class EmptiedFolders {
+ public:
+  void add(const std::string& folder, MonoTime now);
+  [[nodiscard]] bool contains(const std::string& folder, MonoTime now) const;
+
+ private:
+  std::unordered_set<std::size_t> recent_;  ///< hashes, added after `since_`
+  std::unordered_set<std::size_t> older_;
+  MonoTime since_ = {};
 };
 
 /// Finds and chooses the names of objects. A key to which the `NameLimits` apply has *two names*:
@@ -47,6 +62,8 @@ class Placement {
   /// Returns the name under which to write `key`. Two names cost concurrent HEADs of both, and of
   /// the paths that could collide. The first long key also costs a test write.
   [[nodiscard]] Task<Place> place(const Context& context, const std::string& key);
+  /// Keeps new objects off the names of the folders of `name`. Call this before deleting `name`.
+  void will_remove(const Context& context, const std::string& name);
 
  private:
   [[nodiscard]] bool paths_collide() const {
@@ -60,6 +77,7 @@ class Placement {
   KeyMapper& mapper_;
   NameLimits limits_;
   std::multiset<std::string> claims_;  ///< the keys that are being written under their own names
+  EmptiedFolders emptied_;
   std::optional<bool> accepts_long_names_;
 };
 

@@ -110,6 +110,21 @@ TEST_F(TwoNames, a_delete_does_not_uncover_a_hidden_object) {
   EXPECT_EQ(contents(), Contents());
 }
 
+TEST_F(TwoNames, an_object_survives_the_late_removal_of_a_folder_with_its_name) {
+  for (const std::string key : {"a/b/c", "d/e"}) {
+    ASSERT_TRUE(run(test::put_object(context_, *store_, key, "x")));
+    ASSERT_TRUE(run(remove_one(context_, *store_, key)));
+  }
+  ASSERT_TRUE(run(context_.sleep(std::chrono::minutes(5))));
+  ASSERT_TRUE(run(test::put_object(context_, *store_, "a", "y")));
+  ASSERT_TRUE(run(remove_one(context_, *backend_, "a")));
+  EXPECT_EQ(contents(), (Contents{{"a", "y"}}));
+
+  ASSERT_TRUE(run(context_.sleep(std::chrono::hours(2))));
+  ASSERT_TRUE(run(test::put_object(context_, *store_, "d", "y")));
+  EXPECT_TRUE(run(backend_->head(context_, "d")));
+}
+
 TEST_F(TwoNames, an_upload_does_not_complete_into_a_new_collision) {
   Multipart& uploads = *store_->multipart();
   for (const bool is_retry : {false, true}) {
