@@ -97,6 +97,20 @@ class CutsTest : public PrimaryReplicaTest {
   std::map<std::string, Brake> brakes_;
 };
 
+TEST_F(CutsTest, a_target_that_returns_to_a_lost_primary_stays_at_its_cut) {
+  mode_ = Mode::sync;
+  open_with_first_backup();
+  set_paused("nyc3", true);
+  replace_backup();
+  stop();
+  only_fails("sgp1");
+  open();
+  wait(10s);
+  set_paused("nyc3", false);
+  wait(10s);
+  EXPECT_EQ(count_below("nyc3", "pack1"), 1U);
+}
+
 /// The parameter is the size of the new index, which is held in the record or as an object.
 class AnyIndex : public CutsTest, public testing::WithParamInterface<Bytes> {
  protected:

@@ -13,7 +13,8 @@ def lost_in_a_failover(daemon):
     daemon.stop()  # a running daemon could copy small bodies from its memory
     (daemon.home / "a").rename(daemon.home / "lost")
     daemon.launch()
-    eventually(lambda: daemon.cli("targets", "resume", "b", expect=None).returncode == 0)
+    eventually(lambda: daemon.status()["primary_health"] == "unhealthy", ignoring=(OSError,))
+    daemon.cli("targets", "resume", "b")
     eventually(lambda: daemon.cli("failover", "b", "--yes", expect=None) and daemon.status()["primary"] == "b")
     (daemon.home / "lost").rename(daemon.home / "a")
     daemon.wait_settled()

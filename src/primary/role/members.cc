@@ -503,8 +503,10 @@ void Members::observe(const Member& primary) {
 /// Requires candidates for new commits, as long as the in-sync set is too small for the mode.
 void Members::admit(const Member& primary) {
   const group::GroupOptions& options = replicas_.options();
-  const bool must_replicate =
-      options.mode != Mode::async && options.on_insufficient_acks == OnInsufficientAcks::fail;
+  // A failed primary commits nothing, and an admitted store would leave its last complete cut.
+  const bool must_replicate = !replicas_.is_unavailable(*primary.replica) &&
+                              options.mode != Mode::async &&
+                              options.on_insufficient_acks == OnInsufficientAcks::fail;
   for (const std::string& store : candidates()) {
     if (in_sync(state_).size() + progress_.admitted.size() >= wanted()) return;
     // Without `degrade`, the promised copies come before the latency of a store that lags.
