@@ -66,7 +66,8 @@ GODWIT_MAP(replica::SelfReport, SelfReport,
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,
-            uncommitted_writes, clock, node, duplicates, report, waited, last_cut, is_torn));
+            uncommitted_writes, clock, node, duplicates, report, waited, last_cut, is_torn,
+            counter));
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(FailbackCount, FailbackCount, (last, relapses));

@@ -189,7 +189,8 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
                        .clock = self.clock,
                        .node = options_.known.own,
                        .report = served_.stores.report_of(replica.name()),
-                       .is_torn = self.cut.is_torn};
+                       .is_torn = self.cut.is_torn,
+                       .counter = replica.is_target() ? self.counter : 0};
   if (const auto& cut = self.cut.timeline) report.last_cut = {.end = cut->end, .epoch = cut->epoch};
   for (const RemotePeer* const peer : options_.known.others) {
     if (peer->has_duplicate()) report.duplicates.insert(peer->name());

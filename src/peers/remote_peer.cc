@@ -130,6 +130,7 @@ asio::awaitable<void> RemotePeer::request_recheck(std::string key) {
 void RemotePeer::record_report(ReplicaReport report) {
   self_.id = report.id;
   self_.last = report.last;
+  self_.counter = report.counter;
   self_.is_paused = report.is_paused || is_paused_by_group_;
   self_.is_complete = report.is_complete;
   self_.may_vote = report.may_vote;

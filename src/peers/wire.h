@@ -73,6 +73,8 @@ struct ReplicaReport {
   Duration waited{};  ///< how long the sender held the long poll; not covered by `tag`
   std::optional<catalog::Timeline> last_cut = {};  ///< only its `end` and `epoch`
   bool is_torn = false;
+  /// The number of writes that a target has begun, as when it was the primary. Otherwise 0.
+  std::uint64_t counter = 0;
 
   bool operator==(const ReplicaReport&) const = default;
 };
