@@ -16,6 +16,14 @@ namespace godwit {
   return fail(Code::precondition_failed, "the object has a different version");
 }
 
+/// Returns true if `error` says that a request's condition did not hold. Services also answer with
+/// 409 or 412 if an object is immutable, leased or archived.
+[[nodiscard]] inline bool is_unmet_condition(const Error& error) {
+  const std::string& name = error.service_code();
+  return error.code() == Code::precondition_failed &&
+         (name.empty() || name == "PreconditionFailed" || name == "ConditionalRequestConflict");
+}
+
 [[nodiscard]] inline std::unexpected<Error> no_such_upload() {
   return fail(Code::not_found, "there is no such upload");
 }

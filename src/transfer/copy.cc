@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "store/errors.h"
 #include "store/etag.h"
 #include "transfer/bodies.h"
 #include "transfer/modified.h"
@@ -105,7 +106,7 @@ struct Copier::Impl {
       GODWIT_CO_TRY(const Copied streamed, co_await stream(context, entry, target_key, guard));
       co_return streamed.etag;
     }
-    if (!done && done.error().code() == Code::precondition_failed && !from.if_match.empty()) {
+    if (!done && is_unmet_condition(done.error()) && !from.if_match.empty()) {
       co_return fail(Error(Code::unavailable, "the source changed while it was copied")
                          .at(location_of(stores.source, "copy", entry.key)));
     }

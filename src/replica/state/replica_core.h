@@ -15,6 +15,7 @@
 #include "replica/state/peer.h"
 #include "replica/state/policy_cache.h"
 #include "replica/state/types.h"
+#include "store/errors.h"
 #include "world/key_locks.h"
 
 namespace godwit::replica {
@@ -36,10 +37,7 @@ using Held = KeyLocks::Held;
 /// and lost connections are no refusals.
 [[nodiscard]] inline bool is_refusal(const Error& error) {
   const Code code = error.code();
-  // Services also answer with 409 or 412 if an object is immutable, leased or archived.
-  const std::string& name = error.service_code();
-  const bool is_conflict = code == Code::precondition_failed && !name.empty() &&
-                           name != "PreconditionFailed" && name != "ConditionalRequestConflict";
+  const bool is_conflict = code == Code::precondition_failed && !is_unmet_condition(error);
   const bool is_refused = is_conflict || code == Code::invalid_argument ||
                           code == Code::permission_denied || code == Code::unsupported ||
                           (code == Code::unavailable && error.reason() == Reason::server_error);
