@@ -28,6 +28,18 @@ Task<void> put_text(const Context& context, Store& store, const std::string& key
 
 Task<StoredObject> keep_object(StoredObject stored) { co_return stored; }
 
+/// Fails if `write` would copy the object of `key` onto itself, and the store refuses to read it.
+Task<void> check_rewritable(const Context& context, const ReplicaCore& core, const std::string& key,
+                            const LocalWrite& write) {
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(context, key));
+  if (!holds_body(core, key, entry, body_id(key, {.content = write.content})))
+    co_return Result<void>();
+  const GetOptions whole;
+  Result<GetResult> got = co_await core.store.get(context, key, whole);
+  if (got || !is_refusal(got.error())) co_return Result<void>();
+  co_return fail(std::move(got).error().with(Outcome::not_applied));
+}
+
 }  // namespace
 
 bool Holes::may_become_hole(const std::string& key, const Error& error) const {
@@ -97,8 +109,12 @@ Task<void> Holes::write(const Context& context, const Held& held, const LocalWri
 
 Task<void> Holes::copy(const Context& context, const Held& held, const LocalWrite& write,
                        const IntentLog::Send& send, Bytes size, Peer* source) {
-  const auto attempt = [&] {
-    return intents_.execute(context, held, write, send, IntentLog::Resend::if_in_doubt);
+  const auto attempt = [&]() -> Task<IntentLog::Executed> {
+    GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+    // A copy that gets HTTP 500 is in doubt for a whole window, whereas a read tells at once.
+    if (write.may_leave_hole && intents_.was_abandoned(held.key()))
+      GODWIT_CO_CHECK(co_await check_rewritable(context, core_, held.key(), write));
+    co_return co_await intents_.execute(context, held, write, send, IntentLog::Resend::if_in_doubt);
   };
   auto copied = co_await attempt();
   if (!copied && write.may_leave_hole)
