@@ -235,7 +235,9 @@ S3Task<void> describe_version(const Call& call, const Object& object,
   const std::string& label = read->object.info.label;
   if (label.empty() && policy.state == Versioning::off) co_return S3Result<void>();
   call.headers.add("x-amz-version-id", version_of(*read).id);
-  if (policy.has_lock || replica::Label::parse(label).lock != ObjectLock()) {
+  const replica::Label parsed = replica::Label::parse(label);
+  const bool is_policy_missing = policy.state == Versioning::off && !parsed.is_null;
+  if (policy.has_lock || is_policy_missing || parsed.lock != ObjectLock()) {
     GODWIT_CO_TRY(const ObjectLock lock, co_await lock_of(object, *read));
     const auto authorize = [&call](Action action) {
       return call.authorize(action, call.request.bucket, call.request.key);
