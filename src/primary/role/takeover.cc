@@ -34,7 +34,9 @@ bool Takeover::merges(const Member& primary, const replica::Peer& peer) const {
   // A rollback would void the deletes of the other run, which no replay repeats.
   if (primary.claimed_epoch == role_.epoch() && replicas_.options().merges_diverged_writes())
     return true;
-  return primary.replica->readiness().is_rebuilding &&
+  // A node that starts without its peers also compares its catalog, which is then intact.
+  const bool is_outdated = primary.replica->trust().copy() || !primary.replica->self().may_vote;
+  return primary.replica->readiness().is_rebuilding && is_outdated &&
          !(was_behind(peer) && primary.is_marked_complete());
 }
 
