@@ -246,6 +246,7 @@ asio::awaitable<void> Follower::work(Context context) {
     if (!applied && cuts_.is_active() &&
         is_hopeless(member_, queue_, *attempt, applied.error(), fault)) {
       if (co_await cuts_.admit(context, attempt->offer, &applied.error())) applied = {};
+      if (applied) member_.dead_letters.erase(attempt->offer.key);
     }
     if (applied) {
       queue_.finish(*attempt);
