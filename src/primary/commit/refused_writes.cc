@@ -172,6 +172,9 @@ Task<bool> RefusedWrites::withdraw(const Context& context, const catalog::FeedEn
   Member& primary = *state.primary;
   const auto seen = co_await renounce_everywhere(context, node_.group.replicas(), primary, row);
   if (!seen) ++state.attempts;
+  // Reads of the key wait for the decision, so a hung store gets only one attempt.
+  if (!seen && seen.error().code() == Code::timed_out && context.check())
+    state.attempts = kMaxUndoAttempts;
   GODWIT_CO_CHECK(seen);
   std::erase_if(state.failed, [&seen](const auto& put) { return seen->covers(put.first); });
   if (state.users > 1 || state.epoch != node_.role.epoch()) co_return false;
