@@ -8,6 +8,7 @@
 #include "objects/uploads.h"
 #include "objects/versions.h"
 #include "replica/state/replica_core.h"
+#include "store/errors.h"
 
 namespace godwit::objects {
 namespace {
@@ -19,7 +20,7 @@ constexpr int kMaxOpenAttempts = 5;
 
 S3Result<Receipt> map_write_error(Result<Receipt> written, const WriteParams& options) {
   // A store that refuses the object with HTTP 409 says nothing about the client's condition.
-  const bool is_refused = !written && replica::is_refusal(written.error());
+  const bool is_refused = !written && !is_unmet_condition(written.error());
   return map_error(std::move(written), Code::precondition_failed,
                    options.expected && !is_refused ? kPreconditionFailed : kUnavailable);
 }
