@@ -71,7 +71,8 @@ Task<void> Executor::tidy(const Context& context, Member& primary, const group::
                                    .operation = replica::Tidy{has_deleted ? label.id : ""},
                                    .options = options,
                                    .guard = later_step(write.guard)};
-  const replica::Replication replication{.firmness = catalog::Firmness::firm};
+  // No client is told of these deletes, so their loss in a failover needs no review.
+  const replica::Replication replication{.firmness = catalog::Firmness::tentative};
   GODWIT_CO_CHECK(co_await primary.replica->apply(context, deletes, replication));
   // After a forced failover, a later write can replace the label that hides the marker.
   if (has_deleted && label.is_marker)
