@@ -95,6 +95,20 @@ bool predates(const Record& record, std::uint32_t epoch) {
   return std::max(epoch_of(record), kFirstEpoch) < epoch;
 }
 
+bool is_outdated_echo(const Record& offer, const Record& own, const VersionVector& clock) {
+  return own.versions.size() == 1 && own.hidden.empty() &&
+         !offer.context.covers(own.versions.front().dot) && seen(own, clock).covers(offer.context);
+}
+
+bool repeats_version(const Record& offer, const Record& own, const VersionVector& clock) {
+  if (own.versions.size() != 1 || offer.versions != own.versions) return false;
+  if (!own.hidden.empty() || !offer.hidden.empty()) return false;
+  const ReplicaId writer = own.versions.front().dot.replica;
+  return std::ranges::all_of(offer.context.dots(), [&](const Dot& dot) {
+    return dot.replica == writer || own.context.covers(dot) || clock.covers(dot);
+  });
+}
+
 Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
                    const VersionVector& context, std::uint32_t epoch) {
   Record next = old;

@@ -133,6 +133,18 @@ struct Record {
 /// Returns the write IDs that a replica has seen for a key: `record.context` joined with `clock`.
 [[nodiscard]] VersionVector seen(const Record& record, const VersionVector& clock);
 
+/// Returns true if `offer` adds nothing to the row `own`, and its sender has yet to receive the
+/// row's version. The change feed then notifies the sender, so the key can keep its position. A new
+/// position would count as uncommitted, and delay the key's next read or versioned write.
+[[nodiscard]] bool is_outdated_echo(const Record& offer, const Record& own,
+                                    const VersionVector& clock);
+
+/// Returns true if `offer` has the only version of the row `own`, and knows only more writes of
+/// that version's writer. In a group with a primary, these are writes of other keys, because each
+/// would have replaced the version. Recording them would send the key to all peers once more.
+[[nodiscard]] bool repeats_version(const Record& offer, const Record& own,
+                                   const VersionVector& clock);
+
 /// Returns a key's state after the write `dot`, which replaces all versions covered by `context`.
 /// `time` is absent for a delete.
 [[nodiscard]] Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,

@@ -68,28 +68,6 @@ bool expects_object(const catalog::Entry& entry) {
   return !entry.record.versions.empty() && entry.stored.gap != catalog::Gap::skipped;
 }
 
-/// Returns true if `offer` adds nothing to the row `own`, and its sender has yet to receive the
-/// row's version. The change feed then notifies the sender, so the key can keep its position. A new
-/// position would count as uncommitted, and delay the key's next read or versioned write.
-bool is_outdated_echo(const catalog::Record& offer, const catalog::Record& own,
-                      const catalog::VersionVector& clock) {
-  return own.versions.size() == 1 && own.hidden.empty() &&
-         !offer.context.covers(own.versions.front().dot) && seen(own, clock).covers(offer.context);
-}
-
-/// Returns true if `offer` has the only version of the row `own`, and knows only more writes of
-/// that version's writer. In a group with a primary, these are writes of other keys, because each
-/// would have replaced the version. Recording them would send the key to all peers once more.
-bool repeats_version(const catalog::Record& offer, const catalog::Record& own,
-                     const catalog::VersionVector& clock) {
-  if (own.versions.size() != 1 || offer.versions != own.versions) return false;
-  if (!own.hidden.empty() || !offer.hidden.empty()) return false;
-  const catalog::ReplicaId writer = own.versions.front().dot.replica;
-  return std::ranges::all_of(offer.context.dots(), [&](const catalog::Dot& dot) {
-    return dot.replica == writer || own.context.covers(dot) || clock.covers(dot);
-  });
-}
-
 /// Records `offer` without touching the store. REQUIRES: the store has no object for the key.
 Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& changes,
                           const catalog::FeedEntry& offer) {
