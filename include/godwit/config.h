@@ -88,7 +88,7 @@ struct EtcdConfig {
 struct GroupSettings {
   std::string name;  ///< the group name; same syntax as a region name
   /// Local directory for the catalogs (each store's key index) and the name of the current primary.
-  /// Created if missing. Only one open ReplicatedStore can use the directory at a time.
+  /// Created if missing. Processes of one user on one machine can share the directory.
   std::string data_dir;
   std::string region;  ///< this process's region, for ReadPreference::nearest; optional
   Topology topology = Topology::primary_replica;
@@ -169,6 +169,18 @@ struct ReplicationConfig : GroupSettings {
   /// Checks that the configuration is valid. Performs no I/O.
   /// Errors: invalid_argument, which names the field and suggests the closest valid spelling.
   [[nodiscard]] Result<void> validate() const;
+};
+
+/// The daemons that serve a group, passed to `ReplicatedStore::connect`.
+struct ConnectConfig {
+  /// The URLs of the daemons' HTTP APIs, as "https://HOST:PORT", in the order of preference.
+  std::vector<std::string> daemons = {};
+  std::string group = {};    ///< the group's name
+  std::string token = {};    ///< the API's operate token; empty if the API has no tokens
+  std::string ca_file = {};  ///< PEM file with additional CAs for HTTPS
+  std::string region = {};   ///< for ReadPreference::nearest; empty: the daemon's region
+  Duration call_timeout = std::chrono::minutes(5);  ///< default per-call timeout; 0: unlimited
+  std::shared_ptr<LogSink> log = {};                ///< null: log lines are discarded
 };
 
 /// Checks that the groups of one process use disjoint storage locations, so that no group can

@@ -140,7 +140,8 @@ struct CloseReport {
 ///
 /// Thread safety: all methods are thread-safe. The store runs one engine thread, a few threads for
 /// file I/O, and one thread for event handlers once a handler is registered. It ignores SIGPIPE
-/// process-wide, changes no other signal, and cannot be used after a fork.
+/// process-wide, and changes no other signal. A forked child can go on using the store, without the
+/// event handlers of its parent, and must end with `_exit`. See docs/reference/processes.md.
 /// Ownership: arguments are copied, or used only until the call returns.
 /// Callbacks and mergers run on the engine thread and block all other work, so move long work to
 /// another thread. Their exceptions are caught, logged and counted (`GroupStatus::handler_errors`).
@@ -156,14 +157,26 @@ class ReplicatedStore {
   /// data_dir served the group before, also waits a few seconds for that process to respond, and
   /// logs the wait.
   ///
+  /// The first store that opens a data_dir owns the group. Later stores, in any process of the same
+  /// user, send their calls to that owner, and one of them takes over when the owner ends. A write
+  /// in flight at a killed owner fails with Outcome::unknown; other calls wait for the takeover.
+  ///
   /// Errors: invalid_argument as for `ReplicationConfig::validate`, if two stores have equal or
   /// nested locations, or if a store cannot keep user metadata; not_found if the config omits the
   /// current primary; disk errors; unsupported for state written by a newer release; corrupted;
-  /// precondition_failed if another process holds the data_dir or serves the group.
+  /// precondition_failed if a daemon holds the data_dir, if a process with another data_dir serves
+  /// the group, or if the data_dir has an owner and the config differs or has a custom store.
   [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(
       const ReplicationConfig& config);
+  /// Returns a store that sends its calls to the first of `config.daemons` that responds, and moves
+  /// to the next if that daemon fails or is silent for 5 seconds. A write in flight then fails with
+  /// Outcome::unknown, once it can no longer start. `close` leaves pending copies to the daemons.
+  ///
+  /// Errors: invalid_argument for a bad URL or an unknown group; permission_denied for a wrong
+  /// token; unavailable or timed_out if no daemon responds; unsupported for a sharded group.
+  [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> connect(
+      const ConnectConfig& config);
 
-  ReplicatedStore(ReplicatedStore&&) = delete;
   /// Calls `close` without a limit if the store is open, and waits for a running event handler.
   /// Errors and outstanding work go to the config's `log`, or to stderr if there is none.
   /// REQUIRES: not called on the engine thread or from an event handler.
@@ -228,7 +241,7 @@ class ReplicatedStore {
   /// Receives one listing entry. Returns false to stop the listing.
   using ListSink = std::function<bool(const ListEntry&)>;
   /// Calls `sink` on the calling thread for each object, in bytewise key order. Concurrent writes
-  /// may or may not appear. The listing comes from one store, and continues on another if that
+  /// may or may not appear. Each page comes from one store, or from another if that
   /// store fails. A target is used only if it holds every write acknowledged before the call.
   /// `options.timeout` applies to each page of about 1000 keys, not to the whole listing.
   /// Errors: invalid_argument if `options.at_least` or `options.range` is set.

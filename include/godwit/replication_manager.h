@@ -3,10 +3,12 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "godwit/replicated_store.h"
@@ -72,8 +74,8 @@ struct KpiReport {
 [[nodiscard]] std::string to_json(const KpiReport& report);
 
 /// A handle for the replication of one object to all targets. Copyable. May outlive the
-/// ReplicationManager, but not the store.
-/// Thread safety: callable from any thread except the engine thread.
+/// ReplicationManager, but not the store. If another process takes over the group, the job begins
+/// again there. Thread safety: callable from any thread except the engine thread.
 class ReplicationJob {
  public:
   /// Returns the job's status. Errors: not_found after 10,000 newer jobs have displaced this job.
@@ -85,10 +87,12 @@ class ReplicationJob {
 
  private:
   friend class ReplicationManager;
-  ReplicationJob(ReplicatedStore& store, std::uint64_t number) : store_(&store), number_(number) {}
+  struct Ticket;
+  ReplicationJob(ReplicatedStore& store, std::shared_ptr<Ticket> ticket)
+      : store_(&store), ticket_(std::move(ticket)) {}
 
   ReplicatedStore* store_;
-  std::uint64_t number_;
+  std::shared_ptr<Ticket> ticket_;
 };
 
 /// Maintenance operations on a ReplicatedStore: verify and repair targets, replicate objects that

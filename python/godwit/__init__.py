@@ -28,6 +28,7 @@ from .stores.replication import (
     ReplicationConfig,
     ReplicationMode,
 )
+from .stores.replication._connected import connect
 
 __version__ = "0.1.0"
 
@@ -44,6 +45,7 @@ __all__ = [
     "ReplicationConfig",
     "Store",
     "TimedOutError",
+    "connect",
     "get_store",
     "register_store",
 ]

@@ -124,17 +124,35 @@ def _close_when_terminated() -> None:
         threading.Thread(target=watch, args=[pipe], name="godwit-sigterm", daemon=True).start()
 
 
+_lazies: weakref.WeakSet[Lazy[Any]] = weakref.WeakSet()
+_unshareable: weakref.WeakSet[ExitStack] = weakref.WeakSet()
+_inherited: list[object] = []  # objects of the parent process, which must not be cleaned up
+
+
+def bind_to_process(closing: ExitStack) -> None:
+    """Declares that the object that is being opened lives in memory, so a forked child cannot use it."""
+    _unshareable.add(closing)
+
+
+def _begin_child() -> None:
+    for lazy in _lazies:
+        lazy._leave_parent()
+
+
+os.register_at_fork(after_in_child=_begin_child)
+
+
 class Lazy(Generic[T]):
     """A native object that is opened on first use, and reopened on first use after `close`.
 
-    The object is closed at program exit at the latest. Thread-safe.
+    The object is closed at program exit at the latest. A forked child opens its own. Thread-safe.
 
     `open` registers its cleanup on the given ExitStack. Opening may take a minute; Ctrl-C or task
     cancellation interrupts the wait.
     """
 
     def __init__(self, open: Callable[[ExitStack], T]) -> None:
-        self.opened: T | None = None
+        self.current: T | None = None  # see `opened`
         self.was_closed = False  # at least once
         self._open = open
         self._lock = threading.Lock()
@@ -142,17 +160,34 @@ class Lazy(Generic[T]):
         self._process = os.getpid()
         self._was_left = False  # the caller stopped waiting while the open was in progress
         self._is_unwanted = False  # close() was called during such an abandoned open
+        self._is_shareable = True
+        self._is_inherited = False  # open in the parent process, and not yet in this process
+        _lazies.add(self)
+
+    @property
+    def opened(self) -> T | None:
+        """The object if it is open. Unlike `current`, opens an object that was open before a fork."""
+        return self() if self._is_inherited else self.current
+
+    def _leave_parent(self) -> None:
+        self._lock = threading.Lock()
+        if self.current is not None and not self._is_shareable:
+            return  # the native object refuses each call
+        _inherited.append((self.current, self._closing))
+        self._is_inherited |= self.current is not None
+        self.current, self._closing, self._was_left = None, ExitStack(), False
+        self._process = os.getpid()
 
     async def awaited(self) -> T:
         """Returns the opened object without blocking the event loop."""
-        if self.opened is not None:
-            return self.opened
+        if self.current is not None:
+            return self.current
         with self._leaving():
             return await in_background(self._now)
 
     def __call__(self) -> T:
-        if self.opened is not None:
-            return self.opened
+        if self.current is not None:
+            return self.current
         with self._leaving():
             return interruptible(self._now)
 
@@ -171,8 +206,9 @@ class Lazy(Generic[T]):
 
     def _now(self) -> T:
         with self._lock:
-            if self.opened is None:
+            if self.current is None:
                 self._was_left = self._is_unwanted = False
+                self._is_inherited = False  # `_open` may read `opened`
                 with ExitStack() as closing:
                     opened = self._open(closing)
                     self._was_left = False
@@ -182,11 +218,12 @@ class Lazy(Generic[T]):
                         at_end = multiprocessing.util.Finalize(None, self.close, exitpriority=0)
                         closing.callback(at_end.cancel)
                         _close_when_terminated()
+                    self._is_shareable = closing not in _unshareable
                     self._closing = closing.pop_all()
                 self._process = os.getpid()
-                self.opened = opened
+                self.current = opened
                 atexit.register(self.close)
-            return self.opened
+            return self.current
 
     def close(self) -> None:
         if self._process != os.getpid():
@@ -195,6 +232,6 @@ class Lazy(Generic[T]):
             self._is_unwanted = True
             return
         with self._lock:
-            self.opened, self.was_closed = None, True
+            self.current, self._is_inherited, self.was_closed = None, False, True
             atexit.unregister(self.close)
             self._closing.close()

@@ -11,7 +11,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ._engine import state_dir
+from ._engine import bind_to_process, state_dir
 
 if TYPE_CHECKING:
     from ._native import StoreSpec
@@ -45,6 +45,7 @@ def own_data_dir(name: str, urls: Sequence[str], closing: ExitStack) -> str:
     """Returns the default data directory, which is temporary if any store is in memory."""
     if not any(url.startswith("memory:") for url in urls):
         return state_dir(name)
+    bind_to_process(closing)
     data_dir = tempfile.mkdtemp(prefix="godwit-")
     closing.callback(shutil.rmtree, data_dir, ignore_errors=True)
     return data_dir

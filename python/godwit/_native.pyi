@@ -150,6 +150,10 @@ class ReplicatedStore:
     """Combines the C++ classes ReplicatedStore and ReplicationManager."""
 
     def __init__(self, config: GroupSpec) -> None: ...
+    @staticmethod
+    def connect(
+        daemons: Sequence[str], group: str, token: str, ca_file: str, region: str, call_timeout: float
+    ) -> ReplicatedStore: ...
 
     # Object operations. An empty `mode` or `preference` selects the group's setting. For `region`,
     # `time` (Unix time) and `merge`, see WriteOptions. `store` restricts a read to one store.

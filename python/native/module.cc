@@ -71,6 +71,9 @@ class OneProcess {
 class InFlightCall {
  public:
   InFlightCall() {
+    // A forked child has none of the threads whose calls were counted.
+    [[maybe_unused]] static const int watches =
+        ::pthread_atfork(nullptr, nullptr, [] { count_ = 0; });
     check();
     ++count_;
   }
@@ -235,7 +238,7 @@ class NativeStore {
 
 class NativeJob {
  public:
-  explicit NativeJob(ReplicationJob job) : job_(job) {}
+  explicit NativeJob(ReplicationJob job) : job_(std::move(job)) {}
   std::string status() {
     return to_json(without_gil([&] { return job_.status(); }));
   }
@@ -250,12 +253,20 @@ class NativeJob {
 
 class NativeReplicatedStore {
  public:
-  explicit NativeReplicatedStore(const py::dict& spec) {
-    ReplicationConfig config = config_of(spec);
+  explicit NativeReplicatedStore(const py::dict& spec)
+      : NativeReplicatedStore(config_of(spec), ReplicatedStore::open) {}
+  static auto connect(const std::vector<std::string>& daemons, const std::string& group,
+                      const std::string& token, const std::string& ca_file,
+                      const std::string& region, double call_timeout) {
+    const ConnectConfig config{daemons, group, token, ca_file, region, to_duration(call_timeout)};
+    return std::make_unique<NativeReplicatedStore>(config, ReplicatedStore::connect);
+  }
+  template <class Config, class Open>
+  NativeReplicatedStore(Config config, Open open) {
     config.log = make_own_log(*answers_);
     store_ = at_length([&] {
       // The config's log refers to `answers_`, so the config must be destroyed first.
-      auto opened = ReplicatedStore::open(std::exchange(config, {}));
+      auto opened = open(std::exchange(config, {}));
       if (!opened) answers_.reset();  // flushes pending log messages to Python
       return opened;
     });
@@ -718,6 +729,8 @@ PYBIND11_MODULE(_native, module) {
   constexpr double kHour = 3600;
   py::class_<Group>(module, "ReplicatedStore")
       .def(py::init<const py::dict&>(), "config"_a)
+      .def_static("connect", &Group::connect, "daemons"_a, "group"_a, "token"_a, "ca_file"_a,
+                  "region"_a, "call_timeout"_a)
       .def("put", &Group::put, "key"_a, "body"_a, "metadata"_a = none, "mode"_a = "",
            "timeout"_a = 0.0, "region"_a = "", "time"_a = py::none(), "merge"_a = false)
       .def("get", &Group::get, "key"_a, "preference"_a = "", "timeout"_a = 0.0, "store"_a = "")

@@ -24,9 +24,11 @@ void Events::emit(Event event) {
   for (const auto& [id, handler] : handlers) (*handler)(copy);
 }
 
-std::vector<Event> Events::recent() const {
+std::vector<Event> Events::recent(std::uint64_t after) const {
   std::vector<Event> all;
-  for (const auto& history : history_) all.insert(all.end(), history.begin(), history.end());
+  for (const auto& history : history_)
+    all.insert(all.end(), std::ranges::upper_bound(history, after, {}, &Event::number),
+               history.end());
   std::ranges::sort(all, {}, &Event::number);
   return all;
 }

@@ -25,7 +25,8 @@ class Events {
   /// Assigns a number and a time to the event, stores it, and calls the handlers synchronously.
   /// Handlers must be fast and must not throw.
   void emit(Event event);
-  [[nodiscard]] std::vector<Event> recent() const;
+  /// Returns the kept events whose numbers exceed `after`, oldest first.
+  [[nodiscard]] std::vector<Event> recent(std::uint64_t after = 0) const;
   /// Registers a handler and returns an ID for `unsubscribe`, which a handler may call.
   std::uint64_t subscribe(EventHandler handler);
   void unsubscribe(std::uint64_t id) { handlers_.erase(id); }

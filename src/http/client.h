@@ -16,6 +16,8 @@ struct ClientOptions {
   TlsOptions tls;  ///< default for requests without their own TLS options
   /// If set, is called immediately before each write of a request, which fails unless it is true.
   std::function<bool()> may_send = {};
+  /// If set, all requests go to the Unix socket at this path (unix_socket.h), without TLS.
+  std::string socket = {};
 };
 
 /// Cumulative counters of a client.

@@ -10,6 +10,7 @@
 
 #include "http/connection.h"
 #include "http/response_head.h"
+#include "http/unix_socket.h"
 
 namespace godwit::http {
 namespace {
@@ -62,6 +63,12 @@ Error refused_by_proxy(const Proxy& proxy, const std::string& name, unsigned sta
 }  // namespace
 
 Task<void> Pool::connect(const Context& context, Lease& lease) {
+  if (!options_.socket.empty()) {
+    GODWIT_CO_CHECK(context.check());
+    GODWIT_CO_TRY(lease->stream, connect_at(world_, options_.socket));
+    ++stats_.connections;
+    co_return Result<void>();
+  }
   const MonoTime limit = world_.mono_now() + options_.connect_timeout;
   lease->limit = limit < context.deadline() ? TimeoutKind::connecting : TimeoutKind::deadline;
   lease->expires = std::min(limit, context.deadline());

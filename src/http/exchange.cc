@@ -185,6 +185,9 @@ Task<void> ClientExchange::write(ByteSpan bytes) {
   lease_.extend(context_.deadline());
   error_code error;
   co_await lease_->stream->write(bytes, error);
+  // A Unix socket has no buffers on the way, so the server lacks the bytes of a refused write.
+  if (error == asio::error::broken_pipe && !lease_.options().socket.empty())
+    sent_completely_ = false;
   if (error) co_return fail(lease_.explain("send to", error));
   lease_.stats().sent += bytes.size();
   co_return Result<void>();

@@ -1,6 +1,7 @@
 #include "http/server.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -13,6 +14,8 @@
 #include "base/timestamp.h"
 #include "http/listener.h"
 #include "http/server_exchange.h"
+#include "http/unix_socket.h"
+#include "world/fork.h"
 
 namespace godwit::http {
 namespace {
@@ -62,6 +65,7 @@ class AsioServer final : public Server {
 
  private:
   static asio::awaitable<void> accept_all(AsioServer& server);
+  static asio::awaitable<void> accept_same_user(AsioServer& server);
   static asio::awaitable<void> serve(AsioServer& server,
                                      std::unique_ptr<ServerConnection> connection);
   static asio::awaitable<void> watch(AsioServer& server);
@@ -79,6 +83,8 @@ class AsioServer final : public Server {
   Endpoint endpoint_;
   Listener listener_;
   tcp::acceptor acceptor_;
+  UnixAcceptor unix_acceptor_{world_.executor()};
+  std::optional<CloseOnFork> not_inherited_;  // for the acceptor that is in use
   std::set<ServerConnection*> connections_;
   ServerClients clients_;
   CancelSource stopping_;
@@ -99,6 +105,12 @@ Error cannot_listen(const std::string& where, const error_code& error) {
 }
 
 Result<void> AsioServer::open() {
+  if (!options_.socket.empty()) {
+    GODWIT_CHECK(listen_at(unix_acceptor_, options_.socket));
+    not_inherited_.emplace(unix_acceptor_.native_handle());
+    tasks_.spawn(accept_same_user(*this));
+    return {};
+  }
   error_code error;
   const auto address = asio::ip::make_address(options_.address, error);
   if (error) {
@@ -129,6 +141,7 @@ Result<void> AsioServer::open() {
   if (!error) acceptor_.non_blocking(true, error);
   if (error) return fail(cannot_listen(endpoint_.authority(), error));
   endpoint_.port = acceptor_.local_endpoint(error).port();
+  not_inherited_.emplace(acceptor_.native_handle());
   tasks_.spawn(accept_all(*this));
   return {};
 }
@@ -183,6 +196,31 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
   }
 }
 
+/// Also serves the connections that await their acceptance when the server stops, because their
+/// clients could not tell whether a request has been executed.
+asio::awaitable<void> AsioServer::accept_same_user(AsioServer& server) {
+  const Context context = Context(server.world_).with_cancel(server.stopping_.token());
+  UnixAcceptor& acceptor = server.unix_acceptor_;
+  error_code error;
+  acceptor.non_blocking(true, error);
+  while (true) {
+    UnixSocket socket = acceptor.accept(error);
+    if (!error) {
+      if (!is_same_user(socket)) continue;
+      auto connection = std::make_unique<ServerConnection>(server.world_, server.options_,
+                                                           server.clients_, "local");
+      connection->stream = unix_stream(std::move(socket));
+      server.tasks_.spawn(serve(server, std::move(connection)));
+    } else if (error == asio::error::would_block && context.check()) {
+      co_await acceptor.async_wait(UnixAcceptor::wait_read,
+                                   asio::redirect_error(asio::use_awaitable, error));
+    } else if (!co_await context.sleep(kAcceptPause)) {
+      break;
+    }
+  }
+  acceptor.close(error);
+}
+
 /// Returns true if a connection slot is available, evicting a connection if necessary.
 bool AsioServer::free_a_slot() {
   if (connections_.size() < options_.max_connections) return true;
@@ -235,7 +273,11 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
 }
 
 asio::awaitable<void> AsioServer::serve_requests(ServerConnection& connection) {
-  while (!stopping_.token().cancelled() && !connection.is_closing) {
+  while (!connection.is_closing) {
+    if (stopping_.token().cancelled()) {
+      if (options_.socket.empty()) break;
+      connection.stream->stop_receiving();
+    }
     if (!co_await serve_request(connection)) break;
     // Pipelined requests need no I/O wait, so let other connections take their turn.
     if (!connection.unread().empty()) co_await asio::post(world_.executor(), asio::use_awaitable);
@@ -280,10 +322,16 @@ asio::awaitable<void> AsioServer::refuse(ServerConnection& connection, const Err
 
 asio::awaitable<void> AsioServer::stop(Duration grace) {
   error_code ignored;
+  not_inherited_.reset();
   acceptor_.close(ignored);
+  if (unix_acceptor_.is_open()) {
+    ::shutdown(unix_acceptor_.native_handle(), SHUT_RD);
+    ::unlink(options_.socket.c_str());
+    unix_acceptor_.cancel(ignored);
+  }
   stopping_.cancel();
   for (ServerConnection* connection : connections_) {
-    if (connection->idle) connection->stream->close();
+    if (connection->idle) connection->stream->stop_receiving();
   }
   Alarm end_of_grace(world_, world_.mono_now() + grace, [this] {
     for (ServerConnection* connection : connections_) connection->stream->close();

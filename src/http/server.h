@@ -41,6 +41,8 @@ struct ServerOptions {
   std::string name;                               ///< names the server in the log
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
   std::function<ServerResponse(unsigned status, const std::string& why)> refuse;
+  /// If set, replaces the address with a Unix socket at this path (unix_socket.h), without TLS.
+  std::string socket = {};
 };
 
 /// The length of a streamed response.

@@ -1,5 +1,6 @@
 #include "http/stream.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -15,6 +16,8 @@
 
 #include "http/tcp_progress.h"
 #include "http/tls_socket.h"
+#include "http/unix_socket.h"
+#include "world/fork.h"
 
 namespace godwit::http {
 namespace {
@@ -22,7 +25,7 @@ namespace {
 using asio::ip::tcp;
 using boost::system::error_code;
 
-/// The operations that are the same for a `tcp::socket` and a `TlsSocket`.
+/// The operations that are the same for a plain socket and a `TlsSocket`.
 template <class S, class Base>
 class SocketStream : public Base {
  public:
@@ -67,31 +70,53 @@ class SocketStream : public Base {
   S socket_;
 };
 
-class PlainStream final : public SocketStream<tcp::socket, Stream> {
+template <class S>
+class PlainStream : public SocketStream<S, Stream> {
  public:
-  using SocketStream::SocketStream;
+  using SocketStream<S, Stream>::SocketStream;
 
   asio::awaitable<std::size_t> read(MutableByteSpan into, error_code& error) override {
     const asio::mutable_buffer buffer(into.data(), into.size());
-    const std::size_t count =
-        co_await socket_.async_read_some(buffer, asio::redirect_error(asio::use_awaitable, error));
+    const std::size_t count = co_await this->socket_.async_read_some(
+        buffer, asio::redirect_error(asio::use_awaitable, error));
     if (error == asio::error::eof) error.clear();
     co_return count;
   }
 
   asio::awaitable<void> write(ByteSpan bytes, error_code& error) override {
     // Fast path: most writes fit in the socket buffer. The loop below reports errors.
-    const auto sent =
-        ::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    const auto sent = ::send(this->socket_.native_handle(), bytes.data(), bytes.size(),
+                             MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent > 0) bytes = bytes.subspan(static_cast<std::size_t>(sent));
     // Avoid asio::async_write, which passes at most 64 KiB to the kernel at a time.
     while (!bytes.empty() && !error) {
       const asio::const_buffer buffer(bytes.data(), bytes.size());
-      const std::size_t count = co_await socket_.async_write_some(
+      const std::size_t count = co_await this->socket_.async_write_some(
           buffer, asio::redirect_error(asio::use_awaitable, error));
       bytes = bytes.subspan(count);
     }
   }
+};
+
+class UnixStream final : public PlainStream<UnixSocket> {
+ public:
+  explicit UnixStream(UnixSocket socket) : PlainStream(std::move(socket)) {
+    ::fcntl(socket_.native_handle(), F_SETFD, FD_CLOEXEC);
+  }
+
+  void stop_receiving() override { ::shutdown(socket_.native_handle(), SHUT_RD); }
+  /// Tests for POLLHUP, because `stop_receiving` also causes POLLRDHUP.
+  bool peer_closed() override {
+    pollfd side{.fd = socket_.native_handle(), .events = 0, .revents = 0};
+    return ::poll(&side, 1, 0) > 0;
+  }
+  void close() override {
+    not_inherited_.reset();
+    PlainStream::close();
+  }
+
+ private:
+  std::optional<CloseOnFork> not_inherited_{socket_.native_handle()};
 };
 
 /// Returns the remedy for a certificate verification error.
@@ -275,7 +300,11 @@ asio::awaitable<bool> Alarm::stop() {
 }
 
 std::unique_ptr<Stream> plain_stream(tcp::socket socket) {
-  return std::make_unique<PlainStream>(std::move(socket));
+  return std::make_unique<PlainStream<tcp::socket>>(std::move(socket));
+}
+
+std::unique_ptr<Stream> unix_stream(UnixSocket socket) {
+  return std::make_unique<UnixStream>(std::move(socket));
 }
 
 std::unique_ptr<TlsStream> tls_stream(World& world, tcp::socket socket, asio::ssl::context& tls,

@@ -55,6 +55,8 @@ class Stream {
   virtual void interrupt() = 0;
   /// Closes the stream and fails pending operations.
   virtual void close() = 0;
+  /// Ends an idle connection. A Unix socket still delivers a request that has just been sent.
+  virtual void stop_receiving() { close(); }
 };
 
 /// The latest TLS session with a server, cached so that the next connection can resume it and skip

@@ -2,10 +2,14 @@
 
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/threadpool.h>
 
 #include <filesystem>
 #include <memory>
+#include <mutex>
 #include <string>
+
+#include "world/fork.h"
 
 namespace godwit::kv {
 namespace {
@@ -37,12 +41,46 @@ class PrivateFiles final : public rocksdb::FileSystemWrapper {
   }
 };
 
+/// The environment of a forked process. RocksDB's default environment still counts on the threads
+/// of the parent, and still lists the parent's locks as its own.
+class ForkedEnv final : public rocksdb::EnvWrapper {
+ public:
+  explicit ForkedEnv(rocksdb::Env& inherited) : EnvWrapper(&inherited) {}
+  [[nodiscard]] const char* Name() const override { return "ForkedEnv"; }
+  [[nodiscard]] bool is_inherited() const { return depth_ != fork_depth(); }
+
+  /// RocksDB lists locks by path, so each generation of processes spells its paths differently.
+  rocksdb::Status LockFile(const std::string& path, rocksdb::FileLock** lock) override {
+    return EnvWrapper::LockFile(std::string(path).insert(path.rfind('/'), depth_, '/'), lock);
+  }
+  void Schedule(void (*job)(void*), void* argument, Priority priority, void* /*tag*/,
+                void (* /*on_unschedule*/)(void*)) override {
+    (priority == HIGH ? flushes_ : compactions_)->SubmitJob([job, argument] { job(argument); });
+  }
+  /// Removes no job. The jobs of a closing database return immediately.
+  int UnSchedule(void* /*tag*/, Priority /*priority*/) override { return 0; }
+  int GetBackgroundThreads(Priority priority) override { return priority == BOTTOM ? 0 : kThreads; }
+  void IncBackgroundThreadsIfNeeded(int /*count*/, Priority /*priority*/) override {}
+
+ private:
+  static constexpr int kThreads = 2;
+  const std::uint32_t depth_ = fork_depth();
+  rocksdb::ThreadPool* const flushes_ = rocksdb::NewThreadPool(kThreads);
+  rocksdb::ThreadPool* const compactions_ = rocksdb::NewThreadPool(kThreads);
+};
+
 }  // namespace
 
 rocksdb::Env& private_files() {
   static const std::unique_ptr<rocksdb::Env> env =
       rocksdb::NewCompositeEnv(std::make_shared<PrivateFiles>());
-  return *env;
+  static const std::uint32_t first_depth = fork_depth();
+  if (fork_depth() == first_depth) return *env;
+  static std::mutex mutex;
+  static ForkedEnv* forked = nullptr;  // never destroyed, because its threads may be missing
+  const std::lock_guard lock(mutex);
+  if (forked == nullptr || forked->is_inherited()) forked = new ForkedEnv(*env);
+  return *forked;
 }
 
 }  // namespace godwit::kv

@@ -57,9 +57,11 @@ class Pipe::Reader final : public Body {
     position_ += count;
     co_return count;
   }
+  Result<void> rewind() override { return has_begun_ ? Body::rewind() : Result<void>(); }
 
  private:
   Task<std::size_t> fill() {
+    has_begun_ = true;
     state_->request_chunk();
     const auto is_filled = [this] { return state_->chunk_size.has_value(); };
     GODWIT_CO_CHECK(co_await state_->filled.wait_until(context_, is_filled));
@@ -70,6 +72,7 @@ class Pipe::Reader final : public Body {
   Context context_;
   std::size_t position_ = 0;
   std::size_t size_ = 0;
+  bool has_begun_ = false;
 };
 
 Pipe::Pipe() : state_(std::make_shared<State>()) {}

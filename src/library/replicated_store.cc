@@ -9,38 +9,45 @@
 #include <utility>
 
 #include "godwit/replication_manager.h"
-#include "library/pipe.h"
+#include "http/calls.h"
+#include "library/object_calls.h"
 #include "library/store_impl.h"
-#include "node/admin.h"
-#include "node/drain.h"
 #include "node/objects.h"
-#include "store/objects.h"
 
 namespace godwit {
 namespace {
 
-Task<Receipt> put_from_pipe(node::Session& session, std::string key, const library::Pipe& pipe,
-                            std::optional<Bytes> size, const WriteOptions& options) {
-  const Context context = session.streaming_context(options.timeout, options.request_id);
-  const std::unique_ptr<Body> body = pipe.body(context);
-  const transfer::Incoming incoming{.body = body.get(), .size = size};
-  GODWIT_CO_CHECK(check_user_key(key));
-  const WriteParams params = write_params(options);
-  co_return co_await session.group().put(context, key, incoming, params);
+/// Makes the paths of `config` absolute, because a takeover can follow a change of the working
+/// directory. Errors: those of `validate`.
+Result<GroupConfig> with_absolute_paths(GroupConfig config) {
+  GODWIT_CHECK(config.validate());
+  GODWIT_TRY(const node::Plan plan, node::make_plan(config));
+  config.data_dir = plan.data_dir;
+  for (StoreConfig& store : config.stores) {
+    if (store.url.empty() || store.url.starts_with('/') || is_store_url(store.url)) continue;
+    GODWIT_TRY(const StoreSpec spec, node::parse_url(store.url));
+    store.url = spec.to_url();
+  }
+  return config;
+}
+
+/// Adapts a function of a session for `Impl::run`. REQUIRES: this process is the owner.
+template <class Work>
+auto at_session(Work work) {
+  return [work](library::Attachment& group, auto&... args) {
+    return work(group.owner().session(), args...);
+  };
+}
+
+Result<void> check_owner(const library::Attachment& group, std::string_view operation) {
+  if (group.is_owner()) return {};
+  if (group.config().read_only) return library::store_is_read_only();
+  return fail(Error(Code::unsupported,
+                    fmt::format("cannot {}, because another process serves the group", operation))
+                  .with_hint("change the config of the daemons, or of all processes"));
 }
 
 }  // namespace
-
-Result<CloseReport> ReplicatedStore::Impl::close(std::optional<Duration> limit,
-                                                 const std::stop_token& stop) {
-  auto left = library::run_unadmitted(
-      engine, reader ? reader->close() : node::drain_and_close(engine, session, limit, stop));
-  if (log) log->summarize_all();
-  if (left && !left->drained && session.log().wants(LogLevel::warning)) {
-    session.log().write(LogLevel::warning, to_string(*left), {});
-  }
-  return left;
-}
 
 std::string to_string(const CloseReport& report) {
   if (report.drained) return "no copies are pending";
@@ -59,24 +66,40 @@ std::string to_string(const CloseReport& report) {
 ReplicatedStore::ReplicatedStore(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::open(const ReplicationConfig& config) {
-  GODWIT_TRY(const GroupConfig group, to_group_config(config));
-  GODWIT_CHECK(group.validate());
-  auto impl = std::make_unique<Impl>(group);
-  if (group.read_only) impl->reader.emplace(impl->engine, group, impl->session.log());
-  GODWIT_CHECK(
-      library::run(impl->engine, impl->reader ? impl->reader->open() : impl->session.open(group)));
-  return std::unique_ptr<ReplicatedStore>(new ReplicatedStore(std::move(impl)));
+  GODWIT_TRY(GroupConfig group, to_group_config(config));
+  GODWIT_TRY(group, with_absolute_paths(std::move(group)));
+  return Impl::open({std::move(group)});
+}
+
+Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::connect(const ConnectConfig& config) {
+  if (config.daemons.empty()) return node::invalid_setting("daemons", "is empty");
+  GODWIT_CHECK(node::in_field("group", check_name("a group", config.group)));
+  library::Destination where{.token = std::string(http::first_token(config.token))};
+  for (const std::string& daemon : config.daemons) {
+    GODWIT_TRY(const http::Url url, node::in_field("daemons", http::parse_url(daemon)));
+    if (url.target != "/")
+      return node::invalid_value("daemons", daemon + " has a path", "use https://HOST:PORT");
+    where.daemons.push_back(url.endpoint);
+  }
+  where.config.name = config.group;
+  where.config.region = config.region;
+  where.config.ca_file = config.ca_file;
+  where.config.call_timeout = config.call_timeout;
+  where.config.log = config.log;
+  return Impl::open(std::move(where));
 }
 
 ReplicatedStore::~ReplicatedStore() {
+  while (impl_ && impl_->is_inherited()) impl_.reset(impl_.release()->replacement);
+  if (!impl_) return;
   GODWIT_ASSERT(!impl_->engine.is_current());
   const auto thrown = node::thrown_by([this] {
-    if (!impl_->engine.refuse_calls()) return;
+    if (impl_->is_closing) return;
     const auto left = impl_->close(std::nullopt, {});
     if (left && left->drained) return;
     const std::string problem =
         left ? to_string(*left) : "cannot close the store: " + left.error().to_string();
-    LogSink& log = impl_->session.log();
+    LogSink& log = impl_->attachment.log();
     if (&log == &null_log()) fmt::print(stderr, "godwit: {}\n", problem);
     if (!left) log.write(LogLevel::error, problem, {});
   });
@@ -85,24 +108,20 @@ ReplicatedStore::~ReplicatedStore() {
 
 Result<CloseReport> ReplicatedStore::close(std::optional<Duration> limit,
                                            const std::stop_token& stop) {
-  if (impl_->engine.is_current()) {
-    return fail(Code::precondition_failed, "a store cannot be closed from its own engine thread");
-  }
-  GODWIT_CHECK(impl_->engine.refuse_calls());
-  return impl_->close(limit, stop);
+  return Impl::of(*this).close(limit, stop);
 }
 
 // Reads, writes and listings of objects.
 
 Result<Receipt> ReplicatedStore::put(std::string_view key, std::string_view body,
                                      const WriteOptions& options) {
-  return impl_->call(node::put_object, std::string(key), body, options);
+  return Impl::of(*this).run(library::put_object, std::string(key), body, options);
 }
 
 Result<Receipt> ReplicatedStore::put(std::string_view key, const Source& source,
                                      std::optional<Bytes> size, const WriteOptions& options) {
-  if (impl_->reader) return library::store_is_read_only();
-  GODWIT_CHECK(library::check_may_block(impl_->engine));
+  GODWIT_CHECK(Impl::of(*this).check_attached());
+  GODWIT_CHECK(library::check_may_block(Impl::of(*this).engine));
   const library::Pipe pipe;
   std::promise<Result<Receipt>> promise;
   std::future<Result<Receipt>> receipt = promise.get_future();
@@ -110,11 +129,12 @@ Result<Receipt> ReplicatedStore::put(std::string_view key, const Source& source,
     promise.set_value(std::move(result));
     pipe.close();
   };
-  auto put = put_from_pipe(impl_->session, std::string(key), pipe, size, options);
-  GODWIT_CHECK(library::start<Receipt>(impl_->engine, std::move(put), std::move(done)));
+  auto put =
+      library::put_from_pipe(Impl::of(*this).attachment, std::string(key), pipe, size, options);
+  GODWIT_CHECK(library::start<Receipt>(Impl::of(*this).engine, std::move(put), std::move(done)));
   std::exception_ptr thrown;
   try {
-    pipe.serve(source, impl_->engine.world().executor());
+    pipe.serve(source, Impl::of(*this).engine.world().executor());
   } catch (...) {
     thrown = std::current_exception();
   }
@@ -124,32 +144,44 @@ Result<Receipt> ReplicatedStore::put(std::string_view key, const Source& source,
 }
 
 Result<Receipt> ReplicatedStore::remove(std::string_view key, const WriteOptions& options) {
-  return impl_->call(node::remove_object, std::string(key), options);
+  return Impl::of(*this).run(library::remove_object, std::string(key), options);
 }
 
 Result<Object> ReplicatedStore::get(std::string_view key, const ReadOptions& options) {
-  if (impl_->reader)
-    return library::run(impl_->engine, impl_->reader->get(std::string(key), options));
-  return impl_->call(node::get_object, std::string(key), options);
+  if (Impl::of(*this).reader)
+    return library::run(Impl::of(*this).engine,
+                        Impl::of(*this).reader->get(std::string(key), options));
+  return Impl::of(*this).run(library::get_object, std::string(key), options);
 }
 
 Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
                                   const ReadOptions& options) {
-  if (impl_->reader) return library::stream_object(*impl_->reader, std::string(key), sink, options);
+  if (Impl::of(*this).reader)
+    return library::stream_object(*Impl::of(*this).reader, std::string(key), sink, options);
+  if (!Impl::of(*this).attachment.is_owner()) {
+    ReadOptions unlimited = options;
+    unlimited.max_bytes = std::numeric_limits<Bytes>::max();
+    if (options.region.empty()) unlimited.region = Impl::of(*this).destination.config.region;
+    library::UpdateRelay relay([&sink](const auto& update) { return sink(as_bytes(update.data)); });
+    return Impl::of(*this).call_with<node::calls::get>(relay, std::string(key), unlimited);
+  }
   GODWIT_TRY(node::OpenObject object,
-             impl_->call(node::open_object, std::string(key), options, std::stop_token()));
+             Impl::of(*this).run(at_session(node::open_object), std::string(key), options,
+                                 std::stop_token()));
   std::vector<std::byte> chunk(node::kChunkSize);
   while (true) {
-    GODWIT_TRY(const std::size_t size, impl_->call(node::read_chunk, object, chunk));
+    GODWIT_TRY(const std::size_t size,
+               Impl::of(*this).run(at_session(node::read_chunk), object, chunk));
     if (size > 0) GODWIT_CHECK(sink(std::span(chunk.data(), size)));
     if (size < chunk.size()) return std::move(object.head);
   }
 }
 
 Result<Head> ReplicatedStore::head(std::string_view key, const ReadOptions& options) {
-  if (impl_->reader)
-    return library::run(impl_->engine, impl_->reader->head(std::string(key), options));
-  return impl_->call(node::head_object, std::string(key), options);
+  if (Impl::of(*this).reader)
+    return library::run(Impl::of(*this).engine,
+                        Impl::of(*this).reader->head(std::string(key), options));
+  return Impl::of(*this).run(library::head_object, std::string(key), options);
 }
 
 Result<bool> ReplicatedStore::exists(std::string_view key, const ReadOptions& options) {
@@ -161,81 +193,92 @@ Result<bool> ReplicatedStore::exists(std::string_view key, const ReadOptions& op
 
 Result<void> ReplicatedStore::list(const ListRange& range, const ListSink& sink,
                                    const ReadOptions& options) {
-  if (impl_->reader) return library::list_objects(*impl_->reader, range, sink, options);
-  GODWIT_TRY(const auto listing, impl_->call(node::open_listing, range, options));
-  while (true) {
-    GODWIT_TRY(const auto page, impl_->call(node::next_page, listing, options));
-    if (page.empty()) return {};
-    for (const ListEntry& entry : page) {
-      if (!sink(entry)) return {};
-    }
+  if (Impl::of(*this).reader)
+    return library::list_objects(*Impl::of(*this).reader, range, sink, options);
+  for (ListRange rest = range;;) {
+    GODWIT_TRY(const auto page, Impl::of(*this).run(library::list_page, rest, options));
+    if (!std::ranges::all_of(page, std::cref(sink)) || page.size() < node::kListPageSize) return {};
+    rest.start_after = page.back().key;
   }
 }
 
 Result<void> ReplicatedStore::put_async(std::string key, std::string body, WriteOptions options,
                                         Callback<Receipt> callback) {
-  return impl_->start(std::move(callback), node::put_object, std::move(key), std::move(body),
-                      std::move(options));
+  return Impl::of(*this).start(std::move(callback), library::put_object, std::move(key),
+                               std::move(body), std::move(options));
 }
 
 Result<void> ReplicatedStore::put_async(std::string key, std::span<const std::byte> body,
                                         WriteOptions options, Callback<Receipt> callback) {
   const std::string_view bytes(reinterpret_cast<const char*>(body.data()), body.size());
-  return impl_->start(std::move(callback), node::put_object, std::move(key), bytes,
-                      std::move(options));
+  return Impl::of(*this).start(std::move(callback), library::put_object, std::move(key), bytes,
+                               std::move(options));
 }
 
 Result<void> ReplicatedStore::get_async(std::string key, ReadOptions options,
                                         Callback<Object> callback) {
-  if (impl_->reader)
-    return impl_->start_task(std::move(callback), impl_->reader->get(key, options));
-  return impl_->start(std::move(callback), node::get_object, std::move(key), std::move(options));
+  if (Impl::of(*this).reader)
+    return Impl::of(*this).start_task(std::move(callback),
+                                      Impl::of(*this).reader->get(key, options));
+  return Impl::of(*this).start(std::move(callback), library::get_object, std::move(key),
+                               std::move(options));
 }
 
 Result<void> ReplicatedStore::head_async(std::string key, ReadOptions options,
                                          Callback<Head> callback) {
-  if (impl_->reader)
-    return impl_->start_task(std::move(callback), impl_->reader->head(key, options));
-  return impl_->start(std::move(callback), node::head_object, std::move(key), std::move(options));
+  if (Impl::of(*this).reader)
+    return Impl::of(*this).start_task(std::move(callback),
+                                      Impl::of(*this).reader->head(key, options));
+  return Impl::of(*this).start(std::move(callback), library::head_object, std::move(key),
+                               std::move(options));
 }
 
 Result<void> ReplicatedStore::remove_async(std::string key, WriteOptions options,
                                            Callback<Receipt> callback) {
-  return impl_->start(std::move(callback), node::remove_object, std::move(key), std::move(options));
+  return Impl::of(*this).start(std::move(callback), library::remove_object, std::move(key),
+                               std::move(options));
 }
 
 // Changes that other programs make directly in a store.
 
 Result<ExternalChange> ReplicatedStore::import_change(std::string_view key,
                                                       const ChangeHint& hint) {
-  return impl_->call(node::import_change, std::string(key), hint);
+  return Impl::of(*this).call<node::import_change>(std::string(key), hint);
 }
 
 Result<void> ReplicatedStore::import_change_async(std::string key, const ChangeHint& hint,
                                                   Callback<ExternalChange> callback) {
-  return impl_->start(std::move(callback), node::import_change, std::move(key), hint);
+  const auto run_import = [](library::Attachment& group, const auto&... args) {
+    return group.call<node::import_change>({}, args...);
+  };
+  return Impl::of(*this).start(std::move(callback), run_import, std::move(key), hint);
 }
 
 Result<ScanReport> ReplicatedStore::scan(Duration timeout) {
-  return impl_->call(node::scan, timeout);
+  return Impl::of(*this).call<node::scan>(timeout);
 }
 
 // Management of replication targets.
 
 Result<void> ReplicatedStore::add_target(const ReplicaTarget& target) {
-  return impl_->call(node::add_target, target);
+  GODWIT_CHECK(check_owner(Impl::of(*this).attachment, "add a target"));
+  return Impl::of(*this).run(
+      [&](library::Attachment& group) { return group.owner().add_target(target); });
 }
 
 Result<void> ReplicatedStore::remove_target(std::string_view target) {
-  return impl_->call(node::remove_target, std::string(target));
+  GODWIT_CHECK(check_owner(Impl::of(*this).attachment, "remove a target"));
+  const std::string name(target);
+  return Impl::of(*this).run(
+      [&](library::Attachment& group) { return group.owner().remove_target(name); });
 }
 
 Result<void> ReplicatedStore::pause(std::string_view target) {
-  return impl_->call(node::pause, std::string(target));
+  return Impl::of(*this).call<node::pause>(std::string(target));
 }
 
 Result<void> ReplicatedStore::resume(std::string_view target) {
-  return impl_->call(node::resume, std::string(target));
+  return Impl::of(*this).call<node::resume>(std::string(target));
 }
 
 Result<SyncReport> ReplicatedStore::full_sync(std::string_view target, Duration timeout,
@@ -250,67 +293,78 @@ Result<SyncReport> ReplicatedStore::full_sync(std::string_view target, Duration 
 }
 
 Result<void> ReplicatedStore::renew_nodes(const NodeLink& nodes) {
-  return impl_->call(node::renew_nodes, nodes);
+  GODWIT_CHECK(check_owner(Impl::of(*this).attachment, "renew the node credentials"));
+  return Impl::of(*this).run(at_session(node::renew_nodes), nodes);
 }
 
 // Items that await an operator's decision, and old versions of objects.
 
 Result<ReviewPage> ReplicatedStore::review(const ReviewQuery& query) {
-  return impl_->call(node::review, query);
+  return Impl::of(*this).call<node::review>(query);
 }
 
 Result<void> ReplicatedStore::resolve(std::string_view id, ReviewAction action) {
-  return impl_->call(node::resolve, std::string(id), action);
+  return Impl::of(*this).call<node::calls::resolve>(std::string(id), action);
 }
 
 Result<std::vector<ObjectVersion>> ReplicatedStore::versions(std::string_view key) {
-  return impl_->call(node::versions, std::string(key));
+  return Impl::of(*this).call<node::versions>(std::string(key));
 }
 
 Result<RestoreReport> ReplicatedStore::restore(const RestoreOptions& options) {
-  return impl_->call(node::restore, options);
+  return Impl::of(*this).call<node::calls::restore>(options);
 }
 
 // Switchover and failover.
 
 Result<MoveReport> ReplicatedStore::move_primary(const MoveOptions& options) {
-  return impl_->call(node::move_primary, options);
+  return Impl::of(*this).call<node::move_primary>(options);
 }
 
-Result<void> ReplicatedStore::pause_failover() { return impl_->call(node::pause_failover); }
+Result<void> ReplicatedStore::pause_failover() {
+  return Impl::of(*this).call<node::pause_failover>();
+}
 
-Result<void> ReplicatedStore::resume_failover() { return impl_->call(node::resume_failover); }
+Result<void> ReplicatedStore::resume_failover() {
+  return Impl::of(*this).call<node::resume_failover>();
+}
 
 // Monitoring.
 
 Result<GroupStatus> ReplicatedStore::status() {
-  GODWIT_TRY(GroupStatus status, impl_->reader
-                                     ? library::run(impl_->engine, impl_->reader->status())
-                                     : impl_->call(std::mem_fn(&node::Session::status)));
-  status.handler_errors += impl_->callback_errors;
+  GODWIT_TRY(GroupStatus status,
+             Impl::of(*this).reader
+                 ? library::run(Impl::of(*this).engine, Impl::of(*this).reader->status())
+                 : Impl::of(*this).call<node::calls::status>());
+  status.handler_errors =
+      Impl::of(*this).callback_errors + Impl::of(*this).attachment.handlers().errors();
+  status.events_dropped = Impl::of(*this).attachment.handlers().dropped();
   return status;
 }
 
-Result<std::vector<StoreProbe>> ReplicatedStore::probe() { return impl_->call(node::probe); }
+Result<std::vector<StoreProbe>> ReplicatedStore::probe() {
+  return Impl::of(*this).call<node::probe>();
+}
 
 Result<ReplicationMetrics> ReplicatedStore::metrics() {
-  if (impl_->reader) return library::run(impl_->engine, impl_->reader->metrics());
-  return impl_->call([](node::Session& session) { return session.group().metrics(); });
+  if (Impl::of(*this).reader)
+    return library::run(Impl::of(*this).engine, Impl::of(*this).reader->metrics());
+  return Impl::of(*this).call<node::calls::metrics>();
 }
 
 Result<std::vector<Event>> ReplicatedStore::events() {
-  if (impl_->reader) return std::vector<Event>();
-  return impl_->call([](node::Session& session) { return session.group().events().recent(); });
+  if (Impl::of(*this).reader) return std::vector<Event>();
+  return Impl::of(*this).call<node::calls::events>(std::uint64_t{0});
 }
 
 Result<std::uint64_t> ReplicatedStore::on_event(EventHandler handler) {
   if (!handler) return fail(Code::invalid_argument, "the event handler is empty");
-  if (impl_->reader) return library::store_is_read_only();
-  return impl_->session.handlers().add(std::move(handler));
+  if (Impl::of(*this).reader) return library::store_is_read_only();
+  return Impl::of(*this).attachment.handlers().add(std::move(handler));
 }
 
 void ReplicatedStore::remove_handler(std::uint64_t handler) {
-  impl_->session.handlers().remove(handler);
+  Impl::of(*this).attachment.handlers().remove(handler);
 }
 
 }  // namespace godwit

@@ -235,16 +235,6 @@ TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
             Code::precondition_failed);
 }
 
-TEST_F(StoreTest, a_data_dir_cannot_be_opened_twice) {
-  open();
-  const auto second = ReplicatedStore::open(config_);
-  ASSERT_FALSE(second);
-  EXPECT_EQ(second.error().code(), Code::precondition_failed);
-  EXPECT_NE(second.error().to_string().find("locked by this process"), std::string::npos);
-  EXPECT_NE(second.error().to_string().find("data_dir of its own"), std::string::npos);
-  EXPECT_TRUE(store_->put("k", "1")) << "the first store keeps working";
-}
-
 TEST_F(StoreTest, a_data_dir_in_use_by_another_process_is_refused) {
   fs::create_directories(path("data/coordinator"));
   const std::string command = "exec flock " + path("data/coordinator/lock") + " cat";

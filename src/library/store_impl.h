@@ -1,35 +1,55 @@
 #pragma once
 
 #include <atomic>
+#include <mutex>
 #include <utility>
 
+#include "library/attachment.h"
 #include "library/read_only.h"
 #include "library/runner.h"
-#include "node/session.h"
+#include "library/update_relay.h"
 #include "node/thrown_by.h"
+#include "world/fork.h"
 #include "world/log_limiter.h"
 
 namespace godwit {
 
+/// The state of a ReplicatedStore in one process.
 struct ReplicatedStore::Impl {
-  explicit Impl(const GroupSettings& config)
-      : engine(config.max_pending_calls, config.event_loop),
-        log(config.log ? std::make_shared<LimitedLog>(engine.world(), config.log) : nullptr),
-        session(engine, log) {}
+  explicit Impl(library::Destination where);
+  [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(library::Destination where);
+  /// Closes the store, and logs the outstanding work. Errors: those of ReplicatedStore::close.
+  [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit,
+                                          const std::stop_token& stop);
 
-  /// Runs `work(session, args...)` on the engine thread and blocks until it has ended.
+  /// Fails if the store is closing or read-only.
+  [[nodiscard]] Result<void> check_attached() const;
+
+  /// Runs `work(attachment, args...)` on the engine thread and blocks until it has ended.
   template <class Work, class... Args>
   // NOLINTNEXTLINE(*-missing-std-forward): `work` borrows `args`, which may be temporaries
-  node::ResultOf<Work, node::Session, Args...> call(Work work, Args&&... args) {
-    if (reader) return library::store_is_read_only();
-    return library::run(engine, node::deferred(std::move(work), session, args...));
+  node::ResultOf<Work, library::Attachment, Args...> run(Work work, Args&&... args) {
+    GODWIT_CHECK(check_attached());
+    return library::run(engine, node::deferred(std::move(work), attachment, args...));
   }
-  /// Starts `work(session, args...)` on the engine thread, with copies of `args`, and passes the
+  /// Runs `function` of node/calls.h in the process that has the group, and blocks meanwhile.
+  template <auto function, class... Args>
+  Result<node::ValueOf<function>> call(const Args&... args) {
+    GODWIT_CHECK(check_attached());
+    return library::run(engine, attachment.call<function>({}, args...));
+  }
+  /// Like `call`, but `relay` passes the call's updates to the calling thread.
+  template <auto function, class... Args>
+  Result<node::ValueOf<function>> call_with(library::UpdateRelay& relay, const Args&... args) {
+    GODWIT_CHECK(check_attached());
+    return relay.run(engine, attachment.call<function>(relay.streams(), args...));
+  }
+  /// Starts `work(attachment, args...)` on the engine thread, with copies of `args`, and passes the
   /// result to `callback`. Catches, counts and logs the exceptions of `callback`.
   template <class T, class Work, class... Args>
   Result<void> start(Callback<T> callback, Work work, Args... args) {
-    if (reader) return library::store_is_read_only();
-    auto bound = [this, work, ... args = std::move(args)] { return work(session, args...); };
+    GODWIT_CHECK(check_attached());
+    auto bound = [this, work, ... args = std::move(args)] { return work(attachment, args...); };
     return start_task(std::move(callback), node::deferred(std::move(bound)));
   }
   template <class T>
@@ -38,20 +58,28 @@ struct ReplicatedStore::Impl {
       const auto thrown = node::thrown_by([&] { callback(std::move(result)); });
       if (!thrown) return;
       ++callback_errors;
-      session.log().write(LogLevel::error, "a callback threw an exception", {{"what", *thrown}});
+      attachment.log().write(LogLevel::error, "a callback threw an exception", {{"what", *thrown}});
     };
     return library::start<T>(engine, std::move(task), std::move(guarded));
   }
 
-  /// Closes the session, and logs the outstanding work. REQUIRES: `engine` refuses calls.
-  [[nodiscard]] Result<CloseReport> close(std::optional<Duration> limit,
-                                          const std::stop_token& stop);
+  /// Returns true in a forked child, which lacks the threads of this object and must leak it.
+  [[nodiscard]] bool is_inherited() const { return depth != fork_depth(); }
+  /// Returns this object, or in a forked child its replacement, which the first call creates.
+  [[nodiscard]] Impl& in_this_process();
+  [[nodiscard]] static Impl& of(ReplicatedStore& store) { return store.impl_->in_this_process(); }
 
+  const std::uint32_t depth = fork_depth();
+  std::atomic<Impl*> replacement = nullptr;
+  std::mutex replacing;
+
+  const library::Destination destination;
+  std::atomic<bool> is_closing = false;
   std::atomic<std::uint64_t> callback_errors = 0;
   node::Engine engine;
-  std::shared_ptr<LimitedLog> log;  ///< null if the application has no log
-  node::Session session;
-  std::optional<node::ReadOnlyStore> reader;  ///< with `read_only`; `session` then stays closed
+  std::shared_ptr<LimitedLog> log;            ///< null if the application has no log
+  std::optional<node::ReadOnlyStore> reader;  ///< with `read_only`; `attachment` is then unused
+  library::Attachment attachment;
 };
 
 }  // namespace godwit

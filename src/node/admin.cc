@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "node/settings.h"
-#include "objects/tasks/restore.h"
 #include "objects/uploads_table.h"
 #include "repair/review.h"
 #include "transfer/gc.h"
@@ -209,18 +208,8 @@ Task<ReviewPage> review(Session& session, const ReviewQuery& query) {
   co_return co_await repair::review(session.context({}, "review"), session.stores(), query);
 }
 
-Task<void> resolve(Session& session, const std::string& id, ReviewAction action) {
-  const Context context = session.streaming_context({}, "resolve");
-  co_return co_await repair::resolve(context, session.group(), session.stores(), id, action);
-}
-
 Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key) {
   co_return co_await session.group().local_view().versions_of(session.context({}, "versions"), key);
-}
-
-Task<RestoreReport> restore(Session& session, const RestoreOptions& options) {
-  const Context context = session.streaming_context({}, "restore");
-  co_return co_await objects::restore(context, session.group(), session.stores(), options);
 }
 
 Task<PurgeReport> purge(Session& session, const PurgeOptions& options) {

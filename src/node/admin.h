@@ -54,9 +54,7 @@ namespace godwit::node {
 
 // Items that await an operator's decision, and old versions of objects.
 [[nodiscard]] Task<ReviewPage> review(Session& session, const ReviewQuery& query);
-[[nodiscard]] Task<void> resolve(Session& session, const std::string& id, ReviewAction action);
 [[nodiscard]] Task<std::vector<ObjectVersion>> versions(Session& session, const std::string& key);
-[[nodiscard]] Task<RestoreReport> restore(Session& session, const RestoreOptions& options);
 /// See replica::History::purge.
 [[nodiscard]] Task<PurgeReport> purge(Session& session, const PurgeOptions& options);
 

@@ -8,8 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "node/stop_scope.h"
-
 namespace godwit::node {
 namespace {
 
@@ -65,20 +63,30 @@ class ProgressWatch {
 /// Decides how long a closing group waits.
 class Drain {
  public:
-  Drain(Engine& engine, Session& session) : engine_(engine), session_(session) {}
+  Drain(Session& session, Callers callers) : callers_(std::move(callers)), session_(session) {}
 
   /// Returns when no more work can be expected to finish, or when `context` ends.
   asio::awaitable<void> run(const Context& context) {
+    bool was_busy = false;
     for (Duration pause = kFirstStatusInterval; context.check();
          pause = std::min(2 * pause, kMaxStatusInterval)) {
-      const Context interval = context.with_timeout(pause);
-      const Result<void> idle = co_await engine_.wait_until_idle(interval);
-      if (!idle) last_call_at_ = now();
+      const bool idle = !callers_.are_running();
+      if (std::exchange(was_busy, !idle) || !idle) {
+        last_call_at_ = now();
+        writes_at_last_call_ = writes();
+      }
       const bool awaits_copies = co_await observe(context);
       const bool awaits_calls = !idle && now() < progressed_at_ + kCallStallTimeout;
       if (!awaits_copies && !awaits_calls) break;
-      if (idle && !co_await context.sleep(pause)) break;
+      if (!co_await context.sleep(pause)) break;
     }
+  }
+
+  /// Returns true if `target` lacks only writes that other processes have made after the last call.
+  [[nodiscard]] bool lacks_only_later_writes(const TargetStatus& target) const {
+    if (!callers_.have_company() || writes() == writes_at_last_call_) return false;
+    return !target.sync && target.dead_letters == 0 && !is_out_of_service(target) &&
+           target.lag < now() - last_call_at_;
   }
 
  private:
@@ -143,6 +151,7 @@ class Drain {
   /// Returns how long `target` is awaited after its last progress.
   [[nodiscard]] Duration allowed_stall(const TargetStatus& target) const {
     if (target.caught_up || target.state == State::paused) return {};
+    if (lacks_only_later_writes(target)) return {};
     // Other nodes may never stop writing, so only the writes before the close are awaited.
     const bool has_older_writes = target.lag > Duration() && target.lag < now() - last_call_at_;
     if (has_older_writes && !replicas_.options().remote.empty()) return {};
@@ -181,49 +190,68 @@ class Drain {
     const Duration timeout = replicas_.role_of(target.name).sync_timeout;
     return timeout > Duration::zero() ? timeout : kDefaultStallTimeout;
   }
+  [[nodiscard]] std::uint64_t writes() const {
+    return session_.group().metrics().writes_to_primary;
+  }
   [[nodiscard]] MonoTime now() const { return session_.world().mono_now(); }
 
-  Engine& engine_;
+  const Callers callers_;
   Session& session_;
   const group::ReplicaSet& replicas_ = session_.stores().replicas();
   std::map<std::string, ProgressWatch> watches_;
   std::set<std::string> rechecked_;  ///< see `confirm_refill`
   MonoTime progressed_at_ = now();   ///< the last progress of any target
-  MonoTime last_call_at_ = now();    ///< this node has accepted no write since this time
+  MonoTime last_call_at_ = now();    ///< the callers have made no write since this time
+  std::uint64_t writes_at_last_call_ = writes();
   std::pair<catalog::FeedPosition, Bytes> replay_work_;
   MonoTime replayed_at_ = now();  ///< when `replay_work_` last changed
 };
 
-/// Waits until the catalogs list all acknowledged writes, so that the report counts them.
-Task<void> commit_catalogs(Session& session) {
+/// Waits until the catalogs list all acknowledged writes, so that the status counts them.
+asio::awaitable<void> commit_catalogs(Session& session) {
   const Context bounded = session.context(kCallStallTimeout);
   const std::vector<group::Member*> members = session.stores().replicas().members();
   for (group::Member* const member : members) {
     if (member->replica->uncommitted_writes() == 0) continue;
-    GODWIT_CO_CHECK(co_await member->replica->drain(bounded));
+    const Result<void> committed = co_await member->replica->drain(bounded);
+    if (committed) continue;
+    session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
+                        {{"error", committed.error().to_string()}});
   }
-  co_return Result<void>();
 }
 
 }  // namespace
 
-asio::awaitable<void> drain(const Context& context, Engine& engine, Session& session) {
-  Drain waiting(engine, session);
+asio::awaitable<void> drain(const Context& context, Session& session) {
+  Drain waiting(session, {});
   co_await waiting.run(context);
 }
 
-Task<CloseReport> drain_and_close(Engine& engine, Session& session, std::optional<Duration> limit,
-                                  std::stop_token stop) {
-  GODWIT_ASSERT(engine.is_refusing());
-  const Context unlimited(session.world());
-  const StopScope scope(limit ? unlimited.with_timeout(*limit) : unlimited, stop);
-  co_await drain(scope.context(), engine, session);
-  if (const Result<void> committed = co_await commit_catalogs(session); !committed) {
-    session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
-                        {{"error", committed.error().to_string()}});
+asio::awaitable<CloseReport> drain_and_report(const Context& context, Session& session,
+                                              Callers callers) {
+  if (callers.have_company()) co_await commit_catalogs(session);
+  Drain waiting(session, std::move(callers));
+  co_await waiting.run(context);
+  co_await commit_catalogs(session);
+  GroupStatus status = session.group().status();
+  std::erase_if(status.targets, std::bind_front(&Drain::lacks_only_later_writes, &waiting));
+  co_return close_report_of(status);
+}
+
+CloseReport close_report_of(const GroupStatus& status) {
+  CloseReport report{.in_doubt = status.in_doubt};
+  for (const TargetStatus& target : status.targets) {
+    if (target.caught_up) continue;
+    std::string cause = target.why_failed.empty() ? target.last_error : target.why_failed;
+    if (cause.empty()) cause = status.primary_error;
+    if (target.state == State::paused) cause = "replication is paused";
+    report.backlogs.push_back({.target = target.name,
+                               .tasks = target.tasks,
+                               .dead_letters = target.dead_letters,
+                               .cause = std::move(cause)});
   }
-  session.stores().dumps().request();
-  co_return co_await session.close(Duration::zero());
+  report.drained = report.in_doubt == 0 && report.backlogs.empty();
+  return report;
 }
 
 }  // namespace godwit::node

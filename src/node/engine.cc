@@ -74,11 +74,13 @@ bool Engine::is_refusing() const {
   return is_refusing_;
 }
 
+std::size_t Engine::calls() const {
+  const std::lock_guard lock(mutex_);
+  return calls_;
+}
+
 Task<void> Engine::wait_until_idle(const Context& context) {
-  return idle_.wait_until(context, [this] {
-    const std::lock_guard lock(mutex_);
-    return calls_ == 0;
-  });
+  return idle_.wait_until(context, [this] { return calls() == 0; });
 }
 
 }  // namespace godwit::node

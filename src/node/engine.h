@@ -87,6 +87,8 @@ class Engine {
   [[nodiscard]] Result<void> refuse_calls();
   /// Returns true once `refuse_calls` has been called.
   [[nodiscard]] bool is_refusing() const;
+  /// Returns the number of calls in flight.
+  [[nodiscard]] std::size_t calls() const;
   /// Waits until no call is in flight. Engine thread only. Errors: those of `context`.
   [[nodiscard]] Task<void> wait_until_idle(const Context& context);
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/call_server.h"
 #include "node/engine.h"
 #include "node/session.h"
 
@@ -45,6 +46,7 @@ class Host {
     return call([](Session& session) { return session.group().events().recent(); });
   }
 
+  [[nodiscard]] CallServer& library_calls() { return library_calls_; }
   [[nodiscard]] EventPump& handlers() { return session_.handlers(); }
   /// Returns the session, for code that runs on the engine thread and ends before `close`.
   [[nodiscard]] Session& session() { return session_; }
@@ -52,6 +54,7 @@ class Host {
  private:
   Engine engine_;
   Session session_;
+  CallServer library_calls_{engine_, session_};
 };
 
 }  // namespace godwit::node

@@ -15,12 +15,6 @@ ReadOptions with_default_region(const Session& session, ReadOptions options) {
   return options;
 }
 
-/// Rejects the keys of system records and upload parts, which a group would serve.
-Result<void> check_readable(const std::string& key) {
-  const catalog::KeyKind& kind = catalog::kind_of(key);
-  return kind.is_addressable && !kind.is_user_data ? check_user_key(key) : Result<void>();
-}
-
 Head take_head(group::ReadResult& read) {
   return {.info = std::move(read.object.info),
           .version = std::move(read.version),
@@ -28,6 +22,25 @@ Head take_head(group::ReadResult& read) {
 }
 
 }  // namespace
+
+Result<void> check_readable(const std::string& key) {
+  const catalog::KeyKind& kind = catalog::kind_of(key);
+  return kind.is_addressable && !kind.is_user_data ? check_user_key(key) : Result<void>();
+}
+
+Result<void> check_listing(const ListRange& range, const ReadOptions& options) {
+  if (options.at_least || options.range) {
+    return fail(Code::invalid_argument,
+                "at_least and range apply to a single object, not to a listing");
+  }
+  return check_readable(range.prefix);
+}
+
+Result<void> check_body_size(Bytes size, Bytes max_size) {
+  if (size <= max_size) return {};
+  return fail(Error(Code::limit_exceeded, "the body is larger than " + format_bytes(max_size))
+                  .with_hint("use a streaming read"));
+}
 
 Task<Receipt> put_object(Session& session, const std::string& key, std::string_view body,
                          const WriteOptions& options) {
@@ -79,45 +92,26 @@ Task<std::size_t> read_chunk(Session& /*session*/, const OpenObject& object, Mut
   return read_full(*object.stream->body, into);
 }
 
-Result<Handle<Listing>> open_listing(Session& session, const ListRange& range,
-                                     const ReadOptions& options) {
-  if (options.at_least || options.range) {
-    return fail(Code::invalid_argument,
-                "at_least and range apply to a single object, not to a listing");
-  }
-  GODWIT_CHECK(check_readable(range.prefix));
-  const ListOptions keys{.prefix = range.prefix, .start_after = range.start_after};
-  return Handle<Listing>(session,
-                         session.group().list(keys, with_default_region(session, options)));
-}
-
-Task<std::vector<ListEntry>> next_page(Session& session, const Handle<Listing>& listing,
-                                       const ReadOptions& options) {
-  const Context context = session.context(options.timeout, options.request_id);
-  GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
-  for (ListEntry& entry : page)
-    entry.etag.resize(std::min(entry.etag.size(), entry.etag.find(transfer::kBeforeEnvelope)));
-  co_return page;
-}
-
 Task<std::vector<ListEntry>> list_objects(Session& session, const ListRange& range,
                                           std::size_t max_entries, const ReadOptions& options) {
-  GODWIT_CO_TRY(const Handle<Listing> listing, open_listing(session, range, options));
+  GODWIT_CO_CHECK(check_listing(range, options));
+  const ListOptions keys{.prefix = range.prefix, .start_after = range.start_after};
+  const auto listing = session.group().list(keys, with_default_region(session, options));
   std::vector<ListEntry> entries;
   while (entries.size() < max_entries) {
-    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await next_page(session, listing, options));
+    const Context context = session.context(options.timeout, options.request_id);
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
     if (page.empty()) break;
     std::ranges::move(page, std::back_inserter(entries));
   }
   if (entries.size() > max_entries) entries.resize(max_entries);
+  for (ListEntry& entry : entries)
+    entry.etag.resize(std::min(entry.etag.size(), entry.etag.find(transfer::kBeforeEnvelope)));
   co_return entries;
 }
 
 Task<std::string> read_whole(Body& body, Bytes size, Bytes max_size) {
-  if (size > max_size) {
-    co_return fail(Error(Code::limit_exceeded, "the body is larger than " + format_bytes(max_size))
-                       .with_hint("use a streaming read"));
-  }
+  GODWIT_CO_CHECK(check_body_size(size, max_size));
   std::string bytes(size, '\0');
   GODWIT_CO_TRY(const std::size_t count,
                 co_await read_full(body, std::as_writable_bytes(std::span(bytes))));

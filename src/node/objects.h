@@ -18,6 +18,13 @@ namespace godwit::node {
 /// The number of bytes that a streaming transfer passes between threads at a time.
 inline constexpr std::size_t kChunkSize = 256 * kKiB;
 
+/// Rejects the keys of system records and upload parts, which a group would serve.
+[[nodiscard]] Result<void> check_readable(const std::string& key);
+/// Rejects such a prefix, and the options that apply only to a single object.
+[[nodiscard]] Result<void> check_listing(const ListRange& range, const ReadOptions& options);
+/// Fails with limit_exceeded if a body of `size` bytes may not be read into memory.
+[[nodiscard]] Result<void> check_body_size(Bytes size, Bytes max_size);
+
 [[nodiscard]] Task<Receipt> put_object(Session& session, const std::string& key,
                                        std::string_view body, const WriteOptions& options);
 [[nodiscard]] Task<Receipt> remove_object(Session& session, const std::string& key,
@@ -44,12 +51,6 @@ struct OpenObject {
 [[nodiscard]] Task<std::size_t> read_chunk(Session& session, const OpenObject& object,
                                            MutableByteSpan into);
 
-[[nodiscard]] Result<Handle<Listing>> open_listing(Session& session, const ListRange& range,
-                                                   const ReadOptions& options);
-/// Returns the next entries, or none at the end of the listing.
-[[nodiscard]] Task<std::vector<ListEntry>> next_page(Session& session,
-                                                     const Handle<Listing>& listing,
-                                                     const ReadOptions& options);
 /// Returns the first `max_entries` entries of a listing.
 [[nodiscard]] Task<std::vector<ListEntry>> list_objects(Session& session, const ListRange& range,
                                                         std::size_t max_entries,

@@ -27,31 +27,6 @@ constexpr Duration kTakeoverDrain = std::chrono::milliseconds(500);
 /// Minimum timeout for connections to other nodes. A live node sends data at least once per second.
 constexpr Duration kMinNodeTimeout = std::chrono::seconds(3);
 
-/// Checks and creates the data directory. Performs blocking I/O.
-Result<void> prepare_data_dir(Disk& disk, const Plan& plan) {
-  for (const Member& member : plan.members) {
-    GODWIT_CHECK(check_data_dir(disk, member, plan.data_dir));
-  }
-  const std::array own_files{plan.data_dir + "/coordinator"};
-  return in_field("data_dir", make_private_directory(disk, plan.data_dir, own_files));
-}
-
-CloseReport close_report_of(const GroupStatus& status) {
-  CloseReport report{.in_doubt = status.in_doubt};
-  for (const TargetStatus& target : status.targets) {
-    if (target.caught_up) continue;
-    std::string cause = target.why_failed.empty() ? target.last_error : target.why_failed;
-    if (cause.empty()) cause = status.primary_error;
-    if (target.state == State::paused) cause = "replication is paused";
-    report.backlogs.push_back({.target = target.name,
-                               .tasks = target.tasks,
-                               .dead_letters = target.dead_letters,
-                               .cause = std::move(cause)});
-  }
-  report.drained = report.in_doubt == 0 && report.backlogs.empty();
-  return report;
-}
-
 primary::PrimaryReplicaOptions primary_options_of(const GroupConfig& config, const Plan& plan,
                                                   const Hosting& hosting, peers::Links& links) {
   primary::PrimaryReplicaOptions roles{
@@ -72,6 +47,14 @@ primary::PrimaryReplicaOptions primary_options_of(const GroupConfig& config, con
 }
 
 }  // namespace
+
+Result<void> prepare_data_dir(Disk& disk, const Plan& plan) {
+  for (const Member& member : plan.members) {
+    GODWIT_CHECK(check_data_dir(disk, member, plan.data_dir));
+  }
+  const std::array own_files{plan.data_dir + "/coordinator", plan.data_dir + kOwnerLock};
+  return in_field("data_dir", make_private_directory(disk, plan.data_dir, own_files));
+}
 
 Session::Session(Engine& engine, std::shared_ptr<LogSink> log, Hosting hosting)
     : engine_(engine), log_(std::move(log)), hosting_(std::move(hosting)), handlers_(this->log()) {}
@@ -220,7 +203,7 @@ Task<CloseReport> Session::close(Duration drain_for) {
     co_await links_->drain(handing_over);
   }
   Result<void> in_time = co_await engine_.wait_until_idle(draining);
-  if (in_time) co_await drain(draining, engine_, *this);
+  if (in_time) co_await drain(draining, *this);
   while (in_time && has_writes_in_doubt()) in_time = co_await draining.sleep(kDrainPollInterval);
   cancel_.cancel();
   if (replays_) co_await replays_->join();

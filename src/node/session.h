@@ -22,6 +22,12 @@
 
 namespace godwit::node {
 
+/// The file in a data_dir that a library locks in order to own the group.
+inline constexpr const char* kOwnerLock = "/owner.lock";
+
+/// Checks and creates the data directory. Performs blocking I/O.
+[[nodiscard]] Result<void> prepare_data_dir(Disk& disk, const Plan& plan);
+
 /// One group on this node, from open to close. Owns the stores, catalogs, coordinator and peer
 /// links. objects.h and admin.h have the operations on an open session.
 ///

@@ -37,8 +37,8 @@ _PAUSE = 0.1  # seconds between polls of a running comparison
 class ReplicationManager:
     """Replicates the backups that external tools write to the primary bucket, and reports status.
 
-    Pending work is stored in `data_dir` and resumes after a restart. Only one process at a time can
-    use a `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, named after the two
+    Pending work is stored in `data_dir` and resumes after a restart. Processes on one machine can
+    share a `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, named after the two
     buckets and their endpoints.
 
     Awaiting a method before `start` starts the manager. Lag above the threshold is logged as a

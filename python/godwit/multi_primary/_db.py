@@ -71,7 +71,7 @@ class MultiMasterDB:
     merged (see `godwit.crdt`) instead of one value losing.
 
     The database opens on first use or in a `with` statement. Pending replication is stored in
-    `data_dir` and resumes at the next open. Only one process at a time can use the nodes.
+    `data_dir` and resumes at the next open. Processes on one machine can share the `data_dir`.
     Thread-safe.
     """
 
@@ -178,7 +178,7 @@ class MultiMasterDB:
 
         Waits, reports and fails like `godwit.ReplicatedStore.close`.
         """
-        group = self._group.opened
+        group = self._group.current
         return close(self._group, group.engine if group else None, drain_for)
 
     def __enter__(self) -> Self:

@@ -38,7 +38,7 @@ class LeaderlessDB:
     writes. See `MultiMasterDB` for `nodes` and `merges`.
 
     The database opens on first use or in a `with` statement. Pending replication is stored in
-    `data_dir` and resumes at the next open. Only one process at a time can use the nodes.
+    `data_dir` and resumes at the next open. Processes on one machine can share the `data_dir`.
     Thread-safe.
     """
 
@@ -127,7 +127,7 @@ class LeaderlessDB:
 
         Waits, reports and fails like `godwit.ReplicatedStore.close`.
         """
-        return close(self._engine, self._engine.opened, drain_for)
+        return close(self._engine, self._engine.current, drain_for)
 
     def __enter__(self) -> Self:
         self._engine()

@@ -5,10 +5,12 @@ from __future__ import annotations
 import base64
 import os
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import ExitStack, closing
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .. import _native
+from .._engine import bind_to_process
 from .._s3 import redirected
 from ..errors import InvalidArgumentError, NotFoundError
 from ._items import Item, Items, all_keys, names_in, pack, unpack
@@ -20,6 +22,12 @@ _METHODS = ("save", "get", "delete", "exists", "list_ids")
 _WRAPPED = "godwit_bytes"
 
 
+def _open_store(url: str, secrets: Mapping[str, str], stack: ExitStack) -> _native.Store:
+    if url.startswith("memory:"):
+        bind_to_process(stack)
+    return stack.enter_context(closing(_native.Store(url, secrets)))
+
+
 class Store(Items[_native.Store]):
     """An item store identified by a URL. The constructor performs no I/O."""
 
@@ -27,7 +35,7 @@ class Store(Items[_native.Store]):
         self.url = url
         self.region = region
         self._secrets = keys = dict(secrets or {})
-        super().__init__(lambda stack: stack.enter_context(closing(_native.Store(url, keys))))
+        super().__init__(partial(_open_store, url, keys))
 
     def __repr__(self) -> str:
         return f"<godwit store {self.url}>"

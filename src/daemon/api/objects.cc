@@ -450,6 +450,34 @@ Task<Reply> list_objects(Call& call) {
   co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", page.is_truncated}}};
 }
 
+/// Applies the rules of the S3 endpoint to an object of a library's call. Runs on the group's
+/// thread.
+Task<void> apply_s3_rules(const Call& call, objects::Object& object, node::CallKind kind) {
+  S3Endpoint* const s3 = call.service.s3();
+  object.bucket.data_keys = data_keys_of(call);
+  if (s3 == nullptr || kind != node::CallKind::write) co_return Result<void>();
+  const std::string& group = call.path.at("group");
+  const auto find = [&] { return call.service.config().s3->gateway.bucket_of(group, object.key); };
+  GODWIT_CO_TRY(const std::string bucket,
+                co_await node::run_on(call.service.world(), node::deferred(find)));
+  if (bucket.empty()) co_return Result<void>();
+  const Context fenced = object.bucket.context;
+  GODWIT_CO_CHECK(co_await s3->call(apply_bucket, group, bucket, call.id, object));
+  object.bucket.context = fenced;
+  co_return Result<void>();
+}
+
+Task<Reply> serve_library_call(Call& call) {
+  transfer::Incoming body{.size = call.exchange.body_size()};
+  auto admitted = co_await call.service.admission().for_put({call.caller, call.exchange}, body);
+  GODWIT_CO_TRY(const auto share, objects::to_result(std::move(admitted)));
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_CHECK(co_await group->host->library_calls().serve(
+      call.service.world(), call.exchange, call.path.at("call"),
+      std::bind_front(apply_s3_rules, std::cref(call))));
+  co_return Reply{.sent = true};
+}
+
 Task<Reply> usage_reply(node::Session& session, const Call& call) {
   objects::Bucket keys = whole_group(session, {.request_id = call.id});
   keys.prefix = call.argument("prefix");
@@ -579,6 +607,16 @@ std::vector<Route> object_routes() {
            .summary = "Removes an object from all stores",
            .response = "Receipt",
            .query = writes}};
+}
+
+std::vector<Route> library_routes() {
+  return {{.method = "POST",
+           .path = "/api/v1/groups/{group}/calls/{call}",
+           .access = Access::operate,
+           .handler = serve_library_call,
+           .summary = "Executes a call of a connected godwit library; the format is private",
+           .response = "*/*",
+           .input = Input::bytes}};
 }
 
 std::vector<Route> upload_routes() {

@@ -549,6 +549,12 @@ Task<Reply> serve_as_one_group(ShardedGroup group, const RouteInfo& route, ApiRe
     co_return co_await send_asset(request, assets(), request.path["file"]);
   if (route.path.ends_with("/openapi.json"))
     co_return co_await send_text(request, "application/json", openapi());
+  if (request.path.contains("call")) {
+    co_return fail(
+        Error(Code::unsupported,
+              "a library cannot connect to a group with shards or several nodes per region")
+            .with_hint("use the S3 endpoint"));
+  }
   GroupCall call(group, request);
   co_return co_await (call.*strategy_of(route))();
 }

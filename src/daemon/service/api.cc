@@ -64,8 +64,8 @@ const std::vector<Route>& routes() {
     std::vector<Route> routes;
     for (auto&& subject :
          {system_routes(), group_routes(), target_routes(), review_routes(), version_routes(),
-          object_routes(), upload_routes(), bucket_routes(), key_routes(), job_routes(),
-          doctor_routes(), login_routes(), console_routes(), hook_routes()}) {
+          object_routes(), library_routes(), upload_routes(), bucket_routes(), key_routes(),
+          job_routes(), doctor_routes(), login_routes(), console_routes(), hook_routes()}) {
       routes.insert(routes.end(), subject.begin(), subject.end());
     }
     for (Route& route : routes) {

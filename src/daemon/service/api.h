@@ -59,6 +59,7 @@ void log_action(Call& call);
 [[nodiscard]] std::vector<Route> review_routes();
 [[nodiscard]] std::vector<Route> version_routes();
 [[nodiscard]] std::vector<Route> object_routes();
+[[nodiscard]] std::vector<Route> library_routes();
 [[nodiscard]] std::vector<Route> upload_routes();
 [[nodiscard]] std::vector<Route> bucket_routes();
 [[nodiscard]] std::vector<Route> key_routes();

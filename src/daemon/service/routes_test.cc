@@ -81,6 +81,7 @@ const Json kValid = {{"cluster", "p"},
                      {"file", "index.html"},
                      {"group", "g"},
                      {"job", "1"},
+                     {"call", "greet"},
                      {"code", "c"},
                      {"issuer", "i"},
                      {"redirect_uri", "r"},
@@ -191,6 +192,7 @@ void add_names(const Operation& operation, Table& table) {
     // A PUT creates a missing key, and a DELETE of a missing key succeeds.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
     if (name == "upload") continue;                          // aborting is idempotent
+    if (name == "call") continue;                            // the error is a frame of the body
     if (operation.path.ends_with("/credentials")) continue;  // the login is checked first
     const InvalidValue& wrong = kInvalid.at(name);
     const std::string query = operation.needs_key() ? "?key=k" : "";
@@ -218,7 +220,7 @@ void add_queries(const Operation& operation, Table& table) {
 void add_bodies(const Operation& operation, Table& table) {
   if (!operation.about.contains("requestBody")) return;
   const std::string target = operation.target();
-  if (!operation.path.ends_with("{key}"))
+  if (!operation.path.ends_with("{key}") && !operation.path.ends_with("{call}"))
     table.push_back({"huge body", target, std::string((1 << 20) + 1, 'x'), 413});
   const Json schema = operation.schema();
   if (schema.is_null()) return;
@@ -313,6 +315,7 @@ class ResponsesTest : public ServiceTest {
     succeed("POST", "/api/v1/keys", R"({"name": "app"})");
     succeed("POST", "/api/v1/keys/app/allow", grant);
     succeed("PUT", kGroup + "/objects/photos/k", "1");
+    succeed("POST", kGroup + "/calls/greet", "no frame");
     succeed("POST", kGroup + "/links", R"({"key": "photos/k"})");
     get_all("/api/v1", {"/buckets", "/buckets/photos", "/keys", "/groups/g/usage"});
     succeed("POST", "/api/v1/buckets/photos/object-tags",

@@ -18,6 +18,7 @@
 #include <system_error>
 #include <utility>
 
+#include "world/fork.h"
 #include "world/real/no_links.h"
 #include "world/wall_time.h"
 
@@ -344,6 +345,16 @@ int open_flags(OpenMode mode) {
   std::unreachable();
 }
 
+/// An open lock file, whose lock no forked child keeps.
+struct LockFile {
+  explicit LockFile(Descriptor opened) : file(std::move(opened)) {}
+  LockFile(LockFile&&) = delete;
+  ~LockFile() { ::flock(file.get(), LOCK_UN); }
+
+  Descriptor file;
+  CloseOnFork not_inherited{file.get()};
+};
+
 /// Returns true if this process has another descriptor open for the same file.
 bool is_open_twice(const Descriptor& file) {
   struct stat wanted{};
@@ -627,11 +638,17 @@ Result<DiskSpace> RealDisk::space(const std::string& path) {
 }
 
 Result<std::shared_ptr<void>> RealDisk::lock(const std::string& path) {
-  auto held = std::make_shared<Descriptor>(open_path(path, O_RDWR | O_CREAT, kPrivateFile));
-  if (held->get() < 0) return failed("open", path);
-  if (::flock(held->get(), LOCK_EX | LOCK_NB) != 0) {
+  std::shared_ptr<LockFile> held;
+  // A child that was forked before the file was registered would share the lock.
+  for (std::uint32_t forks = 0; !held || forks != fork_count();) {
+    forks = fork_count();
+    Descriptor file(open_path(path, O_RDWR | O_CREAT, kPrivateFile));
+    if (file.get() < 0) return failed("open", path);
+    held = std::make_shared<LockFile>(std::move(file));
+  }
+  if (::flock(held->file.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return failed("lock", path);
-    const char* const owner = is_open_twice(*held) ? "this" : "another";
+    const char* const owner = is_open_twice(held->file) ? "this" : "another";
     return fail(Code::precondition_failed, fmt::format("{} is locked by {} process", path, owner));
   }
   return held;

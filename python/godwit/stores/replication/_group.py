@@ -42,14 +42,19 @@ def open_group(
     spec["data_dir"] = data_dir or own_data_dir(spec["name"], urls, closing)
     engine = _native.ReplicatedStore(spec)
     note_urls(spec["data_dir"], urls)
-    announcer = Announcer(handlers)
-    closing.callback(announcer.close)
-    closing.callback(engine.close)
+    announce(engine, handlers, closing)
     for target in config.targets:
         if target.state is ReplicaState.PAUSED:
             engine.pause(target.name)
-    engine.on_event(announcer.add)
     return engine
+
+
+def announce(engine: _native.ReplicatedStore, handlers: list[Handler], closing: ExitStack) -> None:
+    """Passes the events of `engine` to `handlers`, until `closing` closes the engine."""
+    announcer = Announcer(handlers)
+    closing.callback(announcer.close)
+    closing.callback(engine.close)
+    engine.on_event(announcer.add)
 
 
 def open_reader(primary: Any, config: ReplicationConfig, closing: ExitStack) -> _native.ReplicatedStore:

@@ -58,7 +58,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
     while another store is the primary.
 
     The store opens on first use, or by `start`, `with` or `async with`. Pending replication is
-    stored in `data_dir` and resumes at the next open. Only one process at a time can use a
+    stored in `data_dir` and resumes at the next open. Processes on one machine can share a
     `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, derived from the
     primary's URL, or a temporary directory if any store is in memory.
 
@@ -241,7 +241,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         Raises `GodwitError` if the local state cannot be saved. Thread-safe: concurrent calls
         share one close, which ends at the earliest of their limits.
         """
-        return close(self._keeper, self._keeper.opened, drain_for)
+        return close(self._keeper, self._keeper.current, drain_for)
 
     async def __aenter__(self) -> Self:
         await self.start()

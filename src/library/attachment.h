@@ -1,0 +1,100 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "library/call_client.h"
+#include "library/owner.h"
+#include "node/stop_scope.h"
+
+namespace godwit::library {
+
+/// Where a ReplicatedStore finds its group.
+struct Destination {
+  /// Has absolute paths. With `daemons`, has only the settings of a ConnectConfig.
+  GroupConfig config;
+  std::vector<http::Endpoint> daemons = {};
+  std::string token = {};
+};
+
+/// Keeps a ReplicatedStore attached to its group, and runs each call where the group is: in this
+/// process, at the owner of the data_dir, or at one of several daemons. A client whose server ends
+/// becomes the owner or finds the next server, and calls wait meanwhile. An owner stays the owner.
+///
+/// Thread safety: engine thread only, except for the constructor, `is_owner` and `handlers`.
+class Attachment {
+ public:
+  Attachment(node::Engine& engine, Destination destination);
+
+  /// Attaches for the first time. Leaves nothing open on failure. Without `open`, the first call
+  /// attaches. Errors: those of ReplicatedStore::open and ReplicatedStore::connect.
+  [[nodiscard]] Task<void> open();
+  /// See ReplicatedStore::close. REQUIRES: the application starts no more calls.
+  [[nodiscard]] Task<CloseReport> close(std::optional<Duration> limit, std::stop_token stop);
+
+  /// Runs `function` of node/calls.h. `args` must outlive the task.
+  template <auto function, class... Args>
+  [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
+    if (!owner_) {
+      const node::StopScope scope(context_, streams.stop);
+      GODWIT_CO_TRY(const auto answer,
+                    co_await forward(scope.context(), encode_call<function>(args...), streams));
+      if (answer) co_return node::codec::decode<node::ValueOf<function>>(*answer);
+    }
+    node::Session& session = owner_->session();
+    const node::StopScope scope(session.streaming_context({}, {}), streams.stop);
+    node::Call local{session, owner_->calls(), scope.context(), streams.upload, streams.emit};
+    co_return co_await node::deferred(function, local, args...);
+  }
+
+  [[nodiscard]] bool is_owner() const { return is_owner_; }
+  /// REQUIRES: `is_owner`.
+  [[nodiscard]] Owner& owner() {
+    GODWIT_ASSERT(owner_ != nullptr);
+    return *owner_;
+  }
+  /// Returns a context without a deadline, which `close` cancels.
+  [[nodiscard]] const Context& context() const { return context_; }
+  [[nodiscard]] const GroupConfig& config() const { return destination_.config; }
+  [[nodiscard]] LogSink& log() const { return config().log ? *config().log : null_log(); }
+  [[nodiscard]] node::EventPump& handlers() { return handlers_; }
+
+ private:
+  /// Returns the encoded result of a call, or nullopt if this process has become the owner.
+  [[nodiscard]] Task<std::optional<std::string>> forward(Context context, EncodedCall call,
+                                                         const CallStreams& streams);
+  [[nodiscard]] Task<void> until_attached(Context context, Duration timeout);
+  [[nodiscard]] asio::awaitable<void> stay_attached();
+  [[nodiscard]] Task<void> attach_to_data_dir(const Context& context);
+  [[nodiscard]] Task<void> attach_to_daemon(const Context& context);
+  [[nodiscard]] Task<void> greet(const Context& context, http::Endpoint endpoint);
+  [[nodiscard]] asio::awaitable<void> poll(const Context& context, std::shared_ptr<Link> link);
+  void drop(const Link& link, const Error& why);
+  [[nodiscard]] Task<CloseReport> finish_as_client(const Context& context);
+  [[nodiscard]] bool uses_daemons() const { return !destination_.daemons.empty(); }
+  [[nodiscard]] Duration silence_limit() const;
+
+  node::Engine& engine_;
+  const Destination destination_;
+  CancelSource closed_;
+  const Context context_ = Context(engine_.world()).with_cancel(closed_.token());
+  CancelRegistration until_owner_closes_;
+  CallClient client_;
+  std::unique_ptr<Owner> owner_;
+  std::atomic<bool> is_owner_ = false;
+  std::shared_ptr<Link> link_;  ///< the current or the last server
+  bool is_linked_ = false;
+  std::size_t next_daemon_ = 0;
+  std::uint64_t last_event_ = 0;
+  /// Why this process is not attached. Waiting calls fail whenever `refusals_` grows.
+  Error obstacle_{Code::unavailable, "the group is still being opened"};
+  std::uint64_t refusals_ = 0;
+  ConditionVariable changed_;
+  CancelSource detached_;  ///< ends `stay_attached`
+  TaskGroup attaching_{engine_.world().executor()};
+  node::EventPump handlers_{log()};  ///< declared last, so that its thread is joined first
+};
+
+}  // namespace godwit::library

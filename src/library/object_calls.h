@@ -1,0 +1,25 @@
+#pragma once
+
+#include "library/attachment.h"
+#include "library/pipe.h"
+
+// The object operations of a ReplicatedStore. An owner runs those of node/objects.h, which copy no
+// body. A client sends the calls of node/calls.h, with its own default timeout and region.
+// Reference arguments must outlive the task. Thread safety: engine thread only.
+namespace godwit::library {
+
+[[nodiscard]] Task<Receipt> put_object(Attachment& group, const std::string& key,
+                                       std::string_view body, const WriteOptions& options);
+[[nodiscard]] Task<Receipt> put_from_pipe(Attachment& group, std::string key, const Pipe& pipe,
+                                          std::optional<Bytes> size, const WriteOptions& options);
+[[nodiscard]] Task<Receipt> remove_object(Attachment& group, const std::string& key,
+                                          const WriteOptions& options);
+[[nodiscard]] Task<Object> get_object(Attachment& group, const std::string& key,
+                                      const ReadOptions& options);
+[[nodiscard]] Task<Head> head_object(Attachment& group, const std::string& key,
+                                     const ReadOptions& options);
+/// Returns the first `node::kListPageSize` entries of `range`.
+[[nodiscard]] Task<std::vector<ListEntry>> list_page(Attachment& group, const ListRange& range,
+                                                     const ReadOptions& options);
+
+}  // namespace godwit::library
