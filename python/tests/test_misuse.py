@@ -64,14 +64,9 @@ def test_items_with_the_same_run_id_stay_distinct_in_custom_stores(open_store):
 def test_second_process_is_refused_with_a_remedy(home, open_store, directory):
     with open_store(directory("copy")) as store:
         store.save({"id": "x"})
-        for options in ("", ", data_dir='elsewhere'"):
-            result = run_python(
-                "import godwit",
-                f"godwit.open('primary', {{'t0': 'copy'}}{options}).save({{'id': 'y'}})",
-                cwd=home,
-            )
-            assert "only one process serves a store" in result.stderr
-            assert "`godwit run`" in result.stderr
+        program = "godwit.open('primary', {'t0': 'copy'}, data_dir='elsewhere').save({'id': 'y'})"
+        result = run_python("import godwit", program, cwd=home)
+        assert "connect" in result.stderr and "read_only" in result.stderr
 
 
 def test_store_reopens_after_its_directories_move(home, open_store, directory):

@@ -399,7 +399,7 @@ def test_configuration_errors_suggest_a_fix(home, open_store):
     with pytest.raises(TypeError, match="cannot be pickled"):
         pickle.dumps(store)
     store.save({"id": "x"})
-    with pytest.raises(GodwitError, match="locked by this process"):
+    with pytest.raises(GodwitError, match="config differs in the store"):
         open_store(b).save({"id": "x"})
     store.close()
     with pytest.raises(InvalidArgumentError, match="the same location"):
@@ -476,24 +476,6 @@ def test_ctrl_c_interrupts_a_blocked_save(home):
     """
     result = run_python(inspect.getsource(CustomStore), program, cwd=home)
     assert (result.returncode, result.stdout) == (0, "interrupted None\n"), result.stderr
-
-
-def test_forked_child_cannot_use_the_store_of_its_parent(open_store, directory):
-    store = open_store(directory("copy"))
-    store.save({"id": "x"})
-    reading, writing = os.pipe()
-    child = os.fork()
-    if not child:
-        try:
-            store.get("x")
-        except GodwitError as error:
-            os.write(writing, str(error).encode())
-        os._exit(0)
-    assert os.waitpid(child, 0)[1] == 0
-    os.close(writing)
-    with open(reading, "rb") as pipe:
-        assert b"before a fork" in pipe.read()
-    assert store.exists("x")
 
 
 def test_the_primary_has_a_priority_and_a_bandwidth_as_a_target(open_store, home):

@@ -21,11 +21,13 @@ constexpr Duration kResponseGrace = 3s;
 /// How long a closing client waits for its own calls, before its server judges their progress.
 constexpr Duration kOwnCallsTimeout = 10s;
 
+constexpr std::size_t kConnectionsPerLane = 64;
+
 CallClient client_for(World& world, const Destination& destination) {
   const GroupConfig& config = destination.config;
   // Calls can be silent for hours. Polls detect a silent server.
   http::ClientOptions options{.idle_timeout = std::chrono::days(1),
-                              .connections_per_host = 64,
+                              .connections_per_host = kConnectionsPerLane,
                               .tls = {.ca_file = config.ca_file}};
   std::string path = "/";
   if (destination.daemons.empty()) {
@@ -46,7 +48,8 @@ bool suggests_isolation(const Error& error) {
 Attachment::Attachment(node::Engine& engine, Destination destination)
     : engine_(engine),
       destination_(std::move(destination)),
-      client_(client_for(engine.world(), destination_)) {}
+      client_(client_for(engine.world(), destination_)),
+      writes_(kConnectionsPerLane) {}
 
 Task<void> Attachment::open() {
   auto first = uses_daemons() ? attach_to_daemon(context_) : attach_to_data_dir(context_);
@@ -63,6 +66,12 @@ Task<void> Attachment::open() {
 Task<std::optional<std::string>> Attachment::forward(Context context, EncodedCall call,
                                                      const CallStreams& streams) {
   if (streams.timeout > 0s) context = context.with_timeout(streams.timeout + kResponseGrace);
+  auto leave = [](AdmissionQueue* queue) { queue->leave(); };
+  std::unique_ptr<AdmissionQueue, decltype(leave)> turn;
+  if (call.info.kind == node::CallKind::write) {
+    GODWIT_CO_CHECK(co_await writes_.enter(context));
+    turn.reset(&writes_);
+  }
   while (true) {
     GODWIT_CO_CHECK(co_await until_attached(context, streams.timeout));
     if (owner_) co_return std::nullopt;

@@ -8,6 +8,7 @@
 #include "library/call_client.h"
 #include "library/owner.h"
 #include "node/stop_scope.h"
+#include "world/admission_queue.h"
 
 namespace godwit::library {
 
@@ -82,6 +83,7 @@ class Attachment {
   const Context context_ = Context(engine_.world()).with_cancel(closed_.token());
   CancelRegistration until_owner_closes_;
   CallClient client_;
+  AdmissionQueue writes_;  ///< keeps a write's permit from expiring in the queue for a connection
   std::unique_ptr<Owner> owner_;
   std::atomic<bool> is_owner_ = false;
   std::shared_ptr<Link> link_;  ///< the current or the last server

@@ -14,8 +14,6 @@ class Mishaps : public StoreTest {
     config_.health_check_interval = 1s;
     config_.late_write_window = 1s;
   }
-  /// Copies the open data_dir, so that the copy looks like the result of a crash.
-  void copy_data_dir_in_use() { fs::copy(path("data"), path("snapshot"), kCopy); }
   void close() {
     ASSERT_TRUE(store_->close(0s));
     store_.reset();

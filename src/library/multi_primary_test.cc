@@ -237,7 +237,7 @@ TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
   open();
   put("sgp1", "a", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));
-  fs::copy(path("data"), path("snapshot"), fs::copy_options::recursive);
+  copy_data_dir_in_use();
   put("nyc3", "a", "2");
   put("fra1", "b", "1");
   ASSERT_TRUE(eventually([&] { return is_caught_up(); }));

@@ -1,4 +1,6 @@
 // Tests stores that share a data_dir. python/tests/test_processes.py kills and forks processes.
+#include <sys/wait.h>
+
 #include <future>
 
 #include "godwit/replication_manager.h"
@@ -147,6 +149,23 @@ TEST_F(Sharing, options_that_a_takeover_would_undo_are_refused) {
   EXPECT_TRUE(refusal().contains("differs in mode")) << refusal();
   config_.targets[0].url = "memory:a";
   EXPECT_TRUE(refusal().contains("store 'a' cannot be shared")) << refusal();
+}
+
+TEST_F(Sharing, a_forked_child_uses_the_store_of_its_parent) {
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
+  GTEST_SKIP() << "the sanitizers' locks do not survive a fork";
+#endif
+  open();
+  const pid_t child = ::fork();
+  if (child == 0) {
+    const bool is_written = store_->put("k", "1").has_value();
+    store_.reset();
+    ::_exit(is_written ? 0 : 1);
+  }
+  int status = -1;
+  ASSERT_EQ(::waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
+  EXPECT_EQ(body_in_b("k"), "1");
 }
 
 /// Deletes "k" through `socket`, after `distort` has changed the link or the call.

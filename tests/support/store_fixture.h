@@ -102,6 +102,11 @@ class StoreTest : public testing::Test {
   std::vector<ReviewItem> review(const std::string& store = "") {
     return store_->review({.store = store}).value().items;
   }
+  /// Copies the open data_dir to "snapshot", so that the copy looks like the result of a crash.
+  void copy_data_dir_in_use() {
+    fs::remove(path("data/owner.sock"));  // `fs::copy` rejects sockets
+    fs::copy(path("data"), path("snapshot"), fs::copy_options::recursive);
+  }
   std::string refusal() {
     const auto refused = ReplicatedStore::open(config_);
     return refused ? "(opened)" : refused.error().to_string();

@@ -1,0 +1,140 @@
+"""Several processes that share a data_dir, and stores that connect to daemons."""
+
+import os
+import subprocess
+import sys
+
+import godwit
+import pytest
+from godwit import GodwitError, InvalidArgumentError, NetworkError
+from helpers import run_python
+
+from support.gateway import KEY_SECTION
+from support.ports import reserve_port
+from support.regions import Regions
+from support.wait import eventually
+
+forks = pytest.mark.skipif("ASAN_OPTIONS" in os.environ, reason="ASan's locks do not survive a fork")
+
+OPEN = """
+import godwit, multiprocessing, os, signal, warnings
+warnings.filterwarnings("ignore", "This process .* is multi-threaded")  # since Python 3.12
+store = godwit.open("primary", {"copy": "copy"})
+"""
+
+
+def files_in(directory):
+    return sorted(path.name for path in directory.iterdir() if path.is_file())
+
+
+def test_a_client_takes_over_from_a_killed_owner(home):
+    program = OPEN + "store.save({'id': 'a'}); print(flush=True); input()"
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen([sys.executable, "-c", program], cwd=home, **pipes) as owner:
+        owner.stdout.readline()
+        with godwit.open(home / "primary", {"copy": home / "copy"}) as store:
+            store.save({"id": "b"})
+            owner.kill()
+            owner.wait()
+            store.save({"id": "c"})
+            assert store.list_ids() == ["a", "b", "c"]
+    assert files_in(home / "copy") == ["a", "b", "c"]
+
+
+@forks
+@pytest.mark.parametrize("before_fork", ["", "store.list_ids()"])
+def test_forked_workers_share_a_store(home, before_fork):
+    program = """
+        fork = multiprocessing.get_context("fork")
+        for id in "abcd":
+            fork.Process(target=store.save, args=[{"id": id}]).start()
+    """
+    result = run_python(OPEN, before_fork, program, cwd=home)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert files_in(home / "copy") == list("abcd")
+
+
+@forks
+def test_a_forked_child_replaces_its_killed_parent(home):
+    # The child writes enough to need RocksDB's background threads.
+    program = """
+        store = godwit.open(f"rocksdb://{os.getcwd()}/db")
+        store.save({"id": "a"})
+        parent = os.getpid()
+        if os.fork():
+            os.wait()
+        print(store.get_stats()["metrics"]["writes_to_primary"])
+        os.kill(parent, signal.SIGKILL)
+        while os.getppid() == parent:
+            os.sched_yield()
+        tables = lambda: {name for _, _, names in os.walk("db") for name in names if name.endswith(".sst")}
+        print(store.list_ids())
+        before = tables()
+        while tables() <= before:
+            store.save(bytes(1 << 20), id="b")
+        print(store.close().drained)
+    """
+    result = run_python(OPEN, program, cwd=home)
+    assert result.stdout == "1\n['a']\nTrue\n", result.stderr
+
+
+@forks
+def test_a_forked_child_cannot_use_a_store_in_the_memory_of_its_parent(home):
+    program = """
+        memory = godwit.get_store("memory")
+        store = godwit.open("primary", {"copy": memory})
+        store.save({"id": "a"})
+        if os.fork() == 0:
+            for each in (store, memory):
+                try:
+                    each.get("a")
+                except godwit.GodwitError as error:
+                    print(error)
+        else:
+            os.wait()
+    """
+    result = run_python(OPEN, program, cwd=home)
+    assert result.stdout.count("before a fork") == 2, result.stderr
+
+
+def test_connect_moves_to_a_surviving_daemon_and_fences_the_lost_write(make_daemon):
+    regions = Regions(make_daemon).start()
+    urls = [f"http://127.0.0.1:{reserve_port()}", regions["nyc3"].url, regions["fra1"].url]
+    with godwit.connect(urls, "documents") as store:
+        store.save(b"first", id="k")
+        with regions["nyc3"].frozen():
+            with pytest.raises(NetworkError, match="may have taken effect"):
+                store.save(b"abandoned", id="k")
+            store.save(b"later", id="k")
+        regions.wait_healthy()
+        regions["fra1"].kill()
+        assert store.get("k") == b"later"
+        assert store.monitor.get_health_summary()["primary"] == "sgp1"
+
+
+def test_connect_follows_the_rules_of_the_daemon(daemon, home):
+    port = reserve_port()
+    s3_section = f'[s3]\nlisten = "127.0.0.1:{port}"\nnew_buckets_in = "g"\n{KEY_SECTION}'
+    daemon.configure(extra=s3_section).start()
+    token = (daemon.data_dir / "api_token").read_text()
+    with pytest.raises(GodwitError, match="token"):
+        godwit.connect(daemon.url, "g", token="wrong").list_ids()
+    with pytest.raises(InvalidArgumentError, match="nothing"):
+        godwit.connect(daemon.url, "nothing", token=token).list_ids()
+    assert daemon.request("POST", "/api/v1/buckets", {"name": "photos"})[0] < 300
+    assert daemon.request("POST", "/api/v1/buckets/photos/quota", {"max_objects": 1})[0] < 300
+    body = os.urandom(9 << 20)
+    (home / "large").write_bytes(body)
+    with godwit.connect(daemon.url, "g", token=token) as store:
+        events = []
+        store.monitor.on_event(events.append)
+        store.save_file(home / "large", "photos/a")
+        assert store.get("photos/a") == body
+        assert store.list_ids("photos/a") == ["photos/a"]
+        with pytest.raises(GodwitError, match="quota"):
+            store.save(b"x", id="photos/b")
+        assert store.full_sync("b")["b"]["success"]
+        eventually(lambda: events)
+        assert daemon.stop() == 0
+    with pytest.raises(NetworkError, match="cannot use any daemon"):
+        store.list_ids()
