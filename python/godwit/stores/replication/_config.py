@@ -17,9 +17,12 @@ from ._target import ReplicaTarget
 class ReplicationMode(Word):
     """Determines when a write is acknowledged."""
 
-    SYNC = "sync"  # acknowledge once every target holds the write
-    ASYNC = "async"  # acknowledge once the primary holds the write; replication survives a crash
-    SEMI_SYNC = "semi_sync"  # acknowledge once `min_sync_replicas` targets hold the write
+    SYNC = "sync"
+    """Acknowledge once every target holds the write."""
+    ASYNC = "async"
+    """Acknowledge once the primary holds the write; replication survives a crash."""
+    SEMI_SYNC = "semi_sync"
+    """Acknowledge once `min_sync_replicas` targets hold the write."""
 
 
 class OnInsufficientAcks(Word):
@@ -28,17 +31,21 @@ class OnInsufficientAcks(Word):
     In both cases the item is saved and will be replicated.
     """
 
-    FAIL = "fail"  # the save raises TimedOutError
-    DEGRADE = "degrade"  # the save succeeds, and skips targets known to be unreachable
+    FAIL = "fail"
+    """The save raises TimedOutError."""
+    DEGRADE = "degrade"
+    """The save succeeds, and skips targets known to be unreachable."""
 
 
 class ReadPreference(Word):
     """Selects the store that serves a read. Targets without the item's latest write are skipped."""
 
     PRIMARY = "primary"
-    SECONDARY = "secondary"  # targets round-robin, falling back to the primary
+    SECONDARY = "secondary"
+    """Targets round-robin, falling back to the primary."""
     NEAREST = "nearest"
-    ANY = "any"  # the first store to respond
+    ANY = "any"
+    """The first store to respond."""
 
 
 class ConflictResolution(Word):
@@ -47,8 +54,10 @@ class ConflictResolution(Word):
     LAST_WRITE_WINS = "last_write_wins"
     FIRST_WRITE_WINS = "first_write_wins"
     PRIMARY_WINS = "primary_wins"
-    MERGE = "merge"  # uses `ReplicationConfig.merge`
-    MANUAL = "manual"  # reads return the newer write; the other goes to `ReplicatedStore.review`
+    MERGE = "merge"
+    """Uses `ReplicationConfig.merge`."""
+    MANUAL = "manual"
+    """Reads return the newer write; the other goes to `ReplicatedStore.review`."""
 
 
 class TargetsInUse(list[ReplicaTarget]):
@@ -74,17 +83,19 @@ class ReplicationConfig:
     min_sync_replicas: int = 1
     enable_health_checks: bool = True
     health_check_interval_seconds: float = 30.0
-    max_replication_lag_ms: float = 5000.0  # a target with more lag serves no reads
+    max_replication_lag_ms: float = 5000.0
+    """A target with more lag serves no reads."""
     enable_failover: bool = True
     enable_metrics: bool = True
-    # For ConflictResolution.MERGE: "json", "counter", "set", "max", "min", or a function that
-    # merges two bodies. Regions merge in different orders, so the result must not depend on the
-    # order.
     merge: str | Callable[[bytes, bytes], bytes] = "json"
+    """For ConflictResolution.MERGE: "json", "counter", "set", "max", "min", or a function that
+    merges two bodies. Regions merge in different orders, so the result must not depend on the
+    order."""
     on_insufficient_acks: OnInsufficientAcks = OnInsufficientAcks.FAIL
-    keep_versions: timedelta | None = None  # retention of overwritten and deleted items
-    # Saves that a failover has set aside are written again ("replay"), or wait for `resolve` ("review").
+    keep_versions: timedelta | None = None
+    """Retention of overwritten and deleted items."""
     diverged_writes: str = "replay"
+    """Saves that a failover has set aside are written again ("replay"), or wait for `resolve` ("review")."""
 
     def validate(self) -> None:
         """Raises InvalidArgumentError, naming the field, if the config is invalid.

@@ -18,8 +18,10 @@ class ReplicaHealth(Word):
     """The observed health of a target."""
 
     HEALTHY = "healthy"
-    DEGRADED = "degraded"  # lags more than `max_replication_lag_ms`, or failed recently
-    UNHEALTHY = "unhealthy"  # unreachable
+    DEGRADED = "degraded"
+    """Lags more than `max_replication_lag_ms`, or failed recently."""
+    UNHEALTHY = "unhealthy"
+    """Unreachable."""
     UNKNOWN = "unknown"
 
 
@@ -27,8 +29,10 @@ class ReplicaState(Word):
     """The replication state of a target."""
 
     ACTIVE = "active"
-    PAUSED = "paused"  # writes are queued until the target is resumed
-    SYNCING = "syncing"  # has no complete copy yet
+    PAUSED = "paused"
+    """Writes are queued until the target is resumed."""
+    SYNCING = "syncing"
+    """Has no complete copy yet."""
     FAILED = "failed"
     REMOVED = "removed"
 
@@ -59,9 +63,10 @@ class ReplicaTarget:
 
     health: ReplicaHealth = _seen("health")
     state: ReplicaState = _seen("state")
-    # The age of the oldest missing write. None if unknown, as in a store with `read_only`.
     replication_lag_ms: float | None = _seen("replication_lag_ms")
-    last_sync_time: datetime | None = _seen("last_sync_time")  # time of the last full comparison
+    """The age of the oldest missing write. None if unknown, as in a store with `read_only`."""
+    last_sync_time: datetime | None = _seen("last_sync_time")
+    """Time of the last full comparison."""
 
     def __init__(
         self,
