@@ -89,8 +89,15 @@ bool Takeover::is_removed(const Source& source) const {
 
 /// Returns true if the store `source` may hold an acknowledged write missing from the primary.
 bool Takeover::is_pending(const Source& source) const {
-  return !source.is_caught_up && !is_removed(source) &&
-         !role_.state().member(source.peer->name()).is_former;
+  if (source.is_caught_up || is_removed(source)) return false;
+  if (!role_.state().member(source.peer->name()).is_former) return true;
+  // A short job must see the writes of the run that it merges, but never depends on their store.
+  const Member* const former = source.member;
+  if (former == nullptr || former->claimed_epoch != role_.epoch()) return false;
+  return replicas_.options().merges_diverged_writes() &&
+         former->replica->trust().identity().is_reached() &&
+         !replicas_.is_unavailable(*source.peer) &&
+         world_.mono_now() < role_.since() + kMaxCatchUpTime;
 }
 
 /// Returns true if a former primary may have acknowledged writes without a target that is in sync.
