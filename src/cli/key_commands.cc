@@ -99,7 +99,7 @@ Task<void> create_minio_key(ServiceClient& client, config::MinioKey& found,
                            "/api/v1/keys",
                            {{"name", found.key.id},
                             {"secret", found.key.secret},
-                            {"imported_policy", text_of(rights, "imported_policy")}}};
+                            {"imported_policy", found.key.imported_policy->lines}}};
   const Result<ServiceJson> created = co_await client.call(create);
   if (!created && created.error().code() == Code::precondition_failed) {
     found.is_usable = false;

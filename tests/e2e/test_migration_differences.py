@@ -18,7 +18,7 @@ from support.gateway import b64, client_of
 from support.migration import UNTIL, adopt, policy, service_url, statement, when_served, write_iam_export
 from support.minio import Minio
 from support.vendors import credentials_of
-from support.wait import DEFAULT_TIMEOUT
+from support.wait import DEFAULT_TIMEOUT, eventually
 
 SECRET = "a-secret-of-sufficient-length"
 BUCKETS = ("app", "web", "docs", "vault")
@@ -130,6 +130,7 @@ REPORTED = {
     ", (delete locked|bypass governance): 400 -> 403": "locked versions: a delete gets 403",
     "(^anonymous, |, unsigned ).*(bucket|list missing): 403 -> 404": "an unsigned request gets 404",
     ", assume role for a day: .* -> 400": "credentials last at most 12 hours",
+    "^anonymous, assume role: 400 -> 403": "an unsigned call gets 403",
     "^of-.*, assume role: 403 -> ok$": "service accounts can get them too"}
 
 
@@ -220,6 +221,8 @@ def test_each_difference_from_minio_is_reported_by_a_dry_run(godwit, daemon, min
     minio.kill()
     shutil.copytree(data, snapshot)
     minio.start()
+    for name in (*POLICIES, *ACCOUNTS):  # MinIO loads its users in the background.
+        eventually(lambda: send(minio.url, name, f"GET /app/{name}/old", {}, b"")[0].status == 200)
     before = send_all(minio.url, first_versions)
     minio.kill()
     shutil.rmtree(data)
@@ -232,7 +235,7 @@ def test_each_difference_from_minio_is_reported_by_a_dry_run(godwit, daemon, min
     s3 = adopt(daemon, service_url(minio), credentials_of(minio))
     for name in BUCKETS:
         when_served(s3.list_objects_v2, Bucket=name)
-    daemon.wait_settled().cli(*import_keys, expect=None)
+    daemon.wait_settled().cli(*import_keys, expect=1)
     after = send_all(s3.meta.endpoint_url, first_versions)
 
     assert len(after) >= 200

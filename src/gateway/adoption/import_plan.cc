@@ -51,6 +51,7 @@ constexpr std::array kChangesFromMinio{
     "locked versions: a delete gets 403 instead of 400",
     "missing buckets: an unsigned request gets 404 instead of 403",
     "AssumeRole: credentials last at most 12 hours, and service accounts can get them too",
+    "AssumeRole: an unsigned call gets 403 instead of 400",
     "events: reads cause no events",
     "quotas: set them again with godwit bucket quota"};
 
