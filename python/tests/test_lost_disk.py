@@ -19,9 +19,8 @@ def container(home):
     @contextlib.contextmanager
     def start(mode, down="", name="", target="copy"):
         with contextlib.ExitStack() as stack:
-            if down:
-                (home / down).chmod(0)
-                stack.callback((home / down).chmod, 0o755)
+            if down:  # A missing directory would be created again, and root ignores permissions.
+                (home / down / ".godwit/group").write_text("unreadable")
             disk = home / f"disk{next(numbers)}"
             store = open_group(f"{home}/a", {target: f"{home}/b"}, name=name, data_dir=disk, mode=mode)
             stack.callback(store.close, 0 if down else None)
