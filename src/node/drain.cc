@@ -75,6 +75,7 @@ class Drain {
         last_call_at_ = now();
         writes_at_last_call_ = writes();
       }
+      co_await resolve_interrupted_writes(context);
       const bool awaits_copies = co_await observe(context);
       const bool awaits_calls = !idle && now() < progressed_at_ + kCallStallTimeout;
       if (!awaits_copies && !awaits_calls) break;
@@ -90,6 +91,29 @@ class Drain {
   }
 
  private:
+  /// Ends the writes that a killed process has left in doubt, once per store. Otherwise no target
+  /// would be caught up until `late_write_window` has passed.
+  asio::awaitable<void> resolve_interrupted_writes(const Context& context) {
+    const std::vector<group::Member*> members = replicas_.members();
+    for (group::Member* const member : members) {
+      replica::Replica& store = *member->replica;
+      if (store.uncommitted_writes() == 0 || store.status().in_doubt == 0) continue;
+      if (member->health.health() != Health::healthy || !store.readiness().is_known) continue;
+      if (!resolved_.insert(member->name()).second) continue;
+      std::vector<std::string> keys;
+      for (const auto& write : store.catalog().pending()) keys.push_back(write.first);
+      const Context bounded = context.with_timeout(kCallStallTimeout);
+      for (const std::string& key : keys) {
+        const auto resolved = co_await store.read_resolved_key(bounded, key);
+        if (resolved) continue;
+        session_.log().write(LogLevel::warning,
+                             "cannot resolve an interrupted write before closing",
+                             {{"error", resolved.error().to_string()}});
+        break;
+      }
+    }
+  }
+
   /// Samples the progress of all targets. Returns true if any target is worth waiting for.
   asio::awaitable<bool> observe(const Context& context) {
     const GroupStatus status = session_.group().status();
@@ -199,6 +223,7 @@ class Drain {
   Session& session_;
   const group::ReplicaSet& replicas_ = session_.stores().replicas();
   std::map<std::string, ProgressWatch> watches_;
+  std::set<std::string> resolved_;   ///< see `resolve_interrupted_writes`
   std::set<std::string> rechecked_;  ///< see `confirm_refill`
   MonoTime progressed_at_ = now();   ///< the last progress of any target
   MonoTime last_call_at_ = now();    ///< the callers have made no write since this time

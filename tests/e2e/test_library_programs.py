@@ -202,6 +202,22 @@ def test_gunicorn_loses_no_save_when_the_owner_is_killed(start, regions, tmp_pat
         assert max(pauses) <= MAX_PAUSE
 
 
+def test_a_save_that_a_kill_has_interrupted_leaves_no_backlog(start, regions, tmp_path):
+    def run(code):
+        command = [sys.executable, "-c", f"from web_app import store; store.save(b'1', id='a'); {code}"]
+        return start(command, tmp_path, stdout=subprocess.PIPE)
+
+    link = regions["PRIMARY"].link
+    link.hang(after_bytes=1 << 20)
+    killed = run("store.save(bytes(2 << 20), id='b')")
+    eventually(lambda: link.is_hanging)
+    killed.kill()
+    killed.wait()
+    link.drop_connections()
+    link.heal()
+    assert run("print(store.close().backlogs)").stdout.read() == "{}\n"
+
+
 def plan_runs(dice, is_full):
     """Returns the region that is down, and the step after which the job is killed, for each run.
 
