@@ -430,6 +430,10 @@ StoreNames Members::unwanted() const {
                                !lease_.is_confirmed(now) &&
                                node_.role.coordinator().latency() > node_.failover.check_timeout;
 
+  // After the loss of `data_dir`, deletes wait for the spares too (WriteRouter::commit).
+  const bool delays_deletes =
+      options.mode == Mode::semi_sync && working >= wanted() && replicas_.home().claimed_epoch != 0;
+
   StoreNames stores;
   for (const std::string& store : all) {
     const replica::Peer* const peer = replicas_.peer(store);
@@ -437,6 +441,7 @@ StoreNames Members::unwanted() const {
     bool is_unwanted = !desired_.contains(store) && (staying >= to_keep || !works(store));
     if (lags(store) || (peer != nullptr && peer->self().is_paused)) is_unwanted = true;
     if (lost != progress_.lost.end()) {
+      if (delays_deletes) is_unwanted = true;
       if (has_substitutes && !may_degrade) is_unwanted = true;
       if (delays_requests && lost->second <= now - kMinLagLimit) is_unwanted = true;
       if (lost->second <= long_ago && (may_degrade || working >= wanted())) is_unwanted = true;

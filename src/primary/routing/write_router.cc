@@ -21,6 +21,42 @@ asio::awaitable<bool> is_idempotent(const Context& context, const Member& primar
   co_return is_versioned && !*is_versioned;
 }
 
+/// Waits until `target` has the primary's delete of `key`, or is no longer in sync.
+Task<void> until_deleted_at(const Context& context, const LocalNode& node, const Member& primary,
+                            const Member& target, const std::string& key) {
+  constexpr Duration kRetryDelay = std::chrono::milliseconds(250);
+  ReplicaSet& replicas = node.group.replicas();
+  while (node.role.state().member(target.name()).is_in_sync()) {
+    if (!replicas.is_unavailable(*target.replica)) {
+      const Context attempt = context.with_timeout(replicas.options().health_check_timeout);
+      if (co_await replicas.follower(target, *primary.replica).replicate_key(attempt, key)) break;
+      target.replica->report_failure();
+    } else if (replicas.role_of(target.name()).is_read_replica) {
+      break;  // such a store keeps its standing
+    }
+    GODWIT_CO_CHECK(co_await context.sleep(kRetryDelay));
+  }
+  co_return Result<void>();
+}
+
+/// Extends a committed `semi_sync` delete to the spare targets. A process that has lost one disk
+/// may lose its tombstones too, and its successor would take a spare's object for a committed put.
+Task<void> delete_at_spares(const Context& context, const LocalNode& node, const Member& primary,
+                            const std::string& key) {
+  const Context bounded = context.with_timeout(std::chrono::minutes(1));
+  const std::vector<Member*> members = node.group.replicas().members();
+  for (const Member* const target : members) {
+    if (target == &primary) continue;
+    const Result<void> deleted = co_await until_deleted_at(bounded, node, primary, *target, key);
+    if (deleted) continue;
+    co_return fail(
+        Error(Code::unavailable, "the delete has not reached the store " + target->name())
+            .caused_by(deleted.error())
+            .with(Outcome::applied));
+  }
+  co_return Result<void>();
+}
+
 Result<void> check_options(const WriteParams& options) {
   if (!options.region.empty()) {
     return fail(
@@ -187,6 +223,9 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
+  if (written && primary.claimed_epoch != 0 && mode == Mode::semi_sync &&
+      node_.group.options().mode == mode && replica::is_any<replica::Delete>(write.operation))
+    GODWIT_CO_CHECK(co_await delete_at_spares(context, node_, primary, write.key));
   // The commit may rely on a standing that it has changed itself.
   if (written && !markers_.is_recorded(mode)) {
     const Result<void> recorded = co_await markers_.until_recorded(context, mode);

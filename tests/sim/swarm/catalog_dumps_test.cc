@@ -16,6 +16,7 @@ class CatalogDumps : public testing::Test {
   using Objects = std::map<std::string, std::string>;
   using Stores = std::set<std::string>;
 
+  explicit CatalogDumps(Programs::Options options = {}) : programs_(world_, std::move(options)) {}
   ~CatalogDumps() override { EXPECT_FALSE(programs_.has_reused_write_id()); }
 
   template <class T>
@@ -53,7 +54,7 @@ class CatalogDumps : public testing::Test {
 
   SimWorld world_{1};
   const Context context_{world_};
-  Programs programs_{world_, {}};
+  Programs programs_;
 };
 
 TEST_F(CatalogDumps, a_save_after_a_clean_close_needs_no_scan) {
@@ -155,6 +156,25 @@ TEST_F(CatalogDumps, short_jobs_scan_the_stores_once_a_day) {
   run(context_.sleep(25h));
   job();
   expect_everywhere({{"x", "1"}});
+}
+
+class CatalogDumpsWithASpare : public CatalogDumps {
+ protected:
+  CatalogDumpsWithASpare() : CatalogDumps({.stores = {"a", "b", "c"}, .mode = Mode::semi_sync}) {}
+};
+
+TEST_F(CatalogDumpsWithASpare, a_delete_that_the_spare_has_missed_survives_a_kill) {
+  job({{"x", "1"}});
+  begin({{"y", "2"}});
+  run(context_.sleep(1s));
+  programs_.set_down({"b"});
+  for (const char* const key : {"x", "y"}) run(programs_.write(key, ""));
+  kill();
+  begin({}, {"a"});
+  for (const char* const key : {"x", "y"}) EXPECT_EQ(run(programs_.read(key)), "");
+  run(programs_.close());
+  job();
+  expect_everywhere({});
 }
 
 }  // namespace

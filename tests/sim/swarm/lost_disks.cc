@@ -24,6 +24,7 @@ struct Job {
   std::optional<std::set<std::string>> down_later = {};
   std::size_t kill_at = 0;  ///< the number of a request; 0: never
   Duration drain_for = 2min;
+  bool dies_before_close = false;
 
   /// Draws every choice, so that leaving an ingredient out changes no other choice.
   static Job draw(const Plan& plan, std::size_t number, const std::vector<std::string>& stores) {
@@ -43,6 +44,7 @@ struct Job {
     const std::size_t request = 1 + dice.below((dice.chance(60) ? 35 : 90) * stores.size());
     if (has(Ingredient::kill, 45)) job.kill_at = request;
     if (has(Ingredient::stop, 30)) job.drain_for = 0s;
+    job.dies_before_close = has(Ingredient::kill, 25);
     return job;
   }
 };
@@ -99,6 +101,7 @@ class JobSeries {
     require("start", started, must_read());
     if (started) {
       co_await work();
+      if (job_.dies_before_close) programs_.kill();
       require("close", co_await programs_.close(job_.drain_for), must_read());
     }
     story_.add(fmt::format("job {} {} after {} requests", job_.number,
