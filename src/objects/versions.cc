@@ -8,6 +8,7 @@
 #include "replica/format/bucket_record.h"
 #include "replica/format/protection_record.h"
 #include "replica/state/replica_core.h"
+#include "store/errors.h"
 
 namespace godwit::objects {
 namespace {
@@ -19,6 +20,12 @@ using replica::Label;
 VersionId version_with(const Label& label, HybridTime time) {
   if (label.id.empty()) return {std::string(kNullVersion), time};
   return {label.public_id(), label.written(), label.is_marker};
+}
+
+/// Maps an unmet condition or a lock to `code`. A store's refusal with HTTP 409 is neither.
+S3Result<Receipt> map_unmet_condition(Result<Receipt> written, S3Code code) {
+  const bool is_refused = !written && !is_unmet_condition(written.error());
+  return map_error(std::move(written), Code::precondition_failed, is_refused ? kUnavailable : code);
 }
 
 /// Converts an entry of kHistoryKeys.
@@ -227,10 +234,8 @@ S3Task<Receipt> remove_version(const Context& context, const Object& object,
     operation = replica::Delete();
   }
   auto removed = co_await object.bucket.apply(context, object.key, operation, options);
-  if (options.expected) {
-    co_return map_error(std::move(removed), Code::precondition_failed, kPreconditionFailed);
-  }
-  co_return map_error(std::move(removed), Code::precondition_failed, kAccessDenied);
+  co_return map_unmet_condition(std::move(removed),
+                                options.expected ? kPreconditionFailed : kAccessDenied);
 }
 
 Task<VersioningPolicy> versioning_of(const Bucket& bucket) {
@@ -301,7 +306,7 @@ S3Task<void> set_lock(const Object& object, replica::SetLock change) {
     co_return refuse(change.version.empty() ? kNoSuchKey : kNoSuchVersion,
                      "there is no such version");
   }
-  GODWIT_CO_CHECK(map_error(std::move(changed), Code::precondition_failed, kAccessDenied));
+  GODWIT_CO_CHECK(map_unmet_condition(std::move(changed), kAccessDenied));
   co_return S3Result<void>();
 }
 
