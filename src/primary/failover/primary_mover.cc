@@ -343,6 +343,10 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
   if (options.automatic && role_.state().members != members) co_return members_changed();
+  // A primary sends no heartbeats to a node that has left, and does not renew its lease for it.
+  if (options.automatic && lease_.locate_primary().remote != nullptr &&
+      !role_.state().has(replicas_.members().front()->name()))
+    co_return fail(Code::precondition_failed, "this node's store is not a member of the group");
   GODWIT_ASSERT(is_failover || role_.blocks_writes());
   GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
   co_return report;
