@@ -252,14 +252,17 @@ Task<void> HeldChanges::drop_if_outdated(const Context& context, Peer& primary,
   }
   const auto version = core_.winner(offer.record.versions);
   if (version && change.has_data()) {
+    // A tentative write has failed if a later primary lacks it, but had every commit before the
+    // read.
+    const bool has_commits = core_.options.mode != Mode::async && !core_.roles.may_lack_commits &&
+                             change.epoch < core_.roles.epoch &&
+                             (!core_.is_target() || primary.name() == core_.roles.primary);
     GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await primary.read_key(context, offer.key));
     if (!theirs.record.context.covers(version->dot)) {
       core_.world.mark("the body of an incomplete cut is set aside");
       const Fetcher::Lent lent(fetcher_, change);
-      // The write needed a target, and a later primary has all that any target acknowledged.
-      const bool has_failed = core_.options.mode != Mode::async && !core_.roles.may_lack_commits &&
-                              !core_.is_target() && change.epoch < core_.roles.epoch && offer.own &&
-                              offer.own->id == version->dot && offer.own->is_tentative();
+      const bool has_failed =
+          has_commits && offer.own && offer.own->id == version->dot && offer.own->is_tentative();
       const auto acknowledged = has_failed ? Acknowledged::never : Acknowledged::possibly;
       const Result<void> archived = co_await applier_.set_aside(context, offer, acknowledged);
       // The former primary has the body too, and one key must not keep this store from working.
