@@ -28,12 +28,15 @@ Task<void> put_text(const Context& context, Store& store, const std::string& key
 
 Task<StoredObject> keep_object(StoredObject stored) { co_return stored; }
 
-/// Fails if `write` would copy the object of `key` onto itself, and the store refuses to read it.
+/// Fails if `write` would copy the object of `key` onto itself, and the store refuses to read it,
+/// or has refused every safety copy for as long as an attempt with the error `in_doubt` could
+/// arrive.
 Task<void> check_rewritable(const Context& context, const ReplicaCore& core, const std::string& key,
-                            const LocalWrite& write) {
+                            const LocalWrite& write, const std::optional<Error>& in_doubt) {
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(context, key));
   if (!holds_body(core, key, entry, body_id(key, {.content = write.content})))
     co_return Result<void>();
+  if (in_doubt && !core.exposed.contains(key)) co_return std::unexpected(*in_doubt);
   const GetOptions whole;
   Result<GetResult> got = co_await core.store.get(context, key, whole);
   if (got || !is_refusal(got.error())) co_return Result<void>();
@@ -109,14 +112,16 @@ Task<void> Holes::write(const Context& context, const Held& held, const LocalWri
 
 Task<void> Holes::copy(const Context& context, const Held& held, const LocalWrite& write,
                        const IntentLog::Send& send, Bytes size, Peer* source) {
+  std::optional<Error> in_doubt;  // the error of a first attempt that could not be abandoned
   const auto attempt = [&]() -> Task<IntentLog::Executed> {
     GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
     // A copy that gets HTTP 500 is in doubt for a whole window, whereas a read tells at once.
     if (write.may_leave_hole && intents_.was_abandoned(held.key()))
-      GODWIT_CO_CHECK(co_await check_rewritable(context, core_, held.key(), write));
+      GODWIT_CO_CHECK(co_await check_rewritable(context, core_, held.key(), write, in_doubt));
     co_return co_await intents_.execute(context, held, write, send, IntentLog::Resend::if_in_doubt);
   };
   auto copied = co_await attempt();
+  if (!copied && intents_.in_doubt_keys().contains(held.key())) in_doubt = copied.error();
   if (!copied && write.may_leave_hole)
     copied = co_await insist(context, held, std::move(copied), attempt, source);
   if (copied) co_return Result<void>();
