@@ -356,7 +356,15 @@ class Run {
       if ((co_await find_difference(group)).empty()) continue;
       // A node learns of another node's writes only after a delay.
       co_await sleep(2s);
-      const std::string difference = co_await find_difference(group);
+      std::string difference = co_await find_difference(group);
+      // `problem_in` excuses one write in doubt per hole, but that write may be of another key.
+      const auto has_doubts = [](const Cluster::Node& node) {
+        return node.is_up && node.replicas().status().in_doubt > 0;
+      };
+      if (!difference.empty() && std::ranges::any_of(cluster_.nodes(), has_doubts)) {
+        co_await sleep(cluster_.options().timeouts.late_write_window);
+        difference = co_await find_difference(group);
+      }
       if (!difference.empty()) violate("all is well, but the stores differ", difference);
     }
   }
