@@ -1,5 +1,6 @@
 """Several processes that share a data_dir, and stores that connect to daemons."""
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -9,7 +10,7 @@ import pytest
 from godwit import GodwitError, InvalidArgumentError, NetworkError
 from helpers import run_python
 
-from support.gateway import KEY_SECTION
+from support.gateway import KEY_SECTION, client_of
 from support.ports import reserve_port
 from support.regions import Regions
 from support.wait import eventually
@@ -138,3 +139,22 @@ def test_connect_follows_the_rules_of_the_daemon(daemon, home):
         assert daemon.stop() == 0
     with pytest.raises(NetworkError, match="cannot use any daemon"):
         store.list_ids()
+
+
+def test_a_connected_restore_is_encrypted_and_internal_objects_stay_private(daemon, home):
+    address = f"127.0.0.1:{reserve_port()}"
+    s3_section = f'[s3]\nlisten = "{address}"\nnew_buckets_in = "g"\n{KEY_SECTION}'
+    daemon.configure(node=f'cluster_secret = "{"5e" * 32}"\n', group='keep_versions = "1h"\n', extra=s3_section).start()
+    s3 = client_of(f"http://{address}")
+    s3.create_bucket(Bucket="photos")
+    token = (daemon.data_dir / "api_token").read_text()
+    with contextlib.closing(s3), godwit.connect(daemon.url, "g", token=token) as store:
+        store.save(b"plaintext", id="photos/a")
+        store.save(b"second", id="photos/a")
+        rules = [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]
+        s3.put_bucket_encryption(Bucket="photos", ServerSideEncryptionConfiguration={"Rules": rules})
+        store.restore("photos/a", version=store.versions("photos/a")[-1])
+        assert store.get("photos/a") == b"plaintext"
+        with pytest.raises(InvalidArgumentError):
+            store.get(".godwit/group")
+    assert b"plaintext" not in (home / "a/photos/a").read_bytes()

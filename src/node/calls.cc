@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "catalog/key_kind.h"
 #include "node/drain.h"
 #include "node/objects.h"
 #include "objects/encryption.h"
@@ -27,7 +28,11 @@ Duration or_default(const Call& call, Duration timeout) {
 
 Task<objects::Object> object_of(const Call& call, CallKind kind, const std::string& key,
                                 ReadOptions reads) {
-  GODWIT_CO_CHECK(kind == CallKind::write ? check_user_key(key) : check_readable(key));
+  // A daemon's client has no access to the stores, whose dumps and copies contain system records.
+  const catalog::KeyKind& key_kind = catalog::kind_of(key);
+  const bool is_private = call.rules && !key_kind.is_user_data && !key_kind.is_in_history;
+  GODWIT_CO_CHECK(kind == CallKind::write || is_private ? check_user_key(key)
+                                                        : check_readable(key));
   if (reads.region.empty()) reads.region = call.session.region();
   const Duration timeout = or_default(call, reads.timeout);
   objects::Object object{{.group = &call.session.group(),
@@ -37,6 +42,18 @@ Task<objects::Object> object_of(const Call& call, CallKind kind, const std::stri
                          key};
   if (call.rules) GODWIT_CO_CHECK(co_await call.rules(object, kind));
   co_return object;
+}
+
+/// An `objects::FindBucket` that follows the rules of `call`.
+Task<std::optional<objects::Bucket>> bucket_of_call(const Call& call, const std::string& key) {
+  if (!call.rules || !catalog::kind_of(key).is_user_data) co_return std::nullopt;
+  const ReadOptions reads;
+  GODWIT_CO_TRY(const objects::Object object,
+                co_await object_of(call, CallKind::write, key, reads));
+  const objects::Bucket& bucket = object.bucket;
+  if (bucket.encrypts() || (bucket.state && bucket.state->settings->notifications))
+    co_return bucket;
+  co_return std::nullopt;
 }
 
 /// Puts `body`, or deletes the key if `body` is null.
@@ -207,13 +224,15 @@ Task<std::vector<ListEntry>> list(Call& call, const ListRange& range, const Read
 Task<void> resolve(Call& call, const std::string& id, ReviewAction action) {
   const Context context = context_of(call, {}, "resolve");
   Session& session = call.session;
-  co_return co_await repair::resolve(context, session.group(), session.stores(), id, action);
+  const objects::FindBucket find = std::bind_front(bucket_of_call, std::cref(call));
+  co_return co_await repair::resolve(context, session.group(), session.stores(), id, action, find);
 }
 
 Task<RestoreReport> restore(Call& call, const RestoreOptions& options) {
   const Context context = context_of(call, {}, "restore");
   Session& session = call.session;
-  co_return co_await objects::restore(context, session.group(), session.stores(), options);
+  const objects::FindBucket find = std::bind_front(bucket_of_call, std::cref(call));
+  co_return co_await objects::restore(context, session.group(), session.stores(), options, find);
 }
 
 Task<RepairReport> verify(Call& call, const std::string& target, VerifyOptions options) {
