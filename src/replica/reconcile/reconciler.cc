@@ -93,6 +93,23 @@ asio::awaitable<bool> is_at_primary(const Context& context, const ReplicaCore& c
   co_return object || is_refusal(object.error());
 }
 
+/// Returns true if no delete of the version `dot` can have been committed: a commit needs another
+/// store, but all stores are in sync according to `note`, and all others still hold that version.
+asio::awaitable<bool> rules_out_delete(const Context& context, const ReplicaCore& core,
+                                       const std::optional<MarkerNote>& note,
+                                       const std::string& key, Dot dot) {
+  if (!core.options.undoes_refused_writes || core.peers.empty() || !note ||
+      !std::ranges::all_of(note->state.members, &MemberState::is_in_sync))
+    co_return false;
+  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  for (Peer* const peer : std::vector(core.peers)) {
+    const auto object = co_await peer->store().head(bounded, key);
+    const auto stamp = object ? core.stamp(*object, key) : std::nullopt;
+    if (!stamp || stamp->dot != dot) co_return false;
+  }
+  co_return true;
+}
+
 }  // namespace
 
 Task<std::optional<Version>> Reconciler::match(const Context& context, const std::string& key,
@@ -311,7 +328,11 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   const bool has_direct_writers = detection.others_write || detection.propagate_deletes;
   if (trust_.dumps().explains_absence() && is_user_key && !has_direct_writers) {
-    const bool is_current = co_await is_at_primary(context, core_, held.key());
+    bool is_current = co_await is_at_primary(context, core_, held.key());
+    if (!is_current && record.expected) {
+      is_current = co_await rules_out_delete(context, core_, trust_.identity().note(), held.key(),
+                                             record.expected->dot);
+    }
     GODWIT_CO_CHECK(context.check());
     if (!is_current) {
       GODWIT_CO_CHECK(co_await importer_.infer_removal(held));

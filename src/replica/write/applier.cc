@@ -136,6 +136,11 @@ Task<void> archive_before_delete(const Context& context, const ReplicaCore& core
   if (!version || !offer.record.context.covers(version->dot)) co_return Result<void>();
   GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, core.store, offer.key));
   if (!object) co_return Result<void>();
+  const Result<void> doubt =
+      fail(Error(Code::not_found, "another store lacks the object, so it is archived and deleted")
+               .at(location_of(core.store, "remove", offer.key))
+               .with_hint("if that store has lost data, restore it from .godwit/conflicts/"));
+  core.report("confirm that an earlier process has deleted an object", doubt);
   co_return co_await fetcher.archive_object(context, *object,
                                             resolved_key(version->dot, offer.key));
 }

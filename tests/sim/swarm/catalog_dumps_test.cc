@@ -122,6 +122,17 @@ TEST_F(CatalogDumps, an_emptied_primary_deletes_nothing) {
   expect_everywhere({{"x", "1"}, {"y", "2"}});
 }
 
+TEST_F(CatalogDumps, an_object_that_a_sync_primary_has_lost_is_restored) {
+  programs_.options().mode = Mode::sync;
+  job({{"x", "1"}, {"y", "1"}});
+  begin({{"y", ""}});
+  kill();
+  const std::string key = "x";
+  run(remove_one(context_, programs_.store("a"), key));
+  job();
+  expect_everywhere({{"x", "1"}});
+}
+
 TEST_F(CatalogDumps, a_process_that_kept_its_disk_unseals_the_stores) {
   job({{"x", "1"}});
   run(programs_.start(Programs::Disk::kept));
