@@ -56,9 +56,9 @@ def test_programs_with_different_names_take_turns(container, godwit, home):
     with container("sync") as store:
         store.save({"id": "x"})
     ports = "--listen", f"127.0.0.1:{reserve_port()}", "--api-listen", f"127.0.0.1:{reserve_port()}"
-    with serving(godwit, "a", "b", *ports) as access:
-        client_for(access).create_bucket(Bucket="photos")
-        client_for(access).put_object(Bucket="photos", Key="k", Body=b"1")
+    with serving(godwit, "a", "b", *ports) as access, contextlib.closing(client_for(access)) as s3:
+        s3.create_bucket(Bucket="photos")
+        s3.put_object(Bucket="photos", Key="k", Body=b"1")
         wait_until_well(godwit, access)
     with container("sync", name="other", target="west") as store:
         assert store.exists("x")

@@ -283,7 +283,9 @@ TEST_F(PrimaryReplicaTest, a_failover_hold_of_the_previous_epoch_does_not_stop_a
   ASSERT_TRUE(group_->status().failover_hold);
   only_fails("nyc3");
   // The put fails at the new primary while the status still says that no failover is possible.
-  ASSERT_TRUE(group_->role().learn({.epoch = 2, .primary = "nyc3"}));
+  GroupState next = group_->role().state();
+  next.promote("nyc3", MoveKind::switchover);
+  ASSERT_TRUE(group_->role().learn(next));
   const auto written = put("k", "1");
   ASSERT_TRUE(written) << written.error().to_string();
   EXPECT_EQ(group_->status().epoch, 3U);

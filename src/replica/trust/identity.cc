@@ -182,6 +182,8 @@ Task<void> Identity::mark(const Context& context, const std::optional<RestoredSt
 }
 
 Task<void> Identity::claim(const Context& context) {
+  if (next_note_) GODWIT_CO_CHECK(co_await until_published(context));
+  const Call call(*this);
   if (!has_marker()) co_return Result<void>();
   const std::optional<RestoredStore> copy = copy_;
   const bool was_marked = is_marked_;

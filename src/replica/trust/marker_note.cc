@@ -12,7 +12,7 @@ Result<MarkerNote> decode_note(const nlohmann::json& json) {
     MarkerNote note;
     GODWIT_TRY(note.state, decode_group_state(json.at("state").dump()));
     GODWIT_CHECK(check_succession({}, note.state));
-    if (!note.state.has(note.state.primary)) return fail(Code::corrupted, "it names no primary");
+    if (note.state.primary.empty()) return fail(Code::corrupted, "it names no primary");
     json.at("excluded").get_to(note.excluded);
     json.at("is_complete").get_to(note.is_complete);
     return note;

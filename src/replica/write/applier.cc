@@ -237,7 +237,7 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
 Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer,
                              KeyHistory history) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
-  if (offer.own && history != KeyHistory::judged)
+  if ((offer.own || write_to_judge(core_, peer, offer)) && history != KeyHistory::judged)
     GODWIT_CO_CHECK(co_await check_admitted(context, peer, offer));
   if (history == KeyHistory::to_fetch)
     GODWIT_CO_CHECK(co_await fetch_history(context, peer, offer));
