@@ -53,8 +53,7 @@ EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "g
 MUTANTS = [
     ("unsealed_dump_is_current", "src/group/catalog_dumps.cc", "return dump_trust_of(*member).seal() ==",
      "return BUG || dump_trust_of(*member).seal() =="),
-    ("emptied_store_has_deleted", "src/replica/trust/dump_trust.cc", "sighting_.marker = identity_.number();",
-     "sighting_.marker = identity_.number(); sighting_.is_whole |= BUG;"),
+    ("lost_object_is_deleted", RECONCILE, "if (has_version && is_async)", "if (!BUG && has_version && is_async)"),
     ("write_replaces_all", RULES, "return context.covers(version.dot);", "return BUG || context.covers(version.dot);"),
     ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
     ("held_by_both_is_replaced", RULES, "!lists(offer, write.dot) &&", "(BUG || !lists(offer, write.dot)) &&"),
@@ -353,7 +352,7 @@ MUTANTS += SWARM_MUTANTS + VIOLATIONS
 # Random runs do not find these mutants in minutes, so each has a test: (program, name of the test).
 DIRECTED_TESTS = {
     "unsealed_dump_is_current": ("catalog_check_test", "a_process_that_kept_its_disk_unseals_the_stores"),
-    "emptied_store_has_deleted": ("catalog_check_test", "an_emptied_primary_deletes_nothing"),
+    "lost_object_is_deleted": ("catalog_check_test", "an_object_that_an_async_primary_has_lost_is_restored"),
     "one_look_suffices": ("replica_test", "a_store_is_incomplete_while_external_deletes_continue"),
     "restored_without_stamps_is_new": ("replica_test", "deletes_persist_when_a_store_is_restored_without_metadata"),
     "repair_acknowledges": ("group_test", "restoring_an_older_version_does_not_acknowledge_a_lost_write"),

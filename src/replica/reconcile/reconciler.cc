@@ -93,21 +93,26 @@ asio::awaitable<bool> is_at_primary(const Context& context, const ReplicaCore& c
   co_return object || is_refusal(object.error());
 }
 
-/// Returns true if no delete of the version `dot` can have been committed: a commit needs another
-/// store, but all stores are in sync according to `note`, and all others still hold that version.
+/// Returns true if the version `dot` can be restored without undoing a delete that must last. An
+/// `async` delete need not outlive a kill, so one copy suffices. In the other modes, all stores
+/// must be in sync according to `note`, and all others must still hold that version.
 asio::awaitable<bool> rules_out_delete(const Context& context, const ReplicaCore& core,
                                        const std::optional<MarkerNote>& note,
                                        const std::string& key, Dot dot) {
-  if (!core.options.undoes_refused_writes || core.peers.empty() || !note ||
-      !std::ranges::all_of(note->state.members, &MemberState::is_in_sync))
-    co_return false;
-  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  const bool is_async = core.options.mode == Mode::async;
+  const bool are_in_sync =
+      note && std::ranges::all_of(note->state.members, &MemberState::is_in_sync);
+  if (core.peers.empty() || !(is_async || are_in_sync)) co_return false;
   for (Peer* const peer : std::vector(core.peers)) {
+    const Context bounded = context.with_timeout(core.options.probe_timeout);
     const auto object = co_await peer->store().head(bounded, key);
     const auto stamp = object ? core.stamp(*object, key) : std::nullopt;
-    if (!stamp || stamp->dot != dot) co_return false;
+    // An adopted object has no stamp.
+    const bool has_version = stamp ? stamp->dot == dot : object.has_value();
+    if (has_version && is_async) co_return true;
+    if (!has_version && !is_async) co_return false;
   }
-  co_return true;
+  co_return !is_async;
 }
 
 }  // namespace

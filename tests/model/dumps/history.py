@@ -52,6 +52,7 @@ class History:
             if self.closed_with == self.stores.keys():
                 self.check()
                 self.damage()
+        self.lose_copies()
         list(self.job(JOBS, list(self.stores)))
         self.check()
 
@@ -60,6 +61,11 @@ class History:
         if self.random.random() < 0.2:
             self.stores[self.random.choice(list(self.stores))] = Store()
             self.closed_with = None
+
+    def lose_copies(self):
+        """Deletes objects that have a copy from an unsealed store, and spares its marker and dump."""
+        if self.stores["a"].seal is None:
+            self.stores["a"].objects -= self.stores["b"].objects
 
     def check(self):
         for store in self.stores.values():

@@ -38,11 +38,11 @@ class DiscardsOutdatedCatalogs(Process):
         super().renew()
 
 
-class TrustsAnEmptiedStore(Process):
-    def was_continued(self, store, catalog):
-        return store.seal != catalog.sighted
+class IgnoresOtherCopies(Process):
+    def reachable_objects(self):
+        return self.stores[self.primary].objects
 
 
 MUTANTS = [Mutant(1, RestoresOnlyTheNewestDump), Mutant(2, OneSealSuffices), Mutant(2, NeverResumes),
            Mutant(3, StaysSealed), Mutant(4, KeepsReplicaIds), Mutant(4, DiscardsOutdatedCatalogs),
-           Mutant(5, TrustsAnEmptiedStore)]
+           Mutant(5, IgnoresOtherCopies)]

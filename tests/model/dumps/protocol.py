@@ -74,11 +74,15 @@ class Process:
         """Rule 5: returns true if a killed process, and no accident, explains a missing object."""
         return store.dump is not None and store.seal != catalog.sighted
 
+    def reachable_objects(self):
+        """Rule 5: an object that any store can give is restored."""
+        return set().union(*(store.objects for store in self.stores.values()))
+
     def scan(self, was_continued):
         for name, store in self.stores.items():
             catalog = self.catalogs[name]
             if name == self.primary and was_continued:
-                catalog.deleted |= catalog.keys - store.objects
+                catalog.deleted |= catalog.keys - self.reachable_objects()
             catalog.keys = set(store.objects)
 
     def replicate(self):

@@ -109,6 +109,10 @@ TEST_F(CatalogDumps, the_delete_of_a_killed_job_is_inferred_and_its_object_archi
   job({{"x", "1"}});
   begin({{"x", ""}}, {"b"});
   kill();
+  begin({}, {"b"});
+  EXPECT_THAT(run(programs_.list()), testing::IsEmpty());
+  EXPECT_EQ(run(programs_.read("x")), "");
+  run(programs_.close());
   job();
   expect_everywhere({});
   EXPECT_THAT(run(programs_.contents("b", ".godwit/conflicts/")),
@@ -120,6 +124,16 @@ TEST_F(CatalogDumps, an_emptied_primary_deletes_nothing) {
   ASSERT_TRUE(world_.run(sim::remove_all(context_, programs_.store("a"))));
   job({{"y", "2"}});
   expect_everywhere({{"x", "1"}, {"y", "2"}});
+}
+
+TEST_F(CatalogDumps, an_object_that_an_async_primary_has_lost_is_restored) {
+  job({{"x", "1"}});
+  begin({});
+  kill();
+  const std::string key = "x";
+  run(remove_one(context_, programs_.store("a"), key));
+  job();
+  expect_everywhere({{"x", "1"}});
 }
 
 TEST_F(CatalogDumps, an_object_that_a_sync_primary_has_lost_is_restored) {
