@@ -29,7 +29,8 @@ struct Level {
 /// Maximum number of files per `Disk::inspect` call.
 constexpr std::size_t kLargestBatch = 256;
 
-/// The directory where fsck puts a file system's recovered files. Treated as empty if unreadable.
+/// The directory where fsck puts a file system's recovered files. Treated as empty if it is
+/// unreadable, and at the top of the store or of a file system.
 constexpr std::string_view kLostAndFound = "lost+found/";
 
 /// The blocking directory traversal. Can resume after any entry.
@@ -101,13 +102,22 @@ class Walk {
     const Result<void> stepped = take_directory(key, page);
     if (stepped) return {};
     if (stepped.error().code() == Code::permission_denied) {
-      if (name != kLostAndFound) record_skipped(stepped.error());
+      if (name != kLostAndFound || !is_root_or_mount_point(level)) record_skipped(stepped.error());
       return {};
     }
     const bool is_deleted = stepped.error().code() == Code::not_found;
     const Result<void> outcome = is_deleted ? check_not_replaced(levels_.size()) : stepped;
     if (!outcome) levels_.back().names.push_back(name);
     return outcome;
+  }
+
+  /// Returns false if in doubt.
+  [[nodiscard]] bool is_root_or_mount_point(const Level& level) const {
+    const std::string& prefix = level.prefix;
+    if (prefix.empty()) return true;
+    const std::string parent = prefix.substr(0, prefix.rfind('/', prefix.size() - 2) + 1);
+    const Result<FileStat> above = tree_->disk().stat(tree_->path_of(parent));
+    return above && above->device != level.device;
   }
 
   [[nodiscard]] bool wanted(std::string_view key) const {

@@ -220,6 +220,21 @@ TEST_F(ClosedDirectories, lost_and_found_has_no_objects) {
   EXPECT_TRUE(found->empty());
 }
 
+TEST_F(ClosedDirectories, a_nested_lost_and_found_is_empty_only_in_a_mount_point) {
+  const std::string other = "/dev/shm/godwit-lost-" + std::to_string(::getpid());
+  const std::vector<std::string> closed{root_ + "/copy/lost+found", other + "/lost+found"};
+  for (const std::string& path : closed) {
+    fs::create_directories(path);
+    fs::permissions(path, fs::perms(0));
+  }
+  fs::create_directory_symlink(other, root_ + "/mounted");
+  const auto store = open("?symlinks=follow");
+  for (const char* prefix : {"copy", "copy/"}) EXPECT_FALSE(list(*store, prefix)) << prefix;
+  for (const char* prefix : {"mounted", "mounted/"}) EXPECT_TRUE(list(*store, prefix)) << prefix;
+  for (const std::string& path : closed) fs::remove(path);
+  fs::remove(other);
+}
+
 TEST_F(FileStoreTest, a_missing_root_is_an_error_unless_treated_as_empty) {
   fs::remove_all(root_);
   EXPECT_EQ(list(*open()).error().code(), Code::not_found);
