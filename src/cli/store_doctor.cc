@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 
 #include "cli/common/command.h"
 #include "cli/common/format.h"
@@ -40,6 +41,14 @@ Task<int> preview_import(Session& session, StoreSpec spec) {
   co_return is_complete ? kDone : kDifferences;
 }
 
+/// Returns what changes for the clients of a single bucket, which godwit serves without an import.
+std::vector<s3::Finding> changes_without_import() {
+  return {{"import", "none, except from s3://*",
+           "serves this bucket without its policy, CORS rules, older versions and locks"},
+          {"acls", "MinIO and some other services ignore public-read",
+           "obeys that ACL, unless you set IgnorePublicAcls at godwit's S3 endpoint"}};
+}
+
 }  // namespace
 
 std::optional<std::string> store_named(const Session& session, const std::string& argument) {
@@ -55,13 +64,15 @@ Task<int> run_store_doctor(Session& session, const std::string& location) {
   // Test the backend itself, without the wrappers that would hide an S3 store's dialect.
   GODWIT_CO_CHECK(coding::take_coding(where.spec));
   where.spec.options.erase("escape_keys");
-  if (where.spec.scheme == "s3" && where.spec.name == "*") {
+  const bool is_s3 = where.spec.scheme == "s3";
+  if (is_s3 && where.spec.name == "*") {
     co_return co_await preview_import(session, std::move(where.spec));
   }
   GODWIT_CO_TRY(const auto store, session.open(std::move(where.spec), Role::source));
-  const auto findings = co_await s3::probe_store(session.context(), *store);
+  auto findings = co_await s3::probe_store(session.context(), *store);
   GODWIT_CO_CHECK(co_await store->close());
   GODWIT_CO_CHECK(findings);
+  if (is_s3) std::ranges::move(changes_without_import(), std::back_inserter(*findings));
   const std::string& url = store->identity().url;
   std::string text = fmt::format("{:<13}{}\n", "store", url);
   ServiceJson list = ServiceJson::array();

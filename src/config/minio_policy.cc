@@ -56,6 +56,15 @@ IamTexts actions_of(const IamJson& statement, const IamTexts& resources) {
   return patterns;
 }
 
+/// Returns true if `actions_of` adds GetObject to a statement that does not name that action.
+bool implies_get_object(const IamJson& statement) {
+  const IamTexts patterns = iam_texts(statement, "Action");
+  return std::ranges::count(patterns, "s3:GetObjectVersion") > 0 &&
+         std::ranges::none_of(patterns, [](const std::string& pattern) {
+           return objects::matches_policy_pattern(lower(pattern), "s3:getobject");
+         });
+}
+
 /// Returns the narrowest pattern of a right that covers a policy's `resource`.
 std::string covering_pattern(std::string_view resource) {
   std::string pattern(resource.substr(0, resource.find_first_of("*?\n")));
@@ -147,6 +156,8 @@ void PolicyTranslator::add_statement(const std::string& policy, const IamJson& o
   const IamTexts resources = negates_resource ? IamTexts{"*"} : resources_of(original);
   const IamTexts actions = negates_action ? IamTexts{"s3:*"} : actions_of(original, resources);
   if (actions.empty()) return;
+  if (!is_allow && implies_get_object(original))
+    warn(policy, "has a Deny of GetObjectVersion, which also denies GetObject");
   IamJson statement{
       {"Effect", is_allow ? "Allow" : "Deny"}, {"Action", actions}, {"Resource", resources}};
   if (original.contains("Condition")) statement["Condition"] = conditions_of(original);

@@ -602,6 +602,7 @@ def test_a_key_never_exceeds_a_policy_that_godwit_cannot_enforce(gateway, tmp_pa
     policies = {
         "omitted": [statement("Allow", "s3:PutObject", "*"), statement("Allow", "s3:*", "*", Condition=agent)],
         "widened": [everything, statement("Deny", "s3:GetObject", "*", Condition=agent)],
+        "versions": [everything, statement("Deny", "s3:GetObjectVersion", "*")],
         "negated": [everything, {"Effect": "Deny", "NotAction": "s3:Put*", "Resource": "arn:aws:s3:::bucket/k"}]}
     account = {"secretKey": "a-secret-of-sufficient-length", "status": "enabled"}
     write_iam_export(tmp_path / "iam.zip", policies={name: {"Statement": each} for name, each in policies.items()},

@@ -71,3 +71,4 @@ def test_doctor_accepts_read_only_credentials(godwit, backend):
         vendor.rules.append(lambda request: request.method == "PUT" and refuse(403, "AccessDenied"))
         output = godwit("doctor", vendor.store_url, env=credentials_of(backend)).stdout
         assert "denied: godwit can only read from this store" in output
+        assert "unless you set IgnorePublicAcls" in output
