@@ -1,9 +1,11 @@
 """Several processes that share a data_dir, and stores that connect to daemons."""
 
 import contextlib
+import http.server
 import os
 import subprocess
 import sys
+import threading
 
 import godwit
 import pytest
@@ -141,6 +143,38 @@ def test_connect_follows_the_rules_of_the_daemon(daemon, home):
         store.list_ids()
 
 
+def record_first_call(token):
+    """Returns the path, the headers and the body of the first request of a connected library."""
+    calls = []
+
+    class Recorder(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_POST(self):
+            calls.append((self.path, dict(self.headers), self.rfile.read(int(self.headers["Content-Length"]))))
+            self.send_error(403)
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Recorder) as server, contextlib.ExitStack() as cleanup:
+        threading.Thread(target=server.serve_forever).start()
+        cleanup.callback(server.shutdown)
+        with pytest.raises(GodwitError):
+            godwit.connect(f"http://127.0.0.1:{server.server_port}", "g", token=token).list_ids()
+    return calls[0]
+
+
+def test_a_call_whose_arguments_arrive_after_a_revocation_is_refused(daemon):
+    daemon.token = "the-first-operate-token"
+    daemon.configure(api=f'operate_token = "{daemon.token}"\n').start()
+    path, headers, body = record_first_call(daemon.token)
+    with contextlib.closing(daemon.connect()) as connection:
+        connection.request("POST", path, None, {**headers, "Expect": "100-continue"})
+        assert b" 100 " in connection.sock.recv(100)
+        daemon.configure(api='operate_token = "another-operate-token"\n')
+        assert daemon.request("POST", "/api/v1/reload")[0] == 200
+        connection.send(body)
+        assert b"no longer valid" in connection.getresponse().read()
+
+
 def test_a_connected_restore_is_encrypted_and_internal_objects_stay_private(daemon, home):
     address = f"127.0.0.1:{reserve_port()}"
     s3_section = f'[s3]\nlisten = "{address}"\nnew_buckets_in = "g"\n{KEY_SECTION}'
@@ -155,6 +189,8 @@ def test_a_connected_restore_is_encrypted_and_internal_objects_stay_private(daem
         s3.put_bucket_encryption(Bucket="photos", ServerSideEncryptionConfiguration={"Rules": rules})
         store.restore("photos/a", version=store.versions("photos/a")[-1])
         assert store.get("photos/a") == b"plaintext"
+        actions = eventually(lambda: [line for line in daemon.log().splitlines() if "operator action" in line])
+        assert all("/calls/restore" in line for line in actions)
         with pytest.raises(InvalidArgumentError):
             store.get(".godwit/group")
     assert b"plaintext" not in (home / "a/photos/a").read_bytes()

@@ -1,14 +1,18 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <functional>
 #include <utility>
 
 #include "base/text.h"
+#include "daemon/common/serve.h"
 #include "daemon/service/api.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
 #include "gateway/admission/download.h"
 #include "gateway/protocol/payload.h"
+#include "node/call_codec.h"
 #include "node/objects.h"
 #include "objects/encryption.h"
 #include "objects/registry.h"
@@ -467,13 +471,76 @@ Task<void> apply_s3_rules(const Call& call, objects::Object& object, node::CallK
   co_return Result<void>();
 }
 
+/// Applies two rules of the other routes to a library's call: checks the token again once the
+/// arguments have arrived, and logs an operator's successful action.
+class LibraryExchange final : public http::Exchange {
+ public:
+  explicit LibraryExchange(Call& call) : call_(call), inner_(call.exchange) {}
+
+  /// Receives nothing before the first read, because a declined call must not consume its upload.
+  Task<std::size_t> read(MutableByteSpan into) override {
+    if (!body_) GODWIT_CO_CHECK(co_await receive_arguments());
+    co_return co_await body_->read(into);
+  }
+  Task<std::string> read_body(Bytes limit) override {
+    if (!body_) GODWIT_CO_CHECK(co_await receive_arguments());
+    co_return co_await read_all(*body_, limit);
+  }
+  Task<void> respond(http::ServerResponse response) override {
+    const bool has_succeeded = response.body.starts_with(std::to_underlying(Frame::Kind::value));
+    if (has_succeeded && std::ranges::count(kOperatorCalls, call_.path.at("call")) > 0)
+      log_action(call_);
+    return inner_.respond(std::move(response));
+  }
+
+  const http::RequestHead& head() const override { return inner_.head(); }
+  std::optional<Bytes> body_size() const override { return inner_.body_size(); }
+  Task<void> log_in(const http::Login& login) override { return inner_.log_in(login); }
+  bool evict_if_slow() override { return inner_.evict_if_slow(); }
+  Task<void> begin(http::ServerResponse response, http::ResponseLength size) override {
+    return inner_.begin(std::move(response), size);
+  }
+  Task<void> send(ByteSpan bytes) override { return inner_.send(bytes); }
+  Task<void> end() override { return inner_.end(); }
+  bool has_responded() const override { return inner_.has_responded(); }
+  const CancelToken& stopping() const override { return inner_.stopping(); }
+  const CancelToken& abandoned() const override { return inner_.abandoned(); }
+  void set_response_deadline(MonoTime deadline) override { inner_.set_response_deadline(deadline); }
+  void abort_body() override { inner_.abort_body(); }
+  std::shared_ptr<ProxyPermit> proxy_permit() const override { return inner_.proxy_permit(); }
+
+ private:
+  using Frame = node::codec::Frame;
+
+  static constexpr Bytes kMaxArguments = 256 * kKiB;
+  /// These calls emit no updates, so each response is a single frame.
+  static constexpr auto kOperatorCalls = std::to_array<std::string_view>(
+      {"move_primary", "restore", "resolve", "pause", "resume", "pause_failover", "resume_failover",
+       "set_workers", "set_alerts"});
+
+  Task<void> receive_arguments() {
+    const auto receive = [this](const MutableByteSpan& into) { return inner_.read(into); };
+    CrossLoopBody unchecked("", receive);
+    GODWIT_CO_TRY(const Frame arguments, co_await Frame::read_from(unchecked, kMaxArguments));
+    if (granted_access(call_.service, head()) != Access::operate)
+      co_return fail(Code::permission_denied, "the token is no longer valid");
+    body_.emplace(arguments.bytes(), receive);
+    co_return Result<void>();
+  }
+
+  Call& call_;
+  http::Exchange& inner_;
+  std::optional<CrossLoopBody> body_;  ///< set once the token has been checked
+};
+
 Task<Reply> serve_library_call(Call& call) {
   transfer::Incoming body{.size = call.exchange.body_size()};
   auto admitted = co_await call.service.admission().for_put({call.caller, call.exchange}, body);
   GODWIT_CO_TRY(const auto share, objects::to_result(std::move(admitted)));
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  LibraryExchange exchange(call);
   GODWIT_CO_CHECK(co_await group->host->library_calls().serve(
-      call.service.world(), call.exchange, call.path.at("call"),
+      call.service.world(), exchange, call.path.at("call"),
       std::bind_front(apply_s3_rules, std::cref(call))));
   co_return Reply{.sent = true};
 }
