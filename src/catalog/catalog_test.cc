@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "catalog/key_kind.h"
 #include "support/run_task.h"
 #include "support/sim/sim_engine.h"
 #include "support/sim/sim_world.h"
@@ -30,6 +31,21 @@ TEST(Catalog, a_change_that_a_peer_has_read_survives_a_power_loss) {
   EXPECT_TRUE(test::run_task(world, catalog->close()));
   engine.restart();
   EXPECT_TRUE(engine.open(directory, {}).value()->get(record_key("k")).value());
+}
+
+TEST(Catalog, a_sum_that_lacks_a_key_does_not_wrap_around) {
+  kv::SimEngine engine([] { return std::uint64_t{0}; });
+  const auto database = engine.open("catalog", {}).value();
+  CatalogTables tables = CatalogTables::load(*database, 1).value();
+  RowBatch changes(*database);
+  const std::string key = ".godwit/versions/k/~1";
+  const std::string sum = usage_key(kVersionKeys);
+  ASSERT_TRUE(tables.take(changes, key, after_write({}, {2, 1}, HybridTime{1}, {})));
+  ASSERT_TRUE(tables.set_stored(changes, key, {10, "etag"}));
+  ASSERT_TRUE(changes.get(sum).value());
+  changes.erase(sum);
+  ASSERT_TRUE(tables.set_stored(changes, key, {}));
+  EXPECT_FALSE(changes.get(sum).value());
 }
 
 /// Opens simulated databases whose prefetches fail while `is_failing` is set.

@@ -97,7 +97,8 @@ Result<void> change_usage(RowBatch& changes, std::string_view prefix, Usage befo
   const std::string row_key = usage_key(prefix);
   GODWIT_TRY(const auto row, changes.get(row_key));
   GODWIT_TRY(Usage usage, decode_usage(row));
-  usage.subtract(before);
+  // A sum can be younger than its keys, and must not wrap around when they are deleted.
+  usage.subtract({before.objects, std::min(before.bytes, usage.bytes)});
   usage.add(after);
   if (usage == Usage()) {
     changes.erase(row_key);

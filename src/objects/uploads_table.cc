@@ -60,7 +60,8 @@ Task<Bytes> UploadTable::open_part_bytes() const {
   Bytes total = 0;
   for (const group::SystemRecord& record : records) {
     GODWIT_CO_TRY(const auto upload, replica::decode_upload(record.value));
-    if (!upload.is_open()) continue;
+    // Another bucket's name can be chosen to have the same `id_prefix`.
+    if (!upload.is_open() || !upload.key.starts_with(bucket_.prefix)) continue;
     GODWIT_CO_TRY(const Bytes size, co_await part_bytes(replica::upload_id_in(record.key)));
     total += size;
   }

@@ -114,6 +114,19 @@ def test_a_quota_counts_kept_versions_until_they_are_pruned(gateway, s3):
     gateway.put("k", b"x" * 10)
 
 
+def test_a_quota_ignores_the_parts_of_a_bucket_whose_upload_ids_start_alike(gateway):
+    daemon = gateway.start(s3='new_buckets_in = "g"\n').daemon
+    s3, limited, other = gateway.s3, "b1170", "b49533"
+    ids = {}
+    for name in (limited, other):
+        s3.create_bucket(Bucket=name)
+        ids[name] = s3.create_multipart_upload(Bucket=name, Key="k")["UploadId"]
+    assert ids[limited][:8] == ids[other][:8]
+    command(daemon, f"bucket quota {limited} --max-size 10")
+    s3.upload_part(Bucket=other, Key="k", UploadId=ids[other], PartNumber=1, Body=bytes(10))
+    s3.put_object(Bucket=limited, Key="k", Body=bytes(10))
+
+
 def test_concurrent_writes_do_not_exceed_a_quota(gateway, cli):
     cli("bucket quota bucket --max-objects 3")
     with ThreadPoolExecutor(10) as pool:
