@@ -2,6 +2,7 @@
 
 import pytest
 
+import godwit
 from godwit import InvalidArgumentError, get_store
 
 
@@ -41,3 +42,15 @@ def test_a_database_is_replicated_to_azure(postgres_url, azurite, open_store):
         store.save({"run_id": "r1"})
     with primary, copy:
         assert primary.get("r1") == copy.get("r1") == {"run_id": "r1"}
+
+
+@pytest.mark.parametrize("prefix", ["lib", "lib/"])
+def test_a_prefix_option_names_a_folder(prefix):
+    assert get_store("s3", bucket="b", prefix=prefix).url == "s3://b/lib/"
+    assert get_store("azure", container="c", prefix=prefix).url == "azure://c/lib/"
+    assert get_store("database", connection_url="postgres://h/d", prefix=prefix).url == "postgres://h/d/lib/"
+
+
+def test_a_group_refuses_a_url_whose_prefix_is_no_folder(home):
+    with pytest.raises(InvalidArgumentError, match="'lib' is not a folder"):
+        godwit.open("s3://b/lib?endpoint=http://127.0.0.1:1", data_dir=home / "data").exists("x")

@@ -228,6 +228,10 @@ Result<void> plan_store(ClusterPlan& plan, PlannedRegion& region, const std::str
         fmt::format("the nodes of '{}' cannot share a {}: store", region.name, spec.scheme),
         "give that region an S3 or Azure store");
   }
+  if (spec.scheme != "file" && !spec.prefix.empty() && !spec.prefix.ends_with('/')) {
+    return invalid(fmt::format("the prefix '{}' is not a folder", spec.prefix),
+                   "end the path in the store's url with '/'");
+  }
   const std::string store = spec.to_url();
   const PlannedNode& node = plan.nodes[region.nodes.front()];
   for (const PlannedRegion& other : plan.regions) {

@@ -25,6 +25,11 @@ Result<std::vector<StoreSpec>> parse_stores(const config::Starter& starter,
   std::vector<StoreSpec> specs;
   for (const std::string& location : starter.stores) {
     GODWIT_TRY(specs.emplace_back(), parse_store_url(location, working_directory));
+    const StoreSpec& spec = specs.back();
+    if (spec.scheme == "file" || spec.prefix.empty() || spec.prefix.ends_with('/')) continue;
+    return fail(
+        Error(Code::invalid_argument, fmt::format("the prefix '{}' is not a folder", spec.prefix))
+            .with_hint("end the path in the store's url with '/'"));
   }
   if (specs.empty()) return fail(Code::invalid_argument, "no store is given");
   return specs;

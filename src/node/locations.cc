@@ -37,16 +37,6 @@ Result<void> check_apart(const LocatedStore& first, const LocatedStore& other) {
       godwit::check_apart(first.identity, other.identity));
 }
 
-/// Requires a trailing '/'. With "s3://b/photos", the key "cat.jpg" would become "photoscat.jpg".
-Result<void> check_prefix(const node::Member& member) {
-  const std::string& prefix = member.spec.prefix;
-  if (member.spec.scheme == "file" || prefix.empty() || prefix.ends_with('/')) return {};
-  return fail(
-      Error(Code::invalid_argument,
-            fmt::format("the prefix '{}' of the store '{}' is not a folder", prefix, member.name))
-          .with_hint("end the path in the store's url with '/'"));
-}
-
 /// Returns the absolute path of `directory`, with symbolic links resolved and a trailing slash.
 std::string canonical_directory(Disk& disk, const std::string& directory) {
   std::error_code ignored;
@@ -92,7 +82,6 @@ Result<void> check_places(std::span<const GroupConfig> groups, const std::string
     for (node::Member& member : plan.members) {
       // Memory stores are private to a group, and application stores have no known location.
       if (member.spec.scheme == "memory" || member.items) continue;
-      GODWIT_CHECK(check_prefix(member));
       for (const std::string& directory : data_dirs) {
         GODWIT_CHECK(node::check_data_dir(world.disk(), member, directory));
       }

@@ -46,6 +46,12 @@ Result<Member> make_member(const std::string& field, const StoreConfig& store) {
                   .catalog = store.catalog};
   }
   GODWIT_TRY(StoreSpec spec, in_field(field + ".url", parse_url(store.url)));
+  // With "s3://b/photos", the key "cat.jpg" would become "photoscat.jpg".
+  if (spec.scheme != "file" && !spec.prefix.empty() && !spec.prefix.ends_with('/')) {
+    return invalid_value(field + ".url",
+                         fmt::format("the prefix '{}' is not a folder", spec.prefix),
+                         "end the path in the store's url with '/'");
+  }
   spec.secrets = store.secrets;
   return Member{.name = store.name, .spec = std::move(spec), .catalog = store.catalog};
 }

@@ -105,6 +105,7 @@ def test_each_region_gets_a_store_and_a_catalog_and_etcd_is_spread(godwit, nodes
     (f"{NODES} s3://{{region}}", "need a shared catalog"),
     (f"{NODES} {CATALOG} /objects", "S3 or Azure"),
     (f"{NODES} {CATALOG} s3://{{node}}", "write {region}"),
+    (f"{NODES} {CATALOG} s3://{{region}}/nas", "is not a folder"),
     (f"{NODES} {CATALOG} s3://one", "would share the store"),
     (f"{NODES} {CATALOG} s3://one s3://two", "one STORE per region"),
     (f"{NODES} {CATALOG} {CATALOG} s3://{{region}}", "once per REGION"),

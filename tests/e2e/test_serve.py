@@ -46,6 +46,12 @@ def test_init_chooses_the_write_settings_by_the_number_of_stores(godwit, argumen
     assert (group["mode"], group.get("on_insufficient_acks") == "degrade") == (mode, degrades)
 
 
+def test_init_refuses_a_prefix_that_is_no_folder(godwit):
+    result = godwit("init", "a", "s3://b/nas?endpoint=http://127.0.0.1:1", expect=2)
+    assert "end the path in the store's url with '/'" in result.stderr
+    assert not (godwit.home / "godwit.toml").exists()
+
+
 @pytest.mark.parametrize("targets", ["b", "bc"])
 def test_a_primary_with_data_accepts_semi_sync_writes_from_the_start(godwit, ports, targets):
     write_file(godwit.home / "a/photos/old")

@@ -26,7 +26,7 @@ def s3(
     if not bucket:
         raise InvalidArgumentError('a bucket is missing: bucket="..."')
     secrets = _given(access_key=access_key, secret_key=secret_key, session_token=session_token)
-    return Store(s3_url(bucket, region, prefix, endpoint), region, secrets)
+    return Store(s3_url(bucket, region, _folder(prefix), endpoint), region, secrets)
 
 
 def gcs(
@@ -70,7 +70,7 @@ def azure(
     secrets = _given(account_key=account_key, sas_token=sas_token) or _given(
         account_key=fields.get("accountkey"), sas_token=fields.get("sharedaccesssignature")
     )
-    return Store(f"azure://{container}/{prefix}" + (f"?{query}" if query else ""), secrets=secrets)
+    return Store(f"azure://{container}/{_folder(prefix)}" + (f"?{query}" if query else ""), secrets=secrets)
 
 
 def _account_in(endpoint: str) -> str:
@@ -90,9 +90,14 @@ def database(*, connection_url: str, prefix: str = "", password: str = "") -> St
     user, _, encoded_password = login.partition(":")
     options = dict(parse_qsl(url.query))
     in_url = options.pop("password", unquote(encoded_password))
-    location = (f"{user}@" if user else "") + f"{servers}/{url.path.strip('/')}/{prefix}"
+    location = (f"{user}@" if user else "") + f"{servers}/{url.path.strip('/')}/{_folder(prefix)}"
     query = f"?{urlencode(options)}" if options else ""
     return Store(f"postgres://{location}{query}", secrets=_given(password=password or in_url))
+
+
+def _folder(prefix: str) -> str:
+    """Returns `prefix` with the final slash that the stores of a group require."""
+    return prefix.removesuffix("/") + "/" if prefix else ""
 
 
 def _given(**values: str | None) -> dict[str, str]:
