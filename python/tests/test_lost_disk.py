@@ -7,6 +7,8 @@ import pytest
 
 from godwit import GodwitError
 from godwit import open as open_group
+from godwit.multi_primary import MultiMasterDB
+from godwit.quorum import LeaderlessDB
 from support.ports import reserve_port
 from support.serving import client_for, serving, wait_until_well
 
@@ -64,3 +66,15 @@ def test_programs_with_different_names_take_turns(container, godwit, home):
         assert store.exists("x")
         store.save({"id": "y"})
     assert (home / "b/photos/k").read_bytes() == b"1"
+
+
+@pytest.mark.parametrize("database", [MultiMasterDB, LeaderlessDB])
+def test_a_database_lists_all_keys_and_drains_on_a_new_or_outdated_disk(home, database):
+    written = []
+    for run, disk in enumerate(["first", "second", "first"]):
+        with database([f"{home}/{node}" for node in "abc"], data_dir=home / disk) as db:
+            assert db.keys() == written
+            written.append(f"k{run}")
+            db.write(written[-1], run)
+            assert db.close().drained
+        assert all((home / node / written[-1]).exists() for node in "abc")

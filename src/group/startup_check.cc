@@ -14,6 +14,24 @@ asio::awaitable<void> add_if_outdated(const Context& context, Member& member,
   if (is_outdated.value_or(false)) outdated.push_back(&member);
 }
 
+/// Overwrites the markers of `members`, so that the previous `data_dir` counts as outdated. Only
+/// logs errors, because each marker is written again once its store is compared with its catalog.
+asio::awaitable<void> claim_markers(const Context& context, ReplicaSet& replicas,
+                                    const std::vector<Member*>& members) {
+  const Context bounded = context.with_timeout(replicas.options().health_check_timeout);
+  for (Member* const member : members) {
+    const Result<void> claimed = co_await member->replica->trust().claim(bounded);
+    replicas.failures().report({"claim the store", member->name()}, claimed);
+  }
+}
+
+/// Returns true if one process serves all stores of a group without a primary. Such a group merges
+/// concurrent writes, so it need not wait for the previous process.
+bool claims_without_waiting(const GroupOptions& options) {
+  return options.other_process_timeout > Duration::zero() && options.primary.empty() &&
+         !options.remembers_state;
+}
+
 }  // namespace
 
 asio::awaitable<void> StartupCheck::read_markers(const Context& context) {
@@ -28,6 +46,7 @@ asio::awaitable<void> StartupCheck::read_markers(const Context& context) {
 
 Task<void> StartupCheck::claim_stores(const Context& context) {
   const GroupOptions& options = replicas_.options();
+  if (claims_without_waiting(options)) co_return Result<void>();  // see `verify_catalogs`
   const Duration timeout = options.other_process_timeout;
   if (timeout <= Duration::zero() && !options.remembers_state) co_return Result<void>();
   co_await read_markers(context);
@@ -48,13 +67,7 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
     co_return fail(Error(Code::precondition_failed, "the group is served by another node")
                        .with_hint(std::string(replica::kSecondWriterHint)));
   }
-  // Only log errors: the marker object is written again once the store is compared with its
-  // catalog.
-  const Context bounded = context.with_timeout(options.health_check_timeout);
-  for (Member* const member : *outdated_) {
-    replicas_.failures().report({"claim the store", member->name()},
-                                co_await member->replica->trust().claim(bounded));
-  }
+  co_await claim_markers(context, replicas_, *outdated_);
   co_return Result<void>();
 }
 
@@ -63,6 +76,8 @@ asio::awaitable<void> StartupCheck::verify_catalogs(const Context& context) {
   std::vector<const replica::Peer*> local;
   for (Member* const member : replicas_.members()) local.push_back(member->replica.get());
   if (!outdated_) co_await read_markers(context);
+  // A short run writes no other marker, so nothing else tells the previous `data_dir` about it.
+  if (claims_without_waiting(options)) co_await claim_markers(context, replicas_, *outdated_);
   const Context bounded = context.with_timeout(options.health_check_timeout);
   const std::optional<bool> was_restored =
       co_await replica::was_restored_from_backup(bounded, local, options.remote);

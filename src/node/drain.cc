@@ -60,6 +60,34 @@ class ProgressWatch {
   bool is_futile_ = false;  ///< all attempts keep failing, so their bytes are no progress
 };
 
+/// Returns true if `member` has applied every change of its peers.
+bool has_applied_all_feeds(const group::ReplicaSet& replicas, const group::Member& member) {
+  return std::ranges::all_of(replicas.followers_of(member), [](const auto* follower) {
+    return follower->peer().uncommitted_writes() == 0 && follower->has_all();
+  });
+}
+
+/// Returns the group's status, in which a store that lacks only its vote counts as caught up.
+/// Rebuilt catalogs do not vote until `late_write_window` has passed, but a close awaits only
+/// copies.
+GroupStatus status_of_copies(Session& session) {
+  GroupStatus status = session.group().status();
+  const group::ReplicaSet& replicas = session.stores().replicas();
+  if (replicas.roles().has_primary || !replicas.options().remote.empty()) return status;
+  const auto is_compared = [](const group::Member* member) {
+    const replica::Readiness readiness = member->replica->readiness();
+    return readiness.is_scanned && !readiness.is_refilling;
+  };
+  if (!std::ranges::all_of(replicas.members(), is_compared)) return status;
+  for (TargetStatus& target : status.targets) {
+    const auto member = replicas.find(target.name);
+    if (!member || !(*member)->replica->readiness().is_rebuilding) continue;
+    if (target.health != Health::healthy || target.sync || target.dead_letters > 0) continue;
+    if (has_applied_all_feeds(replicas, **member)) target.caught_up = true;
+  }
+  return status;
+}
+
 /// Decides how long a closing group waits.
 class Drain {
  public:
@@ -116,7 +144,7 @@ class Drain {
 
   /// Samples the progress of all targets. Returns true if any target is worth waiting for.
   asio::awaitable<bool> observe(const Context& context) {
-    const GroupStatus status = session_.group().status();
+    const GroupStatus status = status_of_copies(session_);
     // Replication from a primary on another node continues without this node.
     if (!status.primary.empty() && !replicas_.find(status.primary)) co_return false;
     bool is_awaited = awaits_replay();
@@ -235,6 +263,7 @@ class Drain {
 /// Waits until the catalogs list all acknowledged writes, so that the status counts them.
 asio::awaitable<void> commit_catalogs(Session& session) {
   const Context bounded = session.context(kCallStallTimeout);
+  if (!bounded.check()) co_return;  // the session has been cancelled
   const std::vector<group::Member*> members = session.stores().replicas().members();
   for (group::Member* const member : members) {
     if (member->replica->uncommitted_writes() == 0) continue;
@@ -258,7 +287,7 @@ asio::awaitable<CloseReport> drain_and_report(const Context& context, Session& s
   Drain waiting(session, std::move(callers));
   co_await waiting.run(context);
   co_await commit_catalogs(session);
-  GroupStatus status = session.group().status();
+  GroupStatus status = status_of_copies(session);
   std::erase_if(status.targets, std::bind_front(&Drain::lacks_only_later_writes, &waiting));
   co_return close_report_of(status);
 }

@@ -209,7 +209,9 @@ Task<CloseReport> Session::close(Duration drain_for) {
   if (replays_) co_await replays_->join();
   replays_.reset();
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(world())));
-  CloseReport report = close_report_of(group_->status());
+  const Context cancelled = context(drain_for);  // only the report is needed
+  const Callers none;
+  CloseReport report = co_await drain_and_report(cancelled, *this, none);
   GODWIT_CO_CHECK(co_await release());
   co_return report;
 }

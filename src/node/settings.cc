@@ -96,7 +96,7 @@ Result<group::GroupOptions> group_options_of(const GroupConfig& config, const Pl
     options.configured_primary = config.configured_primary;
     for (const StoreConfig& store : config.stores) options.roles[store.name] = role_of(store);
   }
-  if (config.topology == Topology::primary_replica && options.remote.empty()) {
+  if (options.remote.empty()) {
     const FailoverConfig& checks = config.failover;
     options.other_process_timeout = 3 * checks.check_interval + checks.check_timeout;
     options.on_wait = [log = config.log](Duration longest) {
