@@ -32,13 +32,16 @@ struct Visit {
   Result<void> result = {};
 };
 
+/// The LayoutCheck of a visit, whose shard count comes from the store's own marker.
+Task<void> accept_layout(const Context& /*context*/, Store& /*whole*/) { co_return Result<void>(); }
+
 asio::awaitable<void> visit_store(const Context& context, StoreOpener& opener, Visit& visit) {
   auto store = opener.open({.name = visit.spec.to_url(), .spec = visit.spec});
   if (!store) {
     visit.result = std::unexpected(store.error());
     co_return;
   }
-  const auto part = with_shard_view(*std::move(store), visit.shard, nullptr);
+  const auto part = with_shard_view(*std::move(store), visit.shard, accept_layout);
   visit.result = co_await visit.read(context, *part);
   std::ignore = co_await part->close();  // nothing was written
 }
