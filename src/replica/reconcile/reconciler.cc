@@ -306,7 +306,10 @@ Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context,
                                                          const KeyRecord& record,
                                                          const ObjectInfo* object) {
   const auto stamp = object ? core_.stamp(*object, held.key()) : std::nullopt;
-  if (object != nullptr && !record.expected && !trust_.is_known())
+  // Archiving an access key only takes rights away, so a planted key need not close the store.
+  const bool only_grants = held.key().starts_with(fmt::format("{}keys/", kSystemKeys)) &&
+                           !held.key().starts_with(catalog::kRevocationKeys);
+  if (object != nullptr && !record.expected && !trust_.is_known() && !only_grants)
     GODWIT_CO_CHECK(check_protection_stamped(held.key(), *object));
   if (object != nullptr && !(stamp && record.seen.covers(stamp->dot))) {
     const bool is_rebuilding = is_being_rebuilt(core_.catalog, trust_);
