@@ -75,7 +75,8 @@ def test_clock_jumps_neither_lose_nor_reorder_writes(daemon, tmp_path):
     set_clock_offset(0)
     daemon.configure(failover=True).start(env={
         "LD_PRELOAD": libraries[0], "FAKETIME_TIMESTAMP_FILE": tmp_path / "clock",
-        "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"})
+        "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+        "NO_FAKE_STAT": "1"})  # A real clock jump does not change the times of existing files.
     with WriteLoad(daemon, threads=2) as load:
         for offset in (0, 3600, -3600, 0):
             set_clock_offset(offset)
