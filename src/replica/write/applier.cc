@@ -594,9 +594,7 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
     if (assembly) source.assembly = &*assembly;  // otherwise, the object is copied as usual
   }
   auto stored = co_await installer_.install(context, held, effect.after, replaced, source);
-  if (stored && kind.has_draft) {
-    co_await fetcher_.assembler().update_draft(context, held);
-  }
+  if (stored && kind.has_draft) co_await fetcher_.assembler().update_draft(context, held);
   co_return stored;
 }
 
@@ -615,9 +613,8 @@ Task<Fetcher::Assembly> Applier::gather_parts(const Context& context, Peer& peer
   }
   const auto stamp = core_.stamp(object, key);
   const auto name = object.metadata.user.find(kPartListMetadata);
-  if (!stamp || stamp->dot != write || name == object.metadata.user.end()) {
+  if (!stamp || stamp->dot != write || name == object.metadata.user.end())
     co_return no_such_object();
-  }
   const std::string list_key = std::string(kPartKeys) + name->second;
   if (skips_uploads()) {
     const std::string id = upload_id_in(list_key);
@@ -659,8 +656,11 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
   const bool has_successor_label = effect.after && !effect.after->label().empty();
   const bool is_external = is_versioned && effect.after && !has_successor_label;
   // A hidden version goes to the archive, and not into the key's history, unless it was current at
-  // the primary when another program replaced it.
-  if (effect.hides_before && (core_.is_target() || !is_external)) co_return Result<void>();
+  // the primary when another program replaced it. After a rebuild, only the targets know that one.
+  const bool was_current =
+      !core_.is_target() || (version.content && version.content->is_rebuilt &&
+                             std::ranges::count(core_.roles.outdated, core_.options.name) == 0);
+  if (effect.hides_before && !(is_external && was_current)) co_return Result<void>();
   // Between two objects without labels, the write may predate the bucket's versioning.
   bool is_plain =
       version.label().empty() && !has_successor_label && (effect.after || !is_versioned);
