@@ -218,6 +218,10 @@ bool MarkerKeeper::has_standings(const Member& member) const {
   const replica::MarkerNote* const note = note_at(member);
   const GroupState& state = role_.state();
   if (note == nullptr || note->state.epoch != state.epoch) return false;
+  // A delete relies on the end of the takeover (WriteRouter::commit).
+  if (member.claimed_epoch != 0 && options_.mode == Mode::semi_sync &&
+      note->state.inherits_commits && !state.inherits_commits)
+    return false;
   const auto is_same = [&](const MemberState& each) {
     return note->state.member(options_.names.stored(each.name)).standing == each.standing;
   };

@@ -129,7 +129,11 @@ asio::awaitable<void> Members::run(Context context) {
     if (context.check())
       replicas_.failures().record({"record a change of the members", ""}, advanced);
     const bool has_candidates = local_primary() != nullptr && !candidates().empty();
-    const bool is_busy = has_candidates || !progress_.retiring.empty() || progress_.inherited;
+    const bool delays_deletes = state_.inherits_commits && local_primary() != nullptr &&
+                                local_primary()->claimed_epoch != 0 &&
+                                replicas_.options().mode == Mode::semi_sync;
+    const bool is_busy =
+        has_candidates || delays_deletes || !progress_.retiring.empty() || progress_.inherited;
     co_await node_.role.sleep(context,
                               is_busy && advanced ? kBusyMembersInterval : kIdleMembersInterval);
   }

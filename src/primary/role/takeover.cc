@@ -62,14 +62,20 @@ std::deque<Takeover::Source>& Takeover::sources() {
   });
   const bool is_primary_remote = lease_.locate_primary().remote != nullptr;
   for (replica::Peer* const peer : replicas_.peers()) add_source(peer);
+  // An unreachable store with a new catalog looks emptied, but a complete primary that continues
+  // from the markers can lack only the commits of unmerged stores.
+  const Member* const primary = replicas_.find(role_.primary()).value_or(nullptr);
+  const bool is_recalled = primary != nullptr && primary->claimed_epoch == epoch_ && epoch_ != 0 &&
+                           primary->is_marked_complete() && replicas_.options().mode != Mode::async;
   for (Source& source : sources_) {
     const bool is_caught_up = is_primary_remote || source.peer->name() == role_.primary();
     source = {.peer = source.peer, .member = source.member, .is_caught_up = is_caught_up};
+    const MemberState& member = role_.state().member(source.peer->name());
     source.is_required =
-        !is_removed(source) && may_hold_commits(role_.state().member(source.peer->name()));
+        !is_removed(source) && (is_recalled ? member.is_unmerged : may_hold_commits(member));
     // Version IDs sort by time, so this epoch's writes must be later than the former primary's. A
     // clock that is ahead by more than max_clock_drift is ignored.
-    if (!is_primary_remote && role_.state().member(source.peer->name()).is_former) {
+    if (!is_primary_remote && member.is_former) {
       std::ignore =
           replicas_.clock().observe(lease_.node_of(source.peer->name()).time, world_.wall_now());
     }

@@ -57,6 +57,15 @@ Task<void> delete_at_spares(const Context& context, const LocalNode& node, const
   co_return Result<void>();
 }
 
+/// Waits during the first seconds of an epoch until the inherited commits have their copies. Until
+/// then, the next process would take a deleted object in a former primary for such a commit.
+asio::awaitable<void> until_taken_over(const Context& context, const LocalNode& node) {
+  constexpr Duration kMaxTakeoverWait = std::chrono::seconds(5);
+  const Context bounded = context.with_deadline(node.role.since() + kMaxTakeoverWait);
+  while (node.role.state().inherits_commits && bounded.check())
+    co_await node.role.sleep(bounded, kMaxTakeoverWait);
+}
+
 Result<void> check_options(const WriteParams& options) {
   if (!options.region.empty()) {
     return fail(
@@ -224,8 +233,10 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
   if (written && primary.claimed_epoch != 0 && mode == Mode::semi_sync &&
-      node_.group.options().mode == mode && replica::is_any<replica::Delete>(write.operation))
+      node_.group.options().mode == mode && replica::is_any<replica::Delete>(write.operation)) {
     GODWIT_CO_CHECK(co_await delete_at_spares(context, node_, primary, write.key));
+    co_await until_taken_over(context, node_);
+  }
   // The commit may rely on a standing that it has changed itself.
   if (written && !markers_.is_recorded(mode)) {
     const Result<void> recorded = co_await markers_.until_recorded(context, mode);

@@ -177,11 +177,14 @@ SetAsideWrites::Planned SetAsideWrites::plan_version(const Context& context,
   // A store that was unreachable during the rebuild can return much later.
   const bool awaits_peers = core_.options.remembers_state && core_.options.mode != Mode::async &&
                             !core_.catalog.self().may_vote;
+  // A tombstone that was inferred, or taken from a dump, can be older than the key's last delete.
+  const bool may_be_deleted =
+      !current && !core_.roles.outdated.empty() && core_.options.mode != Mode::async;
   if (Label::of(version).is_marker) {
     entry.kind = SetAside::Kind::removal;
   } else if (is_homeless || changed_in > entry.origin.epoch) {
     entry.kind = SetAside::Kind::superseded;
-  } else if (own.position == 0 && (trust_.is_renewed() || awaits_peers)) {
+  } else if (may_be_deleted || (own.position == 0 && (trust_.is_renewed() || awaits_peers))) {
     entry.kind = SetAside::Kind::manual;  // a rebuilt catalog has no tombstones
   }
   co_return entry;

@@ -202,5 +202,19 @@ TEST_F(CatalogDumpsWithASpare, a_delete_that_the_spare_has_missed_survives_a_kil
   expect_everywhere({});
 }
 
+TEST_F(CatalogDumpsWithASpare, a_store_that_is_behind_revives_no_deleted_object) {
+  for (const char* const away : {"b", "a"}) {
+    begin({{"x", "1"}});
+    run(context_.sleep(2s));
+    kill();
+    begin({{"x", ""}}, {"c"});
+    kill();
+    begin({}, {away});
+    run(context_.sleep(5s));
+    EXPECT_EQ(run(programs_.read("x")), "") << "without " << away;
+    run(programs_.close());
+  }
+}
+
 }  // namespace
 }  // namespace godwit::swarm
