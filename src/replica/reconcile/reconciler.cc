@@ -306,11 +306,15 @@ Task<ExternalChange> Reconciler::reconcile_system_record(const Context& context,
                                                          const KeyRecord& record,
                                                          const ObjectInfo* object) {
   const auto stamp = object ? core_.stamp(*object, held.key()) : std::nullopt;
-  // Archiving an access key only takes rights away, so a planted key need not close the store.
+  // Ignoring an access key only takes rights away, so a planted key need not close the store. A
+  // later scan archives the key, because a store that stays closed must not change.
   const bool only_grants = held.key().starts_with(fmt::format("{}keys/", kSystemKeys)) &&
                            !held.key().starts_with(catalog::kRevocationKeys);
-  if (object != nullptr && !record.expected && !trust_.is_known() && !only_grants)
-    GODWIT_CO_CHECK(check_protection_stamped(held.key(), *object));
+  if (object != nullptr && !record.expected && !trust_.is_known()) {
+    const Result<void> stamped = check_protection_stamped(held.key(), *object);
+    if (!stamped && only_grants) co_return ExternalChange::none;
+    GODWIT_CO_CHECK(stamped);
+  }
   if (object != nullptr && !(stamp && record.seen.covers(stamp->dot))) {
     const bool is_rebuilding = is_being_rebuilt(core_.catalog, trust_);
     if (stamp && is_rebuilding && object->size <= kMaxSystemRecordSize) {
