@@ -51,6 +51,7 @@ group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster
   options.max_kept_bytes = 16 * kKiB;  // a few small bodies, so that some copies still download
   if (cluster.topology == Topology::primary_replica) {
     options.primary = options.configured_primary = first_primary(cluster, runner.group_name);
+    options.remembers_state = !cluster.nodes && !cluster.is_shared;
   } else if (cluster.topology == Topology::leaderless) {
     options.mode = Mode::semi_sync;
     options.min_sync_replicas = node.config.size() / 2;

@@ -707,12 +707,6 @@ TEST_P(Revocation, succeeds_without_targets_which_are_then_promoted_only_after_c
   must(kRevoke);
   EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
   isolate_only_a();
-  if (!GetParam().has_node_per_store) {
-    // The target copies the record from the primary's catalog, which the same node holds.
-    ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }, 1min));
-    EXPECT_EQ(send(kUseKey).error, "InvalidAccessKeyId");
-    return;
-  }
   ASSERT_FALSE(until([this] { return cluster_.primary() != "a"; }, 1min))
       << "a target without the revocation was promoted";
   bring_back();
