@@ -6,11 +6,11 @@
 
 namespace godwit::group {
 
-/// Passes the body of a client's write to the node's other healthy stores, which then need not
-/// download it (replica/copy/kept_bodies.h). A body of up to GroupOptions::part_size stays in
-/// memory. A larger body is spooled in `data_dir`, and so are the parts from which `async` targets
-/// write the finished object. A body that finds no room is downloaded. Thread safety: engine
-/// executor only.
+/// Keeps the body of a client's write for all who would otherwise download it from the writer's
+/// store: the node's other healthy stores (replica::KeptBodies), and other nodes and the assembly
+/// of an upload (replica::RecentBodies). A body of up to GroupOptions::part_size stays in memory
+/// while there is room. Other bodies, and parts that await their completion, are spooled in
+/// `data_dir`. A body that finds no room is downloaded. Thread safety: engine executor only.
 class BodyRelay {
  public:
   BodyRelay(World& world, ReplicaSet& replicas) : world_(world), replicas_(replicas) {}
@@ -21,17 +21,21 @@ class BodyRelay {
                                              replica::Replication replication);
 
  private:
-  [[nodiscard]] std::vector<replica::KeptBodies*> receivers(const Member& writer, Bytes size) const;
-  [[nodiscard]] asio::awaitable<std::shared_ptr<replica::Spool>> open_spool(Bytes size);
-  void join_parts(const Member& writer, const replica::ClientWrite& write,
-                  const replica::Written& written);
+  struct Readers;
+
+  [[nodiscard]] Readers readers_of(const Member& writer, const replica::ClientWrite& write) const;
+  [[nodiscard]] Task<replica::Written> put(const Context& context, const Member& writer,
+                                           const replica::ClientWrite& write,
+                                           replica::Replication replication);
+  [[nodiscard]] Task<replica::Written> complete(const Context& context, const Member& writer,
+                                                const replica::ClientWrite& write,
+                                                replica::Replication replication);
 
   World& world_;
   ReplicaSet& replicas_;
-  Bulkhead spool_threads_{world_};
-  // The bodies may outlive this object.
-  std::shared_ptr<Bytes> kept_bytes_ = std::make_shared<Bytes>(0);
-  std::shared_ptr<Bytes> spooled_bytes_ = std::make_shared<Bytes>(0);
 };
+
+/// Frees the recent bodies of `writer` that no healthy node still has to copy.
+void release_copied_bodies(const ReplicaSet& replicas, const Member& writer);
 
 }  // namespace godwit::group

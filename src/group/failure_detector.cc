@@ -51,9 +51,9 @@ void FailureDetector::tick(const Context& context, Member& store) {
       store.replica->has_remote_catalog() && (is_used_ || !store.health.check());
   if (is_used_) store.idle.record_use(last_tick_);
   const bool is_read_due =
-      probes_[kRead].succeeded == 0 || is_unconfirmed(kRead) ||
-      (last_tick_ >= last_success_ + config_.check_interval && !may_skip_ping(store, last_tick_));
-  if (std::exchange(is_used_, false) || is_read_due) start(context, kRead);
+      std::exchange(is_used_, false) || last_tick_ >= last_success_ + config_.check_interval;
+  if (probes_[kRead].succeeded == 0 || is_unconfirmed(kRead) || (is_read_due && !may_skip_head()))
+    start(context, kRead);
 
   if (!std::exchange(has_pending_write_, false)) write_progress_ = observed_;
   const auto may_repeat = [this](Kind kind) {
@@ -74,6 +74,16 @@ void FailureDetector::tick(const Context& context, Member& store) {
   const bool is_commit_due = are_writes_suspect || (is_watched && may_repeat(kCommit));
   if (is_commit_due || is_unconfirmed(kCommit)) start(context, kCommit);
   if (has_failed(kWrite)) store.health.record_write(std::unexpected(*error_of(kWrite)));
+}
+
+/// Returns true if the store is quiet, and neither its clients nor its probes have met a fault.
+bool FailureDetector::may_skip_head() const {
+  const bool is_suspect = has_failed_write_ || probes_[kGet].silent_since ||
+                          client_reads_.stall() >= config_.check_interval;
+  // Only a new sample ends the effects of a high latency.
+  const bool needs_sample = (is_slow() || kSilencePerLatency * p99_ > kMinSilence) &&
+                            last_tick_ >= last_success_ + IdleTracker::kPingInterval;
+  return !is_suspect && !needs_sample && may_skip_ping(*store_, last_tick_);
 }
 
 /// Probes with GETs, which can fail while HEADs work.

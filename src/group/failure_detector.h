@@ -33,8 +33,8 @@ class FailureDetector {
       : world_(world), config_(config), checked_(checked), tasks_(world.executor()) {}
 
   /// Starts the probes that are due. Call four times per `check_interval`. Sends a HEAD on every
-  /// call while the store is written to or failing, rarely while the store is idle, and otherwise
-  /// once per interval. A different `store` resets the state.
+  /// call while a busy store is written to or any store is failing, rarely while the store is quiet
+  /// and its calls succeed, and otherwise once per interval. A different `store` resets the state.
   void tick(const Context& context, Member& store);
   /// Records that clients use the store.
   void record_use() { is_used_ = true; }
@@ -95,6 +95,7 @@ class FailureDetector {
   [[nodiscard]] Duration silence(Kind kind) const;
   [[nodiscard]] bool has_failed(Kind kind) const;
   [[nodiscard]] std::optional<Error> error_of(Kind kind) const;
+  [[nodiscard]] bool may_skip_head() const;
   void check_downloads(const Context& context);
   void start(const Context& context, Kind kind);
   [[nodiscard]] asio::awaitable<void> probe(Context context, Member& store, Kind kind,

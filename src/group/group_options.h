@@ -59,7 +59,7 @@ struct GroupOptions {
   Duration health_check_timeout = std::chrono::seconds(5);
   Bytes part_size = 16 * kMiB;  ///< part size for copying large objects between stores
   /// Memory, and space in `data_dir`, for the bodies that await their copies; see BodyRelay.
-  Bytes max_kept_bytes = 128 * kMiB;
+  Bytes max_kept_bytes = 32 * kMiB;
   Bytes max_spooled_bytes = 8 * kGiB;
   AlertLimits alerts = {};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`

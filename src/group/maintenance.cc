@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "group/body_relay.h"
 #include "group/ping.h"
 #include "group/recovery_probe.h"
 #include "group/target_watch.h"
@@ -36,9 +37,9 @@ constexpr Duration kMaxVersionExpiryInterval = std::chrono::hours(1);
 /// Returns how long a due health check may wait, because a service may bill it and nothing is
 /// using the store.
 Duration idle_check_delay(const Member& member, const GroupOptions& options, MonoTime now) {
-  const bool is_embedded = member.replica->store().capabilities().no_late_writes;
   const bool is_healthy = member.health.health() == Health::healthy;
-  if (is_embedded || !is_healthy || !member.idle.is_watched_by_pings(now)) return {};
+  if (!member.idle.saves_requests() || !is_healthy || !member.idle.is_watched_by_pings(now))
+    return {};
   return (IdleTracker::kCheckSlowdown - 1) * options.health_check_interval;
 }
 
@@ -87,6 +88,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
     if (is_due) next_check = world_.mono_now() + check_interval;
     failures_.record({"forget former peers", ""}, co_await replicas_.forget_former_peers());
     co_await check_late_writes(member);
+    release_copied_bodies(replicas_, member);
     // Both can take hours, and must delay neither each other nor the next check for late writes.
     const bool needs_scan =
         world_.mono_now() >= next_scan || member.replica->readiness().needs_scan;
@@ -104,6 +106,7 @@ asio::awaitable<void> Maintenance::maintain(Member& member) {
   }
   maintained_.erase(&member);
   member.replica->applier().kept_bodies().expire(MonoTime::max());
+  member.replica->applier().recent_bodies().expire(MonoTime::max());
   failures_.forget(member.name());
   ended.cancel();
   co_await watch.join();
@@ -161,14 +164,18 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
   const catalog::ReplicaId id = member.replica->self().id;
   const bool was_ours = member.replica->readiness().is_known && !member.replica->status().refusal;
   const Health before = member.health.health();
+  const replica::Identity& identity = member.replica->trust().identity();
+  const std::uint64_t marker = identity.number();
+  const MonoTime begun = world_.mono_now();
   CancelSource verified;
   TaskGroup meanwhile(world_.executor());
   meanwhile.spawn(check_late_writes_until(member, verified.token()));
   co_await verify_and_probe(context_, member, options_.health_check_timeout);
   verified.cancel();
   co_await meanwhile.join();
+  if (identity.number() > marker) member.idle.record_marker(begun);
   // Archived versions also expire, and a mirror tool may delete them, so count them again.
-  if (!member.conflicts.empty()) member.conflicts_as_of.reset();
+  if (!member.conflicts.empty() && !member.idle.saves_requests()) member.conflicts_as_of.reset();
   // An outage explains the failures of all work on the store, and `status` reports the outage.
   if (before != Health::healthy) failures_.forget(member.name());
   if (member.health.health() != before) reporter_.emit_changes();
@@ -182,17 +189,19 @@ asio::awaitable<void> Maintenance::check_health(Member& member) {
     co_await renew_ids(replicas_, replica::Outdated::yes, &member);
 }
 
-/// Checks that an idle store accepts writes, which the periodic health check does not show.
+/// Checks that a quiet store accepts writes, which the periodic health check may not show. Also has
+/// its conflicts counted again.
 asio::awaitable<void> Maintenance::probe_if_idle(Member& member) {
   member.idle.record_feed_end(world_.mono_now(), member.replica->self().last);
   const bool may_probe =
       member.health.health() == Health::healthy && member.replica->readiness().may_be_probed;
   if (!may_probe || !member.idle.is_write_probe_due(world_.mono_now())) co_return;
+  if (!member.conflicts.empty()) member.conflicts_as_of.reset();
   const Duration timeout = options_.health_check_timeout;
   Result<void> written = co_await announce_idle(context_, member, timeout);
   // One sporadic error must not make the store unhealthy.
   if (!written) written = co_await announce_idle(context_, member, timeout);
-  // A client request that arrived during the probe has ended the idle period.
+  // The store may have become busy during the probe.
   if (member.idle.is_write_probe_due(world_.mono_now())) {
     member.idle.record_write_probe(world_.mono_now(), written);
   }

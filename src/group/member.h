@@ -48,7 +48,8 @@ struct Member {
   std::unique_ptr<ProgressMeter> progress;  ///< of the replica's store
   std::unique_ptr<replica::Replica> replica;
   std::unique_ptr<CatchUp> catch_up = {};
-  Bytes part_size = 0;  ///< see replica::ReplicaOptions
+  replica::BodySpace* body_space = nullptr;  ///< shared by the group's members
+  Bytes part_size = 0;                       ///< see replica::ReplicaOptions
   CopyLimits limits = {};
   bool is_stopping = false;         ///< no new copies to this replica may start
   bool is_removed = false;          ///< removed from the group; in-flight calls may still use it

@@ -12,6 +12,8 @@ namespace {
 const std::string kChallengeKey = std::string(kOwnKeys) + "candidate";
 const std::string kProbeKey = std::string(kOwnKeys) + "probes/write";
 const std::string kIdleKey = std::string(kOwnKeys) + "probes/idle";
+/// A call that is silent for this long makes a quiet store suspect.
+constexpr Duration kSuspectSilence = std::chrono::milliseconds(500);
 
 Task<void> put_text(const Context& context, Store& store, const std::string& key,
                     std::string_view text) {
@@ -39,14 +41,31 @@ asio::awaitable<void> watch_challenge(const Context& context, Store& store, Canc
   } while (co_await context.sleep(kPollInterval));
 }
 
+/// Polls until `context` ends, and cancels `changed` if the marker has changed and `was_idle` is
+/// set. Otherwise a running process would ping, so the change is a dead process's late write.
+asio::awaitable<void> watch_marker(Context context, Store& store, const bool& was_idle,
+                                   CancelSource& changed) {
+  constexpr Duration kPollInterval = std::chrono::seconds(1);
+  std::optional<std::string> first;
+  do {
+    const Result<ObjectInfo> marker = co_await store.head(context, replica::kMarkerKey);
+    if (marker && !first) first = marker->etag;
+    if (marker && was_idle && marker->etag != first) changed.cancel();
+  } while (co_await context.sleep(kPollInterval));
+}
+
 /// Writes a challenge object to `store` and waits. A process that is serving the store deletes the
-/// object, and this function then cancels `deleted`. Never leaves the object behind.
+/// object or writes a new marker, and this function then cancels `deleted`. Never leaves the object
+/// behind.
 asio::awaitable<void> challenge(const Context& context, Store& store, Duration timeout,
                                 CancelSource& deleted) {
   const CancelScope until_deleted(context, deleted.token());
   const Context brief = until_deleted.context().with_timeout(timeout);
   bool was_idle = false;
+  CancelSource ended(context.cancel());
+  TaskGroup marker(context.world().executor());
   if (co_await put_text(brief, store, kChallengeKey, "")) {
+    marker.spawn(watch_marker(context.with_cancel(ended.token()), store, was_idle, deleted));
     co_await watch_challenge(brief, store, deleted);
     // Check only now, because the other process may have become idle during the wait.
     const Context check = until_deleted.context().with_timeout(timeout);
@@ -54,9 +73,11 @@ asio::awaitable<void> challenge(const Context& context, Store& store, Duration t
     was_idle = notice && *notice;
   }
   if (was_idle) {
-    const Context extended = until_deleted.context().with_timeout(IdleTracker::kPingInterval);
+    const Context extended = until_deleted.context().with_timeout(IdleTracker::kMaxPause);
     co_await watch_challenge(extended, store, deleted);
   }
+  ended.cancel();
+  co_await marker.join();
   const Context cleanup = context.with_timeout(timeout);
   std::ignore = co_await remove_one(cleanup, store, kChallengeKey);
 }
@@ -70,6 +91,7 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   member.idle.record_ping(begun);
   const auto candidate = co_await head_if_exists(bounded, store, kChallengeKey);
   if (!candidate) {
+    member.idle.make_busy(context.world().mono_now());
     member.replica->report_failure();
     co_return std::unexpected(candidate.error());
   }
@@ -88,7 +110,8 @@ Task<void> probe_download(const Context& context, Member& member, Duration timeo
 }
 
 bool may_skip_ping(const Member& member, MonoTime now) {
-  return member.idle.may_skip_ping(now) && member.health.health() == Health::healthy;
+  return member.idle.may_skip_ping(now) && member.health.health() == Health::healthy &&
+         member.progress->silence() < kSuspectSilence;
 }
 
 Task<void> write_probe_object(const Context& context, Member& member, Duration timeout) {

@@ -14,7 +14,7 @@ namespace godwit::group {
 /// is no error.
 [[nodiscard]] Task<void> probe_download(const Context& context, Member& member, Duration timeout);
 
-/// Returns true if the store is idle, appears to work, and was pinged recently.
+/// Returns true if the store is quiet, appears to work, and needs no regular ping yet.
 [[nodiscard]] bool may_skip_ping(const Member& member, MonoTime now);
 
 /// Writes a small object below `.godwit/`, to check that the store accepts writes.
@@ -23,13 +23,14 @@ namespace godwit::group {
 /// Deletes that object. After a failure, the next probe replaces and deletes the object.
 [[nodiscard]] asio::awaitable<void> remove_probe_object(const Context& context, Member& member,
                                                         Duration timeout);
-/// Writes `.godwit/probes/idle`, which checks that an idle store accepts writes, and tells a
+/// Writes `.godwit/probes/idle`, which checks that a quiet store accepts writes, and tells a
 /// starting process that pings may be rare. The object is never deleted.
 [[nodiscard]] Task<void> announce_idle(const Context& context, Member& member, Duration timeout);
 
 /// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
-/// store and waits up to `timeout` for a ping to delete it, and `IdleTracker::kPingInterval` longer
-/// after an `announce_idle`. Stores that fail are ignored.
+/// store and waits up to `timeout` for a ping to delete it, and `IdleTracker::kMaxPause` longer
+/// after an `announce_idle`. A new marker during that longer wait also shows a running process.
+/// Stores that fail are ignored.
 /// Errors: cancelled, timed_out.
 [[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
                                    Duration timeout);

@@ -98,7 +98,8 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
       .is_shared = options_.is_shared,
       .remembers_state = options_.remembers_state,
       .uses_dumps = options_.uses_dumps,
-      .stored_name = options_.names.stored(store.name)};
+      .stored_name = options_.names.stored(store.name),
+      .body_space = &body_space_};
   const replica::NodeResources shared{engine_, *markers_, clock_, roles_, failures_};
   auto progress = std::make_unique<ProgressMeter>(world_);
   store.store = with_meter(std::move(store.store), *progress);
@@ -111,11 +112,13 @@ Task<Member*> ReplicaSet::open_member(ReplicaStore store) {
   });
   all_members_.push_back({.progress = std::move(progress),
                           .replica = *std::move(replica),
+                          .body_space = &body_space_,
                           .part_size = options_.part_size,
                           .limits = role_of(store.name).limits,
                           .is_removed = true,
                           .counted_since = world_.wall_now()});
   Member& member = all_members_.back();
+  member.idle = IdleTracker(member.replica->store().capabilities());
   member.catch_up = std::make_unique<CatchUp>(world_, *this, member);
   co_return &member;
 }

@@ -127,6 +127,8 @@ class ReplicaSet {
   HybridClock clock_;
   mutable FailureLog failures_{world_, *options_.log};
   std::unique_ptr<LastMarkers> markers_;
+  replica::BodySpace body_space_{
+      world_, options_.data_dir, {options_.max_kept_bytes, options_.max_spooled_bytes}};
   replica::Roles roles_;
   Arbiter arbiter_;
   Roster roster_;

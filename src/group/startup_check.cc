@@ -61,7 +61,7 @@ Task<void> StartupCheck::claim_stores(const Context& context) {
     // The last process of a sealed store has closed.
     if (member->replica->trust().dumps().seal() == 0) stores.push_back(&member->replica->store());
   }
-  if (options.on_wait && !stores.empty()) options.on_wait(timeout + IdleTracker::kPingInterval);
+  if (options.on_wait && !stores.empty()) options.on_wait(timeout + IdleTracker::kMaxPause);
   GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, stores, timeout));
   if (is_taken) {
     co_return fail(Error(Code::precondition_failed, "the group is served by another node")

@@ -24,12 +24,12 @@ GODWIT_MAP_PART(ListOptions, ListOptions, (prefix, start_after, end_before, dept
                 /*not sent:*/ (left_out));
 GODWIT_MAP(ByteRange, ByteRange, (offset, size));
 GODWIT_MAP_PART(GetOptions, GetOptions, (range, if_match), /*not sent:*/ (size_hint));
-GODWIT_MAP(GetRequest, GetRequest, (key, options));
-GODWIT_MAP(KeyRequest, KeyRequest, (key));
+GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
+GODWIT_MAP(GetRequest, GetRequest, (key, options, write));
+GODWIT_MAP(KeyRequest, KeyRequest, (key, write));
 GODWIT_MAP(RemoteObjectInfo, RemoteObjectInfo, (info, etag_is_md5));
 GODWIT_MAP(SmallObject, SmallObject, (head, body));
 
-GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
 GODWIT_MAP(catalog::Content, Content,
            (etag, is_rebuilt, attributes, value, region, replaced, label, crc));
 GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));

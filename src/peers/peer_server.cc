@@ -20,12 +20,13 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(250);
 /// receiver read the change feed, which then holds little that was not pushed.
 constexpr Duration kPollPaceWithPushes = std::chrono::milliseconds(100);
 
-Task<void> serve_get(const Context& context, http::Exchange& exchange, Store& store,
-                     const std::string& arguments) {
+Task<void> serve_get(const Context& context, http::Exchange& exchange,
+                     const replica::RecentBodies& bodies, const std::string& arguments) {
   GODWIT_CO_TRY(const auto request, decode<GetRequest>(arguments));
-  const auto& [key, options] = request;
-  GODWIT_CO_TRY(GetResult object, co_await store.get(context, key, options));
-  const std::string head = encode(RemoteObjectInfo{object.info, store.capabilities().etag_is_md5});
+  const auto& [key, options, write] = request;
+  GODWIT_CO_TRY(GetResult object, co_await bodies.get(context, key, write, options));
+  const std::string head =
+      encode(RemoteObjectInfo{object.info, bodies.store().capabilities().etag_is_md5});
   co_return co_await send_object(exchange, head, object, options);
 }
 
@@ -42,11 +43,13 @@ Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica&
 
 /// Serves the calls whose request is a KeyRequest.
 Task<std::string> serve_key_call(const Context& context, replica::Replica& replica,
-                                 const std::string& call, const std::string& key) {
+                                 const std::string& call, const KeyRequest& request) {
+  const auto& [key, write] = request;
   if (call == "key") co_return encoded(co_await replica.read_key(context, key));
   if (call == "state") co_return encoded(co_await replica.state_of(context, key));
   if (call == "head") {
-    GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
+    GODWIT_CO_TRY(const ObjectInfo info,
+                  co_await replica.applier().recent_bodies().head(context, key, write));
     co_return encode(RemoteObjectInfo{info, replica.store().capabilities().etag_is_md5});
   }
   replica.recheck(key);
@@ -141,7 +144,8 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     auto response = execute(context, replica, call, *arguments);
     co_return co_await http::serve_call(world_, exchange, std::move(response));
   }
-  const auto sent = co_await serve_get(context, exchange, replica.store(), *arguments);
+  const auto sent =
+      co_await serve_get(context, exchange, replica.applier().recent_bodies(), *arguments);
   if (!sent && !exchange.has_responded()) co_await http::refuse_call(exchange, sent.error());
 }
 
@@ -208,7 +212,8 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   if (call == "self") co_return encoded(co_await wait_for_change(context, replica, arguments));
   if (call == "list") co_return encoded(co_await list_page(context, replica, arguments));
   if (call == "gets")
-    co_return encoded(co_await read_small_objects(context, replica.store(), arguments));
+    co_return encoded(
+        co_await read_small_objects(context, replica.applier().recent_bodies(), arguments));
   if (call == "feed") {
     GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments));
     const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
@@ -246,7 +251,7 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   }
   if (call == "key" || call == "state" || call == "head" || call == "recheck") {
     GODWIT_CO_TRY(const auto request, decode<KeyRequest>(arguments));
-    co_return co_await serve_key_call(context, replica, call, request.key);
+    co_return co_await serve_key_call(context, replica, call, request);
   }
   co_return needs_upgrade(fmt::format("the node does not know the call '{}'", call));
 }

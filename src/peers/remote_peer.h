@@ -79,6 +79,9 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<void> acknowledge_feed(const Context& context, catalog::ReplicaId reader,
                                             catalog::FeedPosition position) override;
   [[nodiscard]] Store& store() override { return *store_; }
+  [[nodiscard]] std::unique_ptr<Store> view_for(catalog::Dot write) override {
+    return store_->view_for(write);
+  }
   void report_failure() override {}  // `run` polls continuously anyway
   void recheck(const std::string& key) override;
   [[nodiscard]] const std::optional<Error>& refusal() const override { return refusal_; }
@@ -112,7 +115,7 @@ class RemotePeer final : public replica::RemoteReplica {
   const RemoteOptions options_;
   http::RpcClient client_;
   bool is_unresponsive_ = false;  ///< the last poll timed out, and the node has not called since
-  std::unique_ptr<Store> store_;
+  std::unique_ptr<RemoteStore> store_;
   PushBatcher pushes_;
   World& world_;
   ReplicaReport last_report_;

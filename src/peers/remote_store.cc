@@ -18,14 +18,14 @@ constexpr Duration kSmallReadTimeout = std::chrono::seconds(2);
 Bytes batched_size(const std::string& key, Bytes size) { return kKiB + 8 * key.size() + size; }
 
 /// Leaves `object` empty after an error, which the caller's separate get then reports.
-asio::awaitable<void> read_small_object(const Context& context, Store& store,
-                                        const std::string& key, SmallObject& object) {
+asio::awaitable<void> read_small_object(const Context& context, const replica::RecentBodies& bodies,
+                                        const KeyRequest& request, SmallObject& object) {
   const GetOptions whole;
-  Result<GetResult> got = co_await store.get(context, key, whole);
+  Result<GetResult> got = co_await bodies.get(context, request.key, request.write, whole);
   if (!got || got->info.size > kMaxSmallObject) co_return;
   Result<std::string> body = co_await read_all(*got->body, kMaxSmallObject);
   if (!body || body->size() != got->info.size) co_return;
-  object.head = {std::move(got->info), store.capabilities().etag_is_md5};
+  object.head = {std::move(got->info), bodies.store().capabilities().etag_is_md5};
   object.body = *std::move(body);
 }
 
@@ -64,27 +64,39 @@ class RemoteListing final : public Listing {
   ListOptions range_;  ///< the part that remains to be listed
 };
 
-class RemoteStore final : public Store {
- public:
-  RemoteStore(const http::RpcClient& client, const bool& is_unresponsive)
-      : client_(client),
-        is_unresponsive_(is_unresponsive),
-        identity_{.scheme = "node",
-                  .url = client.url(),
-                  .service = client.url(),
-                  .location = client.url()},
-        gets_([&client](const Context& context, const std::vector<KeyRequest>& keys) {
+/// The state that a remote store shares with its views.
+struct RemoteStoreState {
+  explicit RemoteStoreState(const http::RpcClient& client)
+      : identity{.scheme = "node",
+                 .url = client.url(),
+                 .service = client.url(),
+                 .location = client.url()},
+        gets([&client](const Context& context, const std::vector<KeyRequest>& keys) {
           return ask<std::vector<SmallObject>>(context, client, "gets", encode(keys));
-        }) {
-    capabilities_.user_metadata = true;
-  }
+        }) {}
 
-  [[nodiscard]] const StoreIdentity& identity() const override { return identity_; }
-  [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
+  StoreIdentity identity;
+  Capabilities capabilities{.user_metadata = true};
+  Batcher<KeyRequest, SmallObject> gets;
+};
+
+class RemoteStoreClient final : public RemoteStore {
+ public:
+  RemoteStoreClient(const http::RpcClient& client, const bool& is_unresponsive)
+      : client_(client), is_unresponsive_(is_unresponsive) {}
+
+  [[nodiscard]] std::unique_ptr<Store> view_for(catalog::Dot write) const override {
+    auto view = std::make_unique<RemoteStoreClient>(*this);
+    view->write_ = write;
+    return view;
+  }
+  [[nodiscard]] const StoreIdentity& identity() const override { return state_->identity; }
+  [[nodiscard]] const Capabilities& capabilities() const override { return state_->capabilities; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-    auto remote = co_await ask<RemoteObjectInfo>(context, client_, "head", encode(KeyRequest{key}));
+    auto remote =
+        co_await ask<RemoteObjectInfo>(context, client_, "head", encode(KeyRequest{key, write_}));
     if (!remote) co_return read_error(std::move(remote).error(), "head", key);
     co_return learn(*std::move(remote));
   }
@@ -92,8 +104,9 @@ class RemoteStore final : public Store {
                       const GetOptions& options) override {
     const bool is_small = options.size_hint && *options.size_hint <= kMaxSmallObject;
     if (is_small && !is_unresponsive_ && !options.range && options.if_match.empty()) {
-      const KeyRequest request{key};
-      auto shared = co_await gets_.send(context, request, batched_size(key, *options.size_hint));
+      const KeyRequest request{key, write_};
+      auto shared =
+          co_await state_->gets.send(context, request, batched_size(key, *options.size_hint));
       if (!shared) co_return read_error(std::move(shared).error(), "get", key);
       if (std::optional<SmallObject>& object = *shared; object && object->head) {
         co_return GetResult{.info = learn(*std::move(object->head)),
@@ -101,7 +114,7 @@ class RemoteStore final : public Store {
       }
     }
     if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-    const std::string arguments = encode(GetRequest{key, options});
+    const std::string arguments = encode(GetRequest{key, options, write_});
     auto response = co_await client_.begin(context, "get", arguments);
     if (!response) co_return read_error(std::move(response).error(), "get", key);
     GODWIT_CO_TRY(RemoteObjectInfo remote, decode<RemoteObjectInfo>(object_head(*response)));
@@ -131,7 +144,7 @@ class RemoteStore final : public Store {
  private:
   /// Records whether the remote store's ETags are MD5s, which copies use for verification.
   [[nodiscard]] ObjectInfo learn(RemoteObjectInfo remote) {
-    capabilities_.etag_is_md5 = remote.etag_is_md5;
+    state_->capabilities.etag_is_md5 = remote.etag_is_md5;
     return std::move(remote.info);
   }
   [[nodiscard]] std::unexpected<Error> read_error(Error error, const char* operation,
@@ -141,19 +154,19 @@ class RemoteStore final : public Store {
 
   const http::RpcClient& client_;
   const bool& is_unresponsive_;
-  StoreIdentity identity_;
-  Capabilities capabilities_;
-  Batcher<KeyRequest, SmallObject> gets_;
+  std::shared_ptr<RemoteStoreState> state_ = std::make_shared<RemoteStoreState>(client_);
+  std::optional<catalog::Dot> write_;  ///< set in a view
 };
 
 }  // namespace
 
-std::unique_ptr<Store> make_remote_store(const http::RpcClient& client,
-                                         const bool& is_unresponsive) {
-  return std::make_unique<RemoteStore>(client, is_unresponsive);
+std::unique_ptr<RemoteStore> make_remote_store(const http::RpcClient& client,
+                                               const bool& is_unresponsive) {
+  return std::make_unique<RemoteStoreClient>(client, is_unresponsive);
 }
 
-Task<std::vector<SmallObject>> read_small_objects(const Context& context, Store& store,
+Task<std::vector<SmallObject>> read_small_objects(const Context& context,
+                                                  const replica::RecentBodies& bodies,
                                                   const std::string& arguments) {
   GODWIT_CO_TRY(const auto keys, decode<std::vector<KeyRequest>>(arguments));
   if (keys.size() > kMaxRows) co_return fail(Code::invalid_argument, "too many keys in one call");
@@ -161,7 +174,7 @@ Task<std::vector<SmallObject>> read_small_objects(const Context& context, Store&
   const Context bounded = context.with_timeout(kSmallReadTimeout);
   TaskGroup reads(context.world().executor());
   for (std::size_t i = 0; i < keys.size(); ++i)
-    reads.spawn(read_small_object(bounded, store, keys[i].key, objects[i]));
+    reads.spawn(read_small_object(bounded, bodies, keys[i], objects[i]));
   co_await reads.join();
   co_return objects;
 }

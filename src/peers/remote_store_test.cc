@@ -23,13 +23,14 @@ TEST(SmallGets, share_a_call_that_leaves_out_large_and_missing_objects) {
     MemoryBody body(std::string(size, 'x'));
     ASSERT_TRUE(test::run_task(world, store->put(context, key, {&body, size}, {})));
   }
+  const replica::RecentBodies bodies(*store);
   int calls = 0;
   Batcher<KeyRequest, SmallObject> gets(
       // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
       [&](const Context&, const std::vector<KeyRequest>& keys) -> Task<std::vector<SmallObject>> {
         ++calls;
         const std::string arguments = encode(keys);
-        GODWIT_CO_TRY(const auto read, co_await read_small_objects(context, *store, arguments));
+        GODWIT_CO_TRY(const auto read, co_await read_small_objects(context, bodies, arguments));
         co_return decode<std::vector<SmallObject>>(encode(read));
       });
   const std::vector<KeyRequest> keys{{"empty"}, {"small"}, {"large"}, {"missing"}};

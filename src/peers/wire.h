@@ -136,10 +136,12 @@ struct ReportRequest {
 };
 struct KeyRequest {
   std::string key;
+  std::optional<catalog::Dot> write = {};  ///< for `head` and `gets`; see Peer::view_for
 };
 struct GetRequest {
   std::string key;
   GetOptions options;
+  std::optional<catalog::Dot> write = {};  ///< see Peer::view_for
 };
 struct FeedRequest {
   catalog::FeedPosition after = 0;

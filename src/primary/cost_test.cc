@@ -89,11 +89,12 @@ class CostTest : public PrimaryReplicaTest {
     return run(group_->put(context_, key, incoming, defaults));
   }
   /// Writes the state of an upload of "k" with eight parts, as the S3 endpoint does.
-  transfer::Uploaded upload_parts() {
+  transfer::Uploaded upload_parts(const std::function<void(std::uint32_t)>& before_part = {}) {
     transfer::Uploaded upload{.id = "id"};
     EXPECT_TRUE(put(replica::upload_record_key(upload.id), replica::encode_upload({.key = "k"})));
     std::vector<PartInfo> infos;
     for (std::uint32_t number = 1; number <= 8; ++number) {
+      if (before_part) before_part(number);
       const std::string text = std::string(3, static_cast<char>('0' + number));
       const transfer::UploadedPart& part =
           upload.parts.emplace_back(number, text.size(), to_hex(md5(as_bytes(text))));
@@ -145,7 +146,8 @@ TEST_F(CostTest, a_write_that_waits_for_its_targets_is_not_downloaded_either) {
   EXPECT_EQ(bills_["sgp1"].downloads, 0);
 }
 
-TEST_F(CostTest, a_body_beyond_the_memory_limit_is_downloaded) {
+TEST_F(CostTest, a_body_beyond_both_limits_is_downloaded) {
+  max_spooled_bytes_ = 0;
   max_kept_bytes_ = 8 * kKiB;
   start();
   ASSERT_TRUE(put("k", std::string(8 * kKiB, 'x')));
@@ -156,7 +158,7 @@ TEST_F(CostTest, a_body_beyond_the_memory_limit_is_downloaded) {
 
 TEST_F(CostTest, a_body_larger_than_a_part_reaches_the_targets_through_the_disk) {
   part_size_ = 100 * kKiB;
-  max_spooled_bytes_ = 8 * kMiB;  // one spool
+  max_spooled_bytes_ = 8 * kMiB;  // one file
   start();
   for (const char letter : {'a', 'b'}) {
     const std::string text = std::string(replica::Spool::kChunkSize, letter) + "tail";
@@ -193,9 +195,11 @@ TEST_F(CostTest, an_async_target_writes_only_the_finished_object_of_an_upload) {
 }
 
 TEST_F(CostTest, parts_that_find_no_room_on_disk_are_copied_instead_of_downloaded) {
-  max_spooled_bytes_ = 24 * kMiB;  // three parts
   start();
-  ASSERT_TRUE(complete(upload_parts()));
+  const auto repair_disk = [this](std::uint32_t number) {
+    world_.disk().faults("/data").no_unnamed = number <= 5;
+  };
+  ASSERT_TRUE(complete(upload_parts(repair_disk)));
   EXPECT_EQ(held("nyc3", "k"), kUploaded);
   EXPECT_EQ(bills_["sgp1"].downloads, 0);
 }
@@ -218,7 +222,7 @@ TEST_F(CostTest, an_async_upload_cannot_be_completed_between_a_failover_and_the_
   ASSERT_TRUE(put("other", "1"));
   wait(1s);
   bills_["sgp1"].is_down = true;
-  wait(10s);
+  wait(45s);  // no request meets the outage, and a quiet store is pinged rarely
   ASSERT_NE(primary_at_start(), "sgp1") << "an open upload must not count as lag";
   EXPECT_EQ(complete(upload).error().code(), Code::not_found);
   EXPECT_EQ(get("k"), "not_found");

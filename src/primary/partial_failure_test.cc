@@ -151,7 +151,7 @@ TEST_F(PartialFailureTest, a_primary_that_hung_while_idle_is_replaced_as_quickly
   EXPECT_LT(time_until_write(Outage::hangs), 8s);
 }
 
-TEST_F(PartialFailureTest, a_read_ends_the_idle_period) {
+TEST_F(PartialFailureTest, a_read_reveals_a_primary_that_hung_while_idle) {
   open();
   ASSERT_TRUE(put("k", "1"));
   wait(5min);
@@ -169,6 +169,52 @@ TEST_F(PartialFailureTest, a_second_process_never_takes_over_from_an_idle_proces
     ASSERT_FALSE(second) << i;
     EXPECT_THAT(second.error().message(), HasSubstr("served by another node"));
   }
+}
+
+/// A client writes every 30 seconds, so new markers take the place of pings.
+class QuietGroupTest : public PartialFailureTest {
+ protected:
+  QuietGroupTest() {
+    open();
+    client_.spawn(write_rarely());
+    wait(160s);
+  }
+  ~QuietGroupTest() override {
+    stopped_.cancel();
+    EXPECT_TRUE(world_.run(client_.join()));
+  }
+
+ private:
+  asio::awaitable<void> write_rarely() {
+    const Context until_stopped = context_.with_cancel(stopped_.token());
+    const WriteParams defaults;
+    const std::string key = "rare";
+    while (co_await until_stopped.sleep(30s)) {
+      MemoryBody body("1");
+      const transfer::Incoming incoming{.body = &body, .size = 1};
+      const Result<Receipt> written = co_await group_->put(context_, key, incoming, defaults);
+      EXPECT_TRUE(written);
+    }
+  }
+
+  CancelSource stopped_;
+  TaskGroup client_{world_.executor()};
+};
+
+TEST_F(QuietGroupTest, a_second_process_never_takes_over) {
+  for (int i = 0; i < 4; ++i) {
+    const auto second = open_stores("/second" + std::to_string(i));
+    ASSERT_FALSE(second) << i;
+    EXPECT_THAT(second.error().message(), HasSubstr("served by another node"));
+  }
+}
+
+TEST_F(QuietGroupTest, a_hung_primary_is_replaced_in_time) {
+  EXPECT_LT(time_until_write(Outage::hangs), 6500ms);
+}
+
+TEST_F(QuietGroupTest, a_primary_that_refuses_connections_is_replaced_in_time) {
+  EXPECT_LT(time_until_write(Outage::refuses), 2500ms);
 }
 
 }  // namespace

@@ -5,7 +5,7 @@ godwit_add_library(replica
           trust/classify.cc trust/differences.cc trust/identity.cc trust/marker_note.cc trust/newcomer.cc
           trust/dump_trust.cc trust/restored.cc trust/store_trust.cc trust/survey.cc
           copy/assembler.cc copy/body_finder.cc copy/cut_keeper.cc copy/fetcher.cc
-          copy/integrity.cc copy/kept_bodies.cc
+          copy/integrity.cc copy/kept_bodies.cc copy/recent_bodies.cc
           copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
           reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc
@@ -16,9 +16,10 @@ godwit_add_library(replica
           read/hole_reader.cc read/reader.cc
           upkeep/hole_filler.cc upkeep/scanner.cc upkeep/scrubber.cc upkeep/tombstone_collector.cc
           replica.cc
-  DEPS base world kv store store_layers clock crdt catalog coordination transfer replica_format
+  DEPS base world kv store store_layers store_coding clock crdt catalog coordination transfer replica_format
   LINK nlohmann_json::nlohmann_json
   TESTS format/stored_attributes_test.cc
+        copy/recent_bodies_test.cc
         trust/classify_test.cc trust/identity_test.cc
         replica_test.cc
   TEST_DEPS store_file store_memory)

@@ -154,6 +154,7 @@ Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {
 
 Task<void> Replica::run_maintenance(const Context& context) {
   fetcher_.kept_bodies().expire(core_.world.mono_now());
+  fetcher_.recent_bodies().expire(core_.world.mono_now());
   Result<void> collected;
   // An automatic replay needs the tombstones of its keys.
   if (is_target() || !applier_.set_aside_writes().awaits_replay())

@@ -30,7 +30,6 @@ struct Capabilities {
   bool list_from_anywhere = false;  ///< a listing can start at any key without scanning up to it
   /// No write can take effect after the process that issued it has exited.
   bool no_late_writes = false;
-  bool encrypts = false;        ///< godwit encrypts the bodies, so they must reach no other disk
   bool keeps_modified = false;  ///< `put` natively preserves the source's modification time
 
   Bytes max_put_size = std::numeric_limits<Bytes>::max();

@@ -48,7 +48,7 @@ group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster
       .detection = cluster.detection,
       .remote = runner.links->peers(),
       .log = &cluster.log(runner.is_home() ? node.name + " (home)" : node.name)};
-  options.max_kept_bytes = 16 * kKiB;  // a few small bodies, so that some copies still download
+  options.max_kept_bytes = cluster.max_kept_bytes;
   if (cluster.topology == Topology::primary_replica) {
     options.primary = options.configured_primary = first_primary(cluster, runner.group_name);
     options.remembers_state = !cluster.nodes && !cluster.is_shared;

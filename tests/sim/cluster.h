@@ -73,6 +73,8 @@ class Cluster {
     Duration round_trip{};
     Duration coordinator_delay{};  ///< added to each request to etcd or the witness
     Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
+    /// Room for a few small bodies, so that some are spooled and some copies still download.
+    Bytes max_kept_bytes = 10 * kKiB;
     Timeouts timeouts = short_timeouts();
     /// If set, wraps each store as the nodes see it.
     std::function<std::unique_ptr<Store>(const std::string& name, std::unique_ptr<Store>)> wrap =

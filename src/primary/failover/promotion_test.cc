@@ -21,7 +21,7 @@ class PromotionTest : public PrimaryReplicaTest {
   /// Loses the primary, and returns the primary after enough time for a failover.
   std::string successor() {
     outages_["sgp1"] = Outage::refuses;
-    wait(20s);
+    wait(40s);  // a quiet store is pinged every 30 seconds
     return group_->primary();
   }
   std::string hold() { return group_->status().failover_hold.value_or(FailoverHold()).why; }

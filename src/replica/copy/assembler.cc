@@ -31,7 +31,8 @@ bool drafts_early(const Store& store) {
 struct PartSource {
   std::string key;
   Bytes size = 0;
-  std::string md5 = {};  ///< empty: not verified
+  std::string md5 = {};            ///< empty: not verified
+  RecentBodies* recent = nullptr;  ///< if set and it has the part, the store is not read
 };
 
 /// A body that concatenates parts. A damaged part is deleted
@@ -47,8 +48,7 @@ class JoinedParts final : public Body {
     if (parts_.empty()) co_return 0;
     const PartSource& part = parts_.front();
     if (!hashed_) {
-      const GetOptions whole;
-      GODWIT_CO_TRY(GetResult got, co_await store_.get(context_, part.key, whole));
+      GODWIT_CO_TRY(GetResult got, co_await open(part));
       if (got.info.size != part.size) co_return co_await drop_damaged(part);
       body_ = std::move(got.body);
       hashed_.emplace(context_.world(), Upload{body_.get(), part.size}, !part.md5.empty());
@@ -67,7 +67,21 @@ class JoinedParts final : public Body {
   }
 
  private:
+  Task<GetResult> open(const PartSource& part) {
+    const KeptObject* const kept =
+        part.recent != nullptr ? part.recent->find_part(part.key) : nullptr;
+    is_recent_ = kept != nullptr;
+    if (is_recent_) co_return GetResult{{.size = kept->size()}, kept->open({0, kept->size()})};
+    const GetOptions whole;
+    co_return co_await store_.get(context_, part.key, whole);
+  }
+
   Task<std::size_t> drop_damaged(const PartSource& part) {
+    if (is_recent_) {
+      part.recent->forget(part.key);  // the store's copy may be intact
+      co_return fail(Error(Code::unavailable, "the node's copy of a part was damaged")
+                         .with(Outcome::not_applied));
+    }
     GODWIT_CO_CHECK(co_await remove_one(context_, store_, part.key));
     co_return fail(Error(Code::not_found, "the part was damaged, and has been deleted")
                        .at(location_of(store_, "get", part.key)));
@@ -79,6 +93,7 @@ class JoinedParts final : public Body {
   std::unique_ptr<Body> body_;          ///< of the first element of `parts_`
   std::optional<HashedUpload> hashed_;  ///< reads `body_`
   Bytes left_ = 0;                      ///< unread bytes of `body_`
+  bool is_recent_ = false;              ///< `body_` does not come from the store
 };
 
 /// Reads a part only to check its MD5. Errors: as for JoinedParts.
@@ -92,11 +107,12 @@ Task<void> verify_part(const Context& context, Store& store, PartSource part) {
 }
 
 /// Writes the object of `upload` by reading the parts, in a layout that suits the store.
-Task<PutResult> rewrite_upload(const Context& context, Store& store, const std::string& key,
-                               const transfer::Uploaded& upload, const PutOptions& options) {
+Task<PutResult> rewrite_upload(const Context& context, Store& store, RecentBodies& recent,
+                               const std::string& key, const transfer::Uploaded& upload,
+                               const PutOptions& options) {
   std::deque<PartSource> parts;
   for (const transfer::UploadedPart& part : upload.parts) {
-    parts.push_back({part_key(upload.id, part), part.size, part.etag});
+    parts.push_back({part_key(upload.id, part), part.size, part.etag, &recent});
   }
   JoinedParts joined(context, store, std::move(parts));
   const Capabilities& can = store.capabilities();
@@ -116,6 +132,11 @@ Task<PutResult> rewrite_upload(const Context& context, Store& store, const std::
 }
 
 }  // namespace
+
+bool Assembler::downloads_parts() const {
+  const Capabilities& can = core_.store.capabilities();
+  return !can.no_late_writes && (!can.s3_uploads || !can.server_side_copy || has_streamed_);
+}
 
 Task<bool> Assembler::has_object(const Context& context, const std::string& key) const {
   GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
@@ -150,8 +171,9 @@ Task<std::string> Assembler::read_state(const Context& context, std::string key)
 
 asio::awaitable<void> Assembler::update_draft(const Context& context, const Held& part) {
   GODWIT_ASSERT(kind_of(part.key()).has_draft);
-  if (!core_.store.capabilities().s3_uploads || part_number_in(part.key()) == 0) co_return;
   const bool is_present = (co_await has_object(context, part.key())).value_or(false);
+  if (!is_present) recent_.forget(part.key());
+  if (!core_.store.capabilities().s3_uploads || part_number_in(part.key()) == 0) co_return;
   if (is_present && !drafts_early(core_.store)) co_return;
   const std::string id = upload_id_in(part.key());
   const auto upload = co_await locks_.acquire(context, id);
@@ -191,7 +213,7 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   const bool fits =
       upload.parts.empty() || upload.parts.back().number <= store.capabilities().max_parts;
   if (!fits || (!can_copy && !drafts_early(store))) {
-    co_return co_await rewrite_upload(context, store, key, upload, options);
+    co_return co_await rewrite_upload(context, store, recent_, key, upload, options);
   }
   GODWIT_CO_TRY(const Held held, co_await locks_.acquire(context, upload.id));
   const bool has_draft = drafts_.contains(upload.id);
@@ -210,7 +232,8 @@ Task<PutResult> Assembler::assemble(const Context& context, const std::string& k
   if (!stored) core_.report("discard a draft", co_await discard_draft(context, held));
   if (stored || !transfer::is_refusal(stored.error())) co_return stored;
   core_.report("keep the parts of an upload, which is therefore rewritten", stored);
-  co_return co_await rewrite_upload(context, store, key, upload, options);
+  has_streamed_ = true;
+  co_return co_await rewrite_upload(context, store, recent_, key, upload, options);
 }
 
 /// Copies the parts that the upload's draft lacks, and turns the draft into the object.
@@ -237,7 +260,7 @@ Task<PutResult> Assembler::publish(const Context& context, const transfer::Uploa
 /// Ensures that `draft` has `part` of the upload `id`, and verifies the part where necessary.
 Task<void> Assembler::ensure_part(const Context& context, Draft& draft, const std::string& id,
                                   const transfer::UploadedPart& part) {
-  const PartSource source{part_key(id, part), part.size, part.etag};
+  const PartSource source{part_key(id, part), part.size, part.etag, &recent_};
   // The part may have rested on the disk for days. S3 reports the MD5 of each copy instead.
   if (drafts_early(core_.store) && draft.parts[part.number].source != source.key) {
     GODWIT_CO_CHECK(co_await verify_part(context, core_.store, source));
@@ -247,6 +270,7 @@ Task<void> Assembler::ensure_part(const Context& context, Draft& draft, const st
   if (!core_.store.capabilities().put_returns_md5 || copy.etag == part.etag)
     co_return Result<void>();
   // The part is damaged, or the ETag of a copy is not an MD5, as in SeaweedFS. Streaming tells.
+  has_streamed_ = true;
   JoinedParts body(context, core_.store, {source});
   const PartPosition position{part.number, PartPosition::kAnyOffset};
   const Upload data{&body, part.size};
@@ -266,13 +290,14 @@ Task<void> Assembler::copy_part(const Context& context, Draft& draft, std::strin
   if (!drafts_early(store) && store.capabilities().server_side_copy && size > 0) {
     const CopySource from{.store = &store, .key = source, .size_hint = size};
     auto copied = co_await store.multipart()->copy_part(context, draft.native, position, from);
+    has_streamed_ = !copied;
     if (copied) {
       part = {std::move(source), {position.number, size, std::move(copied->etag)}};
       co_return Result<void>();
     }
     core_.report("copy a part server-side, which is therefore streamed", copied);
   }
-  JoinedParts body(context, store, {PartSource{source, size}});
+  JoinedParts body(context, store, {PartSource{source, size, "", &recent_}});
   const Upload data{&body, size};
   GODWIT_CO_TRY(part.info,
                 co_await store.multipart()->put_part(context, draft.native, position, data));

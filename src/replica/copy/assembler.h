@@ -3,6 +3,7 @@
 #include <map>
 #include <string>
 
+#include "replica/copy/recent_bodies.h"
 #include "replica/format/upload_state.h"
 #include "replica/state/replica_core.h"
 
@@ -19,8 +20,12 @@ namespace godwit::replica {
 /// only; calls may run concurrently.
 class Assembler {
  public:
-  /// `core` must outlive this object.
-  explicit Assembler(const ReplicaCore& core) : core_(core) {}
+  /// Both arguments must outlive this object.
+  Assembler(const ReplicaCore& core, RecentBodies& recent) : core_(core), recent_(recent) {}
+
+  /// Returns true if the store is a service that cannot copy parts, or did not for the last upload.
+  /// An assembly then downloads each part that RecentBodies lacks.
+  [[nodiscard]] bool downloads_parts() const;
 
   /// Adds a new part to its draft, or discards the draft if the part was deleted. Logs errors.
   /// REQUIRES: the key is below kPartKeys, and has just been written or deleted.
@@ -63,6 +68,8 @@ class Assembler {
   [[nodiscard]] Task<void> discard_draft(const Context& context, const Held& upload);
 
   const ReplicaCore& core_;
+  RecentBodies& recent_;
+  bool has_streamed_ = false;            ///< since the last server-side copy of a part
   KeyLocks locks_{core_.world};          ///< by upload ID; taken after the locks of keys
   std::map<std::string, Draft> drafts_;  ///< by upload ID
 };

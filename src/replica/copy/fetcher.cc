@@ -256,8 +256,13 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
     core_.report("assemble an upload, which is therefore copied", assembled);
   }
   std::vector<Source> all;
-  if (first.replica != nullptr) all.push_back(first);
-  if (first.replica != nullptr && kept.body) all.front().opened = &kept;
+  std::unique_ptr<Store> view;
+  if (first.replica != nullptr) {
+    if (!first.is_only) view = first.replica->view_for(request.version.dot);
+    all.push_back(first);
+    all.front().view = view.get();
+    if (kept.body) all.front().opened = &kept;
+  }
   if (first.replica != nullptr && core_.catalog.self().cut.timeline && !first.is_only)
     all.push_back(
         {first.replica, {.key = body_key(kKeptKeys, request.version.dot)}, first.part_sizes});
@@ -303,7 +308,12 @@ Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
       if (i == all.size()) break;
     }
     const Source& source = all[i];
-    auto copied = co_await copy(context, source, request);
+    const bool is_part =
+        kind_of(request.target_key).has_draft && part_number_in(request.target_key) != 0;
+    auto copying = is_part && i == 0 && assembler_.downloads_parts()
+                       ? copy_and_spool(context, source, request)
+                       : copy(context, source, request);
+    auto copied = co_await std::move(copying);
     if (copied) co_return copied;
     if (copied.error().code() == Code::not_found) {
       // A search of the other stores takes several round trips, while the push waits for the lock.
@@ -417,7 +427,7 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Copy
 /// Copies a version from `source` to this store. Errors: also not_found if `source` lacks it.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
                                           const CopyRequest& request) {
-  Store& from = source.replica->store();
+  Store& from = source.store();
   ListEntry row = source.row;
   if (row.etag.empty()) {
     GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, from, row.key));
@@ -480,6 +490,34 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   if (is_harmless) co_return fail(Code::not_found, "the store holds a different version");
   co_return fail(
       Error(Code::unavailable, "the object changed while it was copied").with(Outcome::applied));
+}
+
+/// Like `copy`, for a part. Keeps the body, so that the assembly need not download it.
+Task<catalog::StoredObject> Fetcher::copy_and_spool(const Context& context, Source source,
+                                                    const CopyRequest& request) {
+  BodySpace* const space = core_.options.body_space;
+  KeptObject kept;
+  if (space != nullptr) kept.entry_memory = space->reserve_entry(entry_size(request.key, {}));
+  Result<std::shared_ptr<Spool>> spool;
+  if (kept.entry_memory) spool = co_await space->open_spool(source.row.size);
+  core_.report("keep a part in data_dir", spool);
+  if (!spool || !*spool) co_return co_await copy(context, source, request);
+
+  GetResult got = source.opened != nullptr ? std::move(*source.opened) : GetResult();
+  if (!got.body) {
+    const GetOptions whole;
+    GODWIT_CO_TRY(got, co_await source.store().get(context, source.row.key, whole));
+  }
+  GetResult spooling{got.info, std::make_unique<SpoolingBody>(*got.body, **spool)};
+  source.opened = &spooling;
+  GODWIT_CO_TRY(catalog::StoredObject stored, co_await copy(context, source, request));
+  core_.report("keep a part in data_dir", (*spool)->status());
+  kept.object = std::make_shared<const PushedObject>(
+      PushedObject{.metadata = got.info.metadata, .modified = got.info.modified});
+  kept.spools.push_back(*spool);
+  if (kept.is_readable())
+    recent_.add(request.key, request.version.dot, kept, stored.etag, core_.world.mono_now());
+  co_return stored;
 }
 
 /// Streams a copy, checking both the source version and the precondition on the destination.

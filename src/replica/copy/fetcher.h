@@ -35,6 +35,7 @@ class Fetcher {
   [[nodiscard]] transfer::BandwidthLimiter& bandwidth() { return bandwidth_; }
   [[nodiscard]] Assembler& assembler() { return assembler_; }
   [[nodiscard]] KeptBodies& kept_bodies() { return kept_; }
+  [[nodiscard]] RecentBodies& recent_bodies() { return recent_; }
 
   /// Returns every peer's versions of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,
@@ -54,7 +55,9 @@ class Fetcher {
     bool is_only = false;  ///< the copy has been verified, so `fetch` must use no other source
     GetResult* opened = nullptr;  ///< if it has a body, the copy takes that instead of a new GET
     const ObjectInfo* info = nullptr;  ///< if set, a server-side copy needs no HEAD of the source
+    Store* view = nullptr;  ///< if set, replaces the store of `replica`; see Peer::view_for
 
+    [[nodiscard]] Store& store() const { return view != nullptr ? *view : replica->store(); }
     /// Returns the location of the object that `peer` announced in the change feed entry `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
       const catalog::StoredObject& stored = offer.stored;
@@ -147,6 +150,8 @@ class Fetcher {
   [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
                                                  const CopyRequest& request);
+  [[nodiscard]] Task<catalog::StoredObject> copy_and_spool(const Context& context, Source source,
+                                                           const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy_streamed(const Context& context,
                                                           transfer::Copier& copier,
                                                           const ListEntry& row,
@@ -161,7 +166,8 @@ class Fetcher {
   const StoreTrust& trust_;
   transfer::Copies copies_;
   transfer::BandwidthLimiter bandwidth_{core_.world, {}};
-  Assembler assembler_{core_};
+  RecentBodies recent_{core_.store};
+  Assembler assembler_{core_, recent_};
   RewrittenKeys rewritten_;
   KeptBodies kept_;
   std::multimap<std::string, const HeldChange*> held_;

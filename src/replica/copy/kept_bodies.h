@@ -17,7 +17,20 @@ struct KeptObject {
   std::shared_ptr<const PushedObject> object;
   /// If not empty, the body consists of these spools, and `object` has no body.
   std::vector<std::shared_ptr<const Spool>> spools = {};
+  std::shared_ptr<const BodyReservation> entry_memory = {};
+  std::shared_ptr<const BodyReservation> body_memory = {};
+
+  [[nodiscard]] Bytes size() const;
+  /// Returns false once the read of a spool has failed.
+  [[nodiscard]] bool is_readable() const;
+  /// Returns the response to a HEAD.
+  [[nodiscard]] ObjectInfo describe(const std::string& key, const std::string& etag) const;
+  /// Returns a range of the body, which may outlive this object. REQUIRES: the range exists.
+  [[nodiscard]] std::unique_ptr<Body> open(ByteRange range) const;
 };
+
+/// Estimates the memory that a kept object takes besides its body.
+[[nodiscard]] Bytes entry_size(const std::string& key, const Metadata& metadata);
 
 /// The objects that this node has just written to another store and still has. A copy reads such an
 /// object instead of downloading it. Thread safety: engine executor only.

@@ -112,8 +112,10 @@ Task<void> HeldChanges::stage(const Context& context, const Held& held, Peer& pr
     const std::array names{offer.key, body_key(kKeptKeys, version.dot)};
     Result<GetResult> got = fetcher_.kept_bodies().take(offer.key, version.dot);
     Result<void> read = co_await read_inline(core_, std::move(got), version, change);
+    const std::unique_ptr<Store> view = primary.view_for(version.dot);
+    Store& store = view ? *view : primary.store();
     for (std::size_t i = 0; i < names.size() && is_not_found(read); ++i) {
-      got = co_await primary.store().get(context, names[i], whole);
+      got = co_await store.get(context, names[i], whole);
       read = co_await read_inline(core_, std::move(got), version, change);
     }
     if (read || !(is_not_found(read) || is_refusal(read.error()))) co_return read;

@@ -118,6 +118,9 @@ class Peer {
                                                     catalog::FeedPosition position) = 0;
   /// Returns the peer's store, for reading objects.
   [[nodiscard]] virtual Store& store() = 0;
+  /// Returns a view of `store` for copying the object of `write`, which the peer's node serves
+  /// without a download while it has the body. Returns null for a replica of this node.
+  [[nodiscard]] virtual std::unique_ptr<Store> view_for(catalog::Dot /*write*/) { return nullptr; }
   /// Reports a failed call, which triggers an early health check.
   virtual void report_failure() = 0;
   /// Asks the peer to compare `key` with its catalog soon, because a copy from the peer failed.

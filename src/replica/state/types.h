@@ -21,6 +21,8 @@
 /// Parameter and result types of Replica.
 namespace godwit::replica {
 
+class BodySpace;
+
 struct ReplicaOptions {
   std::string group;
   std::string name;             ///< the store's name in the group
@@ -46,6 +48,7 @@ struct ReplicaOptions {
   bool remembers_state = false;        ///< see GroupOptions
   bool uses_dumps = false;             ///< see GroupOptions
   std::string stored_name = {};        ///< the name in the store's marker; empty: `name`
+  BodySpace* body_space = nullptr;     ///< outlives the replica; null: no part is spooled
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }
 };
@@ -82,6 +85,7 @@ struct Written {
   bool is_superseded = false;
   /// The object, if it is small and Replication::is_pushed was set, or if `is_kept` was set.
   std::shared_ptr<const PushedObject> object = {};
+  std::string assembled_etag = {};  ///< of an upload in this store, whereas `etag` is the client's
 };
 
 /// The result of a read.
@@ -150,7 +154,7 @@ struct ClientWrite {
 /// How the group replicates a write.
 struct Replication {
   bool is_pushed = false;   ///< the write will be pushed; see Written::object
-  bool is_kept = false;     ///< the object stays in memory for this node's other stores
+  bool is_kept = false;     ///< the object stays in memory for the other stores
   bool is_spooled = false;  ///< the caller has the body, and needs Written::object without it
   catalog::Firmness firmness = catalog::Firmness::internal;  ///< of every step of the write
 };

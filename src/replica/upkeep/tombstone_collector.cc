@@ -8,6 +8,9 @@
 namespace godwit::replica {
 namespace {
 
+constexpr Duration kMinReviewPause = std::chrono::seconds(1);
+constexpr Duration kMaxReviewPause = std::chrono::minutes(15);
+
 /// Returns true if a tombstone may be the only proof that a set-aside put in this store is
 /// superseded. Cost: one page of a listing.
 Task<bool> does_review_need_tombstones(const Context& context, ReplicaCore& core) {
@@ -35,10 +38,13 @@ Task<void> TombstoneCollector::collect(const Context& context) {
   if (!have_all_reported) co_return Result<void>();
   const auto is_in_goal = [this](catalog::ReplicaId peer) { return feed_ends_.contains(peer); };
   if (!std::ranges::all_of(peers, is_in_goal)) goal_ = settled_;  // a peer is new or has a new ID
-  if (goal_ > settled_ && has_reached_goal()) {
+  if (goal_ > settled_ && core_.world.mono_now() >= next_review_ && has_reached_goal()) {
     GODWIT_CO_TRY(const bool are_needed, co_await does_review_need_tombstones(context, core_));
     if (peers != core_.peer_ids()) co_return Result<void>();
     if (!are_needed) settled_ = goal_;
+    review_pause_ =
+        are_needed ? std::clamp(2 * review_pause_, kMinReviewPause, kMaxReviewPause) : Duration();
+    next_review_ = core_.world.mono_now() + review_pause_;
   }
   GODWIT_CO_TRY(const catalog::FeedPosition waiting, co_await drop(context, peers));
   // Keep an earlier goal until it is reached: under constant writes, the feed ends keep moving.

@@ -33,6 +33,9 @@ class TombstoneCollector {
   /// No write of an earlier epoch can arrive for the tombstones up to this position.
   catalog::FeedPosition settled_ = 0;
   catalog::FeedPosition goal_ = 0;  ///< the next value of `settled_`
+  /// While set-aside writes hold the tombstones, the archive is listed less and less often.
+  Duration review_pause_{};
+  MonoTime next_review_{};
   /// The end of each peer's change feed, requested after the peer had read up to `goal_`.
   std::map<catalog::ReplicaId, catalog::FeedPage> feed_ends_;
 };

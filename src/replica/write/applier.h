@@ -88,6 +88,8 @@ class Applier {
   [[nodiscard]] Withdrawals& withdrawals() { return withdrawals_; }
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
   [[nodiscard]] KeptBodies& kept_bodies() { return fetcher_.kept_bodies(); }
+  [[nodiscard]] RecentBodies& recent_bodies() { return fetcher_.recent_bodies(); }
+  [[nodiscard]] const Assembler& assembler() { return fetcher_.assembler(); }
   /// Fetches each reachable peer's versions of `key` and updates this replica now. Best effort.
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   /// Copies `key` from `peer`, unless this store has an object for the key.

@@ -284,7 +284,7 @@ Task<Written> Writer::put(const Context& context, const ClientWrite& request,
   }
   GODWIT_CO_TRY(auto done, std::move(executed));
   Written written{.stamp = intents_.stamp(done.intent), .etag = std::move(done.stored.etag)};
-  if (upload != nullptr) written.etag = upload->etag;
+  if (upload != nullptr) written.assembled_etag = std::exchange(written.etag, upload->etag);
   if (request.overwrite != nullptr && done.intent.entry)
     *request.overwrite = Overwrite{written.stamp.dot, *std::move(done.intent.entry)};
   const bool is_small = body.is_whole && body.begun.size() <= kMaxPushedSize;

@@ -28,7 +28,6 @@ class CodedStore final : public ForwardingStore {
     capabilities_.server_side_copy = false;
     capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
-    capabilities_.encrypts = keys_.has_value();
     // S3 clients may send parts in any order, but this wrapper can buffer only a few early parts.
     capabilities_.s3_uploads = false;
     if (!capabilities_.multipart) capabilities_.max_put_size = kMaxInMemoryBody;
