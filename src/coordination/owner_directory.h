@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -32,10 +33,15 @@ class OwnerDirectory {
   void publish(View view);
   [[nodiscard]] std::optional<Owner> find(const std::string& host) const;
   [[nodiscard]] std::set<std::string> candidates_in(const std::string& region) const;
+  /// Returns true if no other node of this region can call this node, and one of them can take its
+  /// place. An owner then cannot extend the permits of this node's clients, so long writes fail.
+  [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
+  void set_cut_off(bool is_cut_off) { is_cut_off_ = is_cut_off; }
 
  private:
   mutable std::mutex mutex_;
   View view_;
+  std::atomic<bool> is_cut_off_ = false;
 };
 
 /// Sends a request for a host from `OwnerDirectory::host_of` to the current owner, and passes other

@@ -36,6 +36,7 @@ void Ownership::start() {
   if (options_.region.empty()) return;
   tasks_.spawn(keep_lease());
   tasks_.spawn(watch_tenures());
+  tasks_.spawn(port_.run(context_, [this] { changed_.cancel(); }));
 }
 
 asio::awaitable<void> Ownership::leave() {
@@ -79,6 +80,7 @@ asio::awaitable<void> Ownership::keep_lease() {
 
 asio::awaitable<void> Ownership::watch_tenures() {
   while (co_await context_.sleep(until_next(world_, kOwnershipTick))) {
+    if (!has_lease()) port_.set_others({});  // nobody pings a node without a lease
     if (is_failing() && !is_unhealthy_) tasks_.spawn(withdraw_until_healthy());
     for (auto& [shard, held] : held_) {
       if (held.tenure->is_valid() || held.stop.token().cancelled()) continue;
@@ -125,6 +127,7 @@ Task<void> Ownership::step() {
 
 void Ownership::publish(const etcd::Snapshot& snapshot) {
   OwnerDirectory::View view;
+  PortWatch::Nodes others;
   for (const etcd::KeyValue& row : snapshot.keys) {
     const std::size_t space = row.value.rfind(' ');
     const auto url = http::parse_url(std::string_view(row.value).substr(space + 1));
@@ -132,12 +135,18 @@ void Ownership::publish(const etcd::Snapshot& snapshot) {
     const std::string node = row.value.substr(0, space);
     std::string_view name = std::string_view(row.key).substr(options_.prefix.size() + 1);
     const std::string region(take_until(name, '/'));
-    if (take_until(name, '/') == "nodes") {
+    const std::string_view folder = take_until(name, '/');
+    if (folder == "nodes") {
       view.candidates[region].insert(node);
+    } else if (folder == "ports") {
+      if (region == options_.region && node != options_.node) others[node] = url->endpoint;
     } else if (const auto shard = parse_integer<std::uint32_t>(name)) {
       view.owners[OwnerDirectory::host_of(region, *shard)] = {node, url->endpoint, row.changed};
     }
   }
+  port_.set_others(std::move(others));
+  const std::set<std::string>& candidates = view.candidates[options_.region];
+  directory_.set_cut_off(port_.is_lost() && candidates.size() > candidates.count(options_.node));
   directory_.publish(std::move(view));
 }
 
@@ -149,6 +158,8 @@ std::optional<etcd::KeyValue> Ownership::next_correction(Rows& rows) const {
       is_candidate() && answered_ > rows[key].changed && answered_ == newest_withdrawal(rows);
   if (rows[key].value != value || has_answer)
     return etcd::KeyValue{key, value, lease_, rows[key].changed};
+  if (const std::string port = key_of("ports", lease_); rows[port].value.empty())
+    return etcd::KeyValue{port, own_value(), lease_, rows[port].changed};
   for (std::uint32_t shard = 0; shard < options_.shards; ++shard) {
     const etcd::KeyValue& row = rows[key_of("owners", shard)];
     // A shard whose database hangs takes long to close, and is harmless meanwhile.
@@ -186,9 +197,10 @@ void Ownership::arrange_handover(Rows& rows) {
     if (withdrawal > own.changed && withdrawal != answered_)
       tasks_.spawn(answer_withdrawal(withdrawal));
   } else if (is_failing() && own.value.empty() && newest_candidacy(rows) > own.changed) {
-    log_.write(LogLevel::warning,
-               "this node cannot use its store or a catalog, and leaves its shards to another node",
-               {{"shards", held_.size()}});
+    log_.write(
+        LogLevel::warning,
+        "this node cannot use its store, catalog or port, and leaves its shards to another node",
+        {{"shards", held_.size()}});
     // The shards share the store and the database, and an idle shard would notice the fault late.
     for (auto& [shard, held] : held_) {
       held.tenure->end();
@@ -217,8 +229,9 @@ std::optional<std::uint32_t> Ownership::balance(Rows& rows) {
       fewest = std::min(fewest, load[row.lease]);
   }
   const bool is_next = load[lease_] == fewest && is_candidate();
+  const bool is_unfit = is_unhealthy_ || port_.is_lost();
   for (const auto& [shard, since] : free_since_) {
-    if (is_leaving_ || is_probing_ || (is_unhealthy_ && newest_candidacy(rows) != 0)) break;
+    if (is_leaving_ || is_probing_ || (is_unfit && newest_candidacy(rows) != 0)) break;
     if (!held_.contains(shard) && (is_next || now >= since + kFirstRefusal)) return shard;
   }
   const auto busiest = std::ranges::max_element(load, {}, [](auto& node) { return node.second; });
@@ -306,13 +319,15 @@ void Ownership::begin_probation() {
 }
 
 bool Ownership::is_failing() const {
-  return std::ranges::any_of(held_, [](const auto& shard) {
-    return shard.second.tenure->is_valid() && shard.second.tenure->is_failing();
+  return std::ranges::any_of(held_, [this](const auto& shard) {
+    const Tenure& tenure = *shard.second.tenure;
+    return tenure.is_valid() && (tenure.is_failing() || port_.is_lost());
   });
 }
 
 bool Ownership::is_candidate() const {
-  return !is_leaving_ && !is_probing_ && !is_unhealthy_ && world_.mono_now() > probation_until_;
+  return !is_leaving_ && !is_probing_ && !is_unhealthy_ && !port_.is_lost() &&
+         world_.mono_now() > probation_until_;
 }
 
 std::string Ownership::key_of(std::string_view folder, std::int64_t name) const {

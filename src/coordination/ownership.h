@@ -6,6 +6,7 @@
 
 #include "coordination/etcd.h"
 #include "coordination/owner_directory.h"
+#include "coordination/port_watch.h"
 #include "coordination/tenure.h"
 #include "godwit/log.h"
 
@@ -16,9 +17,11 @@ namespace godwit {
 ///
 /// The keys PREFIX/REGION/nodes/LEASE and PREFIX/REGION/owners/SHARD have the value "NODE URL", and
 /// end with the node's lease. A node that wants no shards *withdraws* by emptying its key in
-/// nodes/.
+/// nodes/. Its key PREFIX/REGION/ports/LEASE keeps the value, so that the other nodes still ping
+/// it.
 ///
-/// An owner that cannot serve (Tenure::report_failure) releases its shards only to a node that can:
+/// An owner that has lost its store, a catalog (Tenure::report_failure) or its port (PortWatch)
+/// releases its shards only to a node that can serve them:
 ///
 ///   t=0.0  Node A has lost the store. A withdraws, but keeps its shards.
 ///   t=0.1  Node B sees a withdrawn owner, tests the store, and writes its own key again.
@@ -44,6 +47,8 @@ class Ownership {
     std::function<Task<void>()> probe;
     /// Checks that this node could serve a shard, which also needs a store that accepts writes.
     std::function<Task<void>(const Context&)> self_test;
+    PortWatch::Ping ping;
+    std::function<std::uint64_t()> pings_received;
   };
 
   /// The references must outlive this object.
@@ -99,6 +104,7 @@ class Ownership {
   OwnerDirectory& directory_;
   LogSink& log_;
   const Options options_;
+  PortWatch port_{log_, options_.ping, options_.pings_received};
   std::int64_t lease_ = 0;
   MonoTime lease_until_{};
   bool is_probing_ = false;

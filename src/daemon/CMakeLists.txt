@@ -22,8 +22,8 @@ godwit_add_library(daemon
           service/shapes.cc service/sign_on.cc
           api/buckets.cc api/console.cc api/doctor.cc api/groups.cc api/hooks.cc api/jobs.cc
           api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc
-          front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc front/permits.cc
-          front/router.cc front/tunnel.cc
+          front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc
+          front/router.cc
           daemon.cc setup.cc surroundings.cc
   DEPS base world http store store_coding repair identity gateway node config daemon_common
   LINK nlohmann_json::nlohmann_json

@@ -93,14 +93,14 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const Route& route,
   // As in `get_object`, the deadline of a read applies only to the first byte.
   const bool is_write = kind == RequestKind::write;
   if (!is_write) exchange.set_response_deadline(target.operation_context().deadline());
-  const CancelScope scope(target.context.with_proxy_permit(exchange.proxy_permit()),
+  const CancelScope scope(target.context.with_permit(exchange.permit()),
                           is_write ? CancelToken() : exchange.abandoned());
   ViewBody buffered(as_bytes(body->begun));
   ChainedBody streamed(as_bytes(body->begun), raw);
-  const ForwardedHead head{std::move(view), call.id, exchange.head(), exchange.body_size()};
+  const http::Envelope envelope{exchange.head(), exchange.body_size(), pack(view, call.id)};
   const group::WholeRequest request{
       .kind = kind,
-      .head = head.encode(),
+      .head = envelope.encode(),
       .body = body->is_whole ? static_cast<Body&>(buffered) : streamed,
       .size = body->is_whole ? body->begun.size() : incoming.size,
       .is_streamed = !body->is_whole,

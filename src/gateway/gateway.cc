@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/described.h"
 #include "gateway/calls/form_upload.h"
 #include "gateway/calls/forwarded_exchange.h"
 #include "gateway/calls/web_calls.h"
@@ -106,8 +107,7 @@ struct Gateway::Visitor {
 
 /// A request that another node has forwarded.
 struct Gateway::Forwarded {
-  const std::string& view;  ///< of the sender
-  std::shared_ptr<const WritePermit> permit;
+  std::string view;  ///< of the sender; see `view_of`
   bool is_accepted = false;
 };
 
@@ -181,13 +181,13 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
 
 /// Executes a request for another node, which counts it and writes the access log.
 asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::string head,
-                                                std::shared_ptr<const WritePermit> permit) {
-  std::optional<ForwardedHead> decoded = ForwardedHead::decode(head);
-  if (!decoded) co_return;
+                                                std::shared_ptr<WritePermit> permit) {
+  std::optional<http::Envelope> envelope = http::Envelope::decode(head);
+  Forwarded forwarded;
+  AccessRecord record;
+  if (!envelope || !unpack(envelope->route, forwarded.view, record.request_id)) co_return;
   ++forwarded_;
-  ForwardedExchange exchange(link, *std::move(decoded), grace_ended_.token());
-  Forwarded forwarded{exchange.request().view, std::move(permit)};
-  AccessRecord record{.request_id = exchange.request().request_id};
+  ForwardedExchange exchange(link, *std::move(envelope), std::move(permit), grace_ended_.token());
   http::Headers headers;
   Visitor visitor;
   S3Result<http::ServerResponse> reply =
@@ -362,7 +362,7 @@ Reply Gateway::serve(http::Exchange& exchange, Visitor& visitor, AccessRecord& r
 
   GODWIT_CO_TRY(const std::string view, co_await view_of(call));
   if (view != forwarded->view) co_return http::ServerResponse();
-  call.permit = forwarded->permit;
+  call.is_forwarded = true;
   S3Result<http::ServerResponse> reply = co_await execute(call, *route, visitor);
   // The sender can repeat a read without this gateway.
   const bool is_busy =
@@ -385,7 +385,7 @@ Reply Gateway::execute(Call& call, const Route& route, Visitor& visitor) {
   if (!is_read && !visitor.upload && !is_anonymous(call.signer))
     call.confirm_signer = [this, &call] { return authenticate_again(authenticator(), call); };
   call.may_be_local = may_read_locally(call, route, registry_.keys());
-  if (!call.permit && !visitor.upload) {
+  if (!call.is_forwarded && !visitor.upload) {
     GODWIT_CO_TRY(const bool is_done, co_await forwarder_.forward(call, route));
     if (is_done) co_return http::ServerResponse{.status = call.record.status};
   }
@@ -403,13 +403,13 @@ Reply Gateway::execute(Call& call, const Route& route, Visitor& visitor) {
 }
 
 /// Opens the source of a copy whose destination is in another shard.
-S3Task<OpenSource> Gateway::open_source_for(ForwardedExchange& exchange,
+S3Task<OpenSource> Gateway::open_source_for(http::EnvelopeExchange& exchange,
                                             std::optional<ByteRange> range,
                                             http::Headers& headers) {
   Visitor visitor;
   GODWIT_CO_CHECK(co_await identify(exchange, visitor));
   Payload unused(world_, exchange);
-  AccessRecord record{.request_id = exchange.request().request_id};
+  AccessRecord record{.request_id = exchange.route()};
   Call call{world_,
             registry_.config(),
             registry_.buckets(),

@@ -67,7 +67,7 @@ class Gateway {
 
   [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
   [[nodiscard]] asio::awaitable<void> handle_forwarded(http::Exchange& link, std::string head,
-                                                       std::shared_ptr<const WritePermit> permit);
+                                                       std::shared_ptr<WritePermit> permit);
   void set_forwarded_handler(const group::RequestChannel::Handler& handler);
   [[nodiscard]] asio::awaitable<void> respond(http::Exchange& exchange,
                                               S3Result<http::ServerResponse> reply,
@@ -80,7 +80,7 @@ class Gateway {
   [[nodiscard]] Reply serve(http::Exchange& exchange, Visitor& visitor, AccessRecord& record,
                             http::Headers& headers, Forwarded* forwarded = nullptr);
   [[nodiscard]] Reply execute(Call& call, const Route& route, Visitor& visitor);
-  [[nodiscard]] S3Task<OpenSource> open_source_for(ForwardedExchange& exchange,
+  [[nodiscard]] S3Task<OpenSource> open_source_for(http::EnvelopeExchange& exchange,
                                                    std::optional<ByteRange> range,
                                                    http::Headers& headers);
   void log_request(const http::RequestHead& head, const AccessRecord& record,

@@ -39,7 +39,7 @@ class RequestChannel {
   /// Executes a forwarded request, whose body and response pass through `link`. The contexts of all
   /// writes must have `permit`. To decline the request, returns without a response or an effect.
   using Handler = std::function<asio::awaitable<void>(http::Exchange& link, std::string head,
-                                                      std::shared_ptr<const WritePermit> permit)>;
+                                                      std::shared_ptr<WritePermit> permit)>;
 
   virtual ~RequestChannel() = default;
 

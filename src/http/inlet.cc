@@ -33,7 +33,7 @@ class Inlet::InnerExchange final : public Exchange {
   bool has_responded() const override { return has_responded_; }
   const CancelToken& stopping() const override { return stopping_; }
   const CancelToken& abandoned() const override { return abandoned_; }
-  std::shared_ptr<ProxyPermit> proxy_permit() const override { return outer_.proxy_permit(); }
+  std::shared_ptr<WritePermit> permit() const override { return outer_.permit(); }
 
   Task<void> log_in(const Login& login) override { return call(outer_.log_in(login)); }
   Task<std::size_t> read(MutableByteSpan into) override {
@@ -152,6 +152,13 @@ asio::awaitable<bool> Inlet::serve(Exchange& exchange) {
       [&] { asio::post(executor, [abandoned] { abandoned->cancel(); }); });
   co_await asio::co_spawn(executor, server->handle(exchange, *abandoned), asio::use_awaitable);
   co_return true;
+}
+
+asio::awaitable<void> serve_on(World& world, Handler handler, World& home, Exchange& exchange) {
+  Inlet inlet(home, {});
+  const auto server = inlet.factory()(world, {}, std::move(handler));
+  const bool is_served = co_await inlet.serve(exchange);
+  GODWIT_ASSERT(server && is_served);
 }
 
 }  // namespace godwit::http

@@ -37,4 +37,9 @@ class Inlet {
   InnerServer* server_ = nullptr;  ///< guarded by `mutex_`
 };
 
+/// Runs `handler` on the thread of `world` for one `exchange`, which belongs to the thread of
+/// `home`. Call on the thread of `home`.
+[[nodiscard]] asio::awaitable<void> serve_on(World& world, Handler handler, World& home,
+                                             Exchange& exchange);
+
 }  // namespace godwit::http

@@ -92,8 +92,8 @@ class Exchange {
   /// Abandons the request body. Pending and later calls to `read` fail with `cancelled`.
   virtual void abort_body() = 0;
   /// Returns the permit that the contexts of the request's writes must have, or null if the request
-  /// has not come through a proxy. Thread-safe.
-  [[nodiscard]] virtual std::shared_ptr<ProxyPermit> proxy_permit() const { return nullptr; }
+  /// has not come in an Envelope. Thread-safe.
+  [[nodiscard]] virtual std::shared_ptr<WritePermit> permit() const { return nullptr; }
 };
 
 /// Returns true if a client that holds `held` units of a pool may take `size` of the `free` units.

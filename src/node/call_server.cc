@@ -62,28 +62,30 @@ Error write_expired() {
 }  // namespace
 
 /// Only `deadline` is used on other threads than the engine thread.
-class CallServer::Permit final : public ProxyPermit {
+class CallServer::Permit final : public WritePermit {
  public:
-  Permit(Context context, MonoTime deadline) : context_(std::move(context)), deadline_(deadline) {}
+  Permit(Context context, MonoTime deadline)
+      : WritePermit(deadline), context_(std::move(context)) {}
 
-  MonoTime deadline() const override { return deadline_; }
+  bool needs_extension(Duration needed) const override {
+    return context_.world().mono_now() + needed > deadline();
+  }
   Task<void> ensure(Duration needed) override {
     needed_ = std::max(needed_, needed);
-    while (context_.world().mono_now() + needed > deadline()) {
+    while (needs_extension(needed)) {
       if (context_.world().mono_now() >= deadline()) co_return fail(write_expired());
       GODWIT_CO_CHECK(co_await extended_.wait(context_, deadline()));
     }
     co_return Result<void>();
   }
-  Duration extend(MonoTime until) {
-    deadline_ = std::max(deadline(), until);
+  Duration renew(MonoTime until) {
+    extend(until);
     extended_.notify_all();
     return needed_;
   }
 
  private:
   const Context context_;
-  std::atomic<MonoTime> deadline_;
   Duration needed_{};
   ConditionVariable extended_;
 };
@@ -176,7 +178,7 @@ class CallServer::Request final : public Body {
       if (is_declined_) co_return fail(write_expired());
       const auto permit = std::make_shared<Permit>(call.context, deadline);
       server_.permits_[header_.id] = permit;
-      call.context = call.context.with_proxy_permit(permit);
+      call.context = call.context.with_permit(permit);
       // The abort reaches the home thread before the result does, so the exchange is still alive.
       if_cancelled = call.context.cancel().on_cancel(
           [this] { asio::dispatch(home_.executor(), [this] { exchange_.abort_body(); }); });
@@ -219,7 +221,7 @@ Task<void> CallServer::serve(World& home, http::Exchange& exchange, std::string 
 
 Duration CallServer::extend(std::uint64_t call, MonoTime deadline) {
   const auto found = permits_.find(call);
-  return found == permits_.end() ? Duration() : found->second->extend(deadline);
+  return found == permits_.end() ? Duration() : found->second->renew(deadline);
 }
 
 std::function<bool()> CallServer::watch_running_calls() const {

@@ -27,7 +27,7 @@ using BucketRules = std::function<Task<void>(objects::Object&, CallKind)>;
 /// Executes the calls (calls.h) of libraries in other processes. The owner of a data_dir receives
 /// these calls on a Unix socket, and a daemon on its HTTP API.
 ///
-/// Each write carries a deadline on this server's clock, which becomes its ProxyPermit. The client
+/// Each write carries a deadline on this server's clock, which becomes its WritePermit. The client
 /// extends the deadline while it waits, and reports a lost response only after the deadline:
 ///
 ///   t=0  The client sends k=old with the deadline t=5. The server's machine freezes.

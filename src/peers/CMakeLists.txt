@@ -7,7 +7,7 @@ add_custom_target(godwit_wire_sources DEPENDS ${generated}.cc ${generated}.h)
 
 godwit_add_library(peers
   SOURCES codec.cc links.cc peer_server.cc primary_calls.cc push_batcher.cc remote_node.cc remote_peer.cc remote_store.cc wire.cc
-          ${generated}.cc
+          admin_calls.cc tunnel.cc tunnel_server.cc ${generated}.cc
   DEPS base world kv http store clock catalog coordination transfer replica group primary
   LINK PkgConfig::PROTOBUF
   TESTS push_batcher_test.cc remote_peer_test.cc remote_store_test.cc wire_test.cc

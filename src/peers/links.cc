@@ -58,12 +58,12 @@ void Links::set_admin_handler(AdminHandler handler) {
 }
 
 Task<std::string> Links::admin(const Context& context, const std::string& store,
-                               const std::string& request) const {
+                               http::Envelope envelope, const std::string& body) const {
   const auto link = std::ranges::find(links_, store, &Link::store);
   if (link == links_.end()) {
     co_return fail(Code::not_found, fmt::format("no other node serves a store '{}'", store));
   }
-  co_return co_await link->peer->admin(context, request);
+  co_return co_await link->peer->admin().send(context, std::move(envelope), body);
 }
 
 std::vector<replica::RemoteReplica*> Links::peers() const {

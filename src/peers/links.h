@@ -37,9 +37,9 @@ class Links {
   [[nodiscard]] std::vector<NodeInfo> descriptions() const;
   /// Sets the handler for the admin requests of other nodes. Does nothing without a server.
   void set_admin_handler(AdminHandler handler);
-  /// Sends an admin request to the node of `store`. Errors: not_found; see RemotePeer::admin.
+  /// Sends an admin request to the node of `store`. Errors: not_found; see AdminClient::send.
   [[nodiscard]] Task<std::string> admin(const Context& context, const std::string& store,
-                                        const std::string& request) const;
+                                        http::Envelope envelope, const std::string& body) const;
   /// Starts serving the local replicas to other nodes. Errors: as for PeerServer::start.
   [[nodiscard]] Result<void> listen(PeerServerOptions options, const Served& served);
   /// Uses `token` to authenticate requests between nodes from now on, and reloads the certificate.

@@ -123,8 +123,14 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (!supported) co_return co_await http::refuse_call(exchange, supported.error());
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
-  const auto verified = co_await verify_caller(context, head, call);
+  Task<void> verification = verify_caller(context, head, call);
+  if (call == "primary/heartbeat" && served_.with_primary != nullptr)
+    co_return co_await serve_heartbeat(context, exchange, *served_.with_primary,
+                                       std::move(verification));
+  const auto verified = co_await std::move(verification);
   if (!verified) co_return co_await http::refuse_call(exchange, verified.error());
+  if (call.starts_with(kAdminCalls))
+    co_return co_await serve_admin_call(world_, exchange, call, options_.known, admin_);
   constexpr std::string_view kPrimaryPrefix = "primary/";
   if (call.starts_with(kPrimaryPrefix) && served_.with_primary != nullptr) {
     const std::string name = call.substr(kPrimaryPrefix.size());
@@ -154,7 +160,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
 Task<void> PeerServer::verify_caller(const Context& context, const http::RequestHead& head,
                                      const std::string& call) const {
   const bool affects_correctness = call == "take" || call == "read" || call == "primary/heartbeat";
-  if (!affects_correctness && call != "self" && call != "admin") co_return Result<void>();
+  if (!affects_correctness && call != "self" && call != "admin/request") co_return Result<void>();
   const std::string from(head.headers.find(http::kFromHeader).value_or(""));
   const std::size_t space = from.find(' ');
   const auto& others = options_.known.others;
@@ -204,10 +210,6 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
 
 Task<std::string> PeerServer::execute(const Context& context, replica::Replica& replica,
                                       const std::string& call, const std::string& arguments) const {
-  if (call == "admin") {
-    if (!admin_) co_return fail(Code::unavailable, "the node is starting, or is not a daemon");
-    co_return co_await admin_(arguments);
-  }
   if (call == "who") co_return encode(options_.known.own);
   if (call == "self") co_return encoded(co_await wait_for_change(context, replica, arguments));
   if (call == "list") co_return encoded(co_await list_page(context, replica, arguments));

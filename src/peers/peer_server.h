@@ -24,9 +24,6 @@ struct Served {
   primary::PrimaryReplica* with_primary = nullptr;  ///< built on `stores`; null without a primary
 };
 
-/// Executes an admin request of another node. The daemon defines the encoding of both strings.
-using AdminHandler = std::function<Task<std::string>(std::string request)>;
-
 /// Returns the options of the port for other nodes. Errors: invalid_argument for the address.
 [[nodiscard]] Result<http::ServerOptions> port_options_of(const NodeLink& link, LogSink& log);
 

@@ -108,10 +108,25 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
   co_return encoded(co_await listing->next(context));
 }
 
-Task<std::string> serve_heartbeat(const Context& context, http::Exchange& exchange,
-                                  PrimaryReplica& group) {
+/// The timeouts of heartbeats and renewals are too short for the bytes of `http::serve_call`.
+constexpr bool kSendsNoKeepAlive = true;
+
+/// Returns true if a member claims the primary role in an epoch that has ended.
+bool is_from_former_primary(const primary::Heartbeat& heartbeat, PrimaryReplica& group) {
+  return heartbeat.store == heartbeat.state.primary && heartbeat.store != group.primary() &&
+         heartbeat.state.epoch < group.role().epoch() &&
+         group.stores().replicas().peer(heartbeat.store) != nullptr;
+}
+
+Task<std::string> answer_heartbeat(const Context& context, http::Exchange& exchange,
+                                   PrimaryReplica& group, Task<void> verification) {
   GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kMaxArgumentsSize));
-  GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments));
+  GODWIT_CO_TRY(auto heartbeat, decode<primary::Heartbeat>(arguments));
+  if (is_from_former_primary(heartbeat, group)) {
+    heartbeat = {};
+  } else {
+    GODWIT_CO_CHECK(co_await std::move(verification));
+  }
   const primary::Heartbeat response = group.receive(heartbeat);
   GODWIT_CO_CHECK(co_await group.save_epoch(context));
   co_return encode(response);
@@ -172,15 +187,18 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
 
 }  // namespace
 
+asio::awaitable<void> serve_heartbeat(const Context& context, http::Exchange& exchange,
+                                      PrimaryReplica& group, Task<void> verification) {
+  auto response = answer_heartbeat(context, exchange, group, std::move(verification));
+  return http::serve_call(context.world(), exchange, std::move(response), &kSendsNoKeepAlive);
+}
+
 asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
                                          PrimaryReplica& group, const std::string& call) {
   if (call == "request") co_return co_await serve_request(exchange, group);
-  if (call == "heartbeat" || call == "renew") {
-    constexpr bool kIsReading = true;  // the caller's timeout is too short for keep-alive bytes
-    auto response = call == "renew" ? serve_renewal(exchange, group)
-                                    : serve_heartbeat(context, exchange, group);
-    co_return co_await http::serve_call(context.world(), exchange, std::move(response),
-                                        &kIsReading);
+  if (call == "renew") {
+    co_return co_await http::serve_call(context.world(), exchange, serve_renewal(exchange, group),
+                                        &kSendsNoKeepAlive);
   }
   const auto served = co_await serve_forwarded(context, exchange, group, call);
   if (!served && !exchange.has_responded()) co_await http::refuse_call(exchange, served.error());

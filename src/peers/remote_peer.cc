@@ -88,15 +88,6 @@ Task<void> RemotePeer::verify_process(const Context& context, const std::string&
               "name"));
 }
 
-Task<std::string> RemotePeer::admin(const Context& context, const std::string& request) const {
-  if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-  // Unlike `ask`, `send` reports an unknown outcome if the node may have executed the request.
-  const std::string name = "admin";
-  const std::string no_arguments;
-  ViewBody body(as_bytes(request));
-  co_return co_await client_.send(context, name, no_arguments, body, request.size());
-}
-
 bool RemotePeer::has_duplicate() const {
   return duplicate_seen_ && world_.mono_now() < *duplicate_seen_ + kDuplicateRetention;
 }

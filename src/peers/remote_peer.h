@@ -7,6 +7,7 @@
 #include <string>
 
 #include "group/metrics.h"
+#include "peers/admin_calls.h"
 #include "peers/push_batcher.h"
 #include "peers/remote_store.h"
 #include "replica/state/peer.h"
@@ -91,8 +92,7 @@ class RemotePeer final : public replica::RemoteReplica {
   /// Returns the node's last description of itself, whose `store` is empty until the node responds.
   [[nodiscard]] const NodeInfo& node() const { return last_report_.node; }
 
-  /// Passes `request` to the node's AdminHandler. Errors: those of http::RpcClient::send.
-  [[nodiscard]] Task<std::string> admin(const Context& context, const std::string& request) const;
+  [[nodiscard]] AdminClient& admin() { return admin_; }
 
   /// Checks that `process` is the process that responds at the node's URL.
   /// Errors: precondition_failed if another process responds there; the errors of the request.
@@ -118,6 +118,7 @@ class RemotePeer final : public replica::RemoteReplica {
   std::unique_ptr<RemoteStore> store_;
   PushBatcher pushes_;
   World& world_;
+  AdminClient admin_{world_, client_, is_unresponsive_};
   ReplicaReport last_report_;
   MovingAverage round_trip_;
   catalog::ReplicaState self_;

@@ -27,15 +27,9 @@ Context Context::with_retry_budget(std::shared_ptr<RetryBudget> budget) const {
   return child;
 }
 
-Context Context::with_permit(std::shared_ptr<const WritePermit> permit) const {
+Context Context::with_permit(std::shared_ptr<WritePermit> permit) const {
   Context child = *this;
   child.permit_ = std::move(permit);
-  return child;
-}
-
-Context Context::with_proxy_permit(std::shared_ptr<ProxyPermit> permit) const {
-  Context child = *this;
-  child.proxy_permit_ = std::move(permit);
   return child;
 }
 

@@ -8,6 +8,7 @@
 
 #include "world/cancel.h"
 #include "world/world.h"
+#include "world/write_permit.h"
 
 namespace godwit {
 
@@ -37,29 +38,6 @@ class RetryBudget {
   double left_;
 };
 
-/// The time that the first attempt at a small forwarded write gets to arrive and lock its key.
-inline constexpr Duration kTimeToLock = std::chrono::seconds(3);
-
-/// Limits when the writes of a forwarded request may start. The sender can replace the limits while
-/// the request runs; see primary/routing/request_forwarder.h.
-struct WritePermit {
-  std::uint32_t epoch = 0;
-  MonoTime deadline{};
-};
-
-/// The promise of a proxy, which has passed a client's request to this node, to report no failure
-/// before a deadline. The request's writes must start before that deadline, on whichever node they
-/// run; see daemon/front/permits.h. Thread-safe.
-class ProxyPermit {
- public:
-  virtual ~ProxyPermit() = default;
-  /// Returns the deadline on this node's clock. The deadline never decreases.
-  [[nodiscard]] virtual MonoTime deadline() const = 0;
-  /// Asks the proxy for an extension if less than `needed` remains.
-  /// Errors: unavailable if the proxy has given up or is unreachable.
-  [[nodiscard]] virtual Task<void> ensure(Duration needed) = 0;
-};
-
 /// The state passed down with every operation: deadline, cancellation token, retry budget and the
 /// request ID for the logs. The `with_` methods return modified copies. A copy's deadline is never
 /// later than the original's.
@@ -71,10 +49,8 @@ class Context {
   [[nodiscard]] MonoTime deadline() const { return deadline_; }
   [[nodiscard]] const CancelToken& cancel() const { return cancel_; }
   [[nodiscard]] RetryBudget* retry_budget() const { return retry_budget_.get(); }
-  /// Returns null unless another node has forwarded the request.
-  [[nodiscard]] const WritePermit* permit() const { return permit_.get(); }
-  /// Returns null unless the request has come through a proxy.
-  [[nodiscard]] ProxyPermit* proxy_permit() const { return proxy_permit_.get(); }
+  /// Returns null unless another process has forwarded the request.
+  [[nodiscard]] WritePermit* permit() const { return permit_.get(); }
   /// Returns the store call, if any, to which a transport reports moving bytes (progress.h).
   [[nodiscard]] const std::weak_ptr<MeteredCall>& metered_call() const { return metered_call_; }
   /// Returns the log ID of the client request or background task, such as "job-7", or "" if unset.
@@ -86,8 +62,7 @@ class Context {
   [[nodiscard]] Context with_timeout(Duration timeout) const;
   [[nodiscard]] Context with_cancel(CancelToken cancel) const;
   [[nodiscard]] Context with_retry_budget(std::shared_ptr<RetryBudget> budget) const;
-  [[nodiscard]] Context with_permit(std::shared_ptr<const WritePermit> permit) const;
-  [[nodiscard]] Context with_proxy_permit(std::shared_ptr<ProxyPermit> permit) const;
+  [[nodiscard]] Context with_permit(std::shared_ptr<WritePermit> permit) const;
   [[nodiscard]] Context with_metered_call(std::weak_ptr<MeteredCall> call) const;
   /// Returns a copy with the request ID `id`. An empty `id` keeps the current ID.
   [[nodiscard]] Context with_request_id(std::string id) const;
@@ -103,8 +78,7 @@ class Context {
   CancelToken cancel_;
   std::shared_ptr<RetryBudget> retry_budget_;
   std::shared_ptr<const std::string> request_id_;
-  std::shared_ptr<const WritePermit> permit_;
-  std::shared_ptr<ProxyPermit> proxy_permit_;
+  std::shared_ptr<WritePermit> permit_;
   std::weak_ptr<MeteredCall> metered_call_;
 };
 

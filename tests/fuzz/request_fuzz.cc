@@ -3,8 +3,8 @@
 #include "base/checksum.h"
 #include "config/config.h"
 #include "daemon/common/request.h"
-#include "daemon/front/tunnel.h"
 #include "daemon/service/forwarding.h"
+#include "peers/tunnel.h"
 #include "support/must.h"
 
 /// Matches a request target against every route. An accepted body must have the fields of the
@@ -14,8 +14,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   const std::size_t line = std::min(text.find('\n'), text.size());
   const std::string body = text.substr(std::min(line + 1, text.size()));
-  (void)parse_forwarded(body);
-  (void)Tunnelled::decode(godwit::to_base64(godwit::as_bytes(text)));
+  (void)godwit::peers::Tunnelled::decode(godwit::to_base64(godwit::as_bytes(text)));
   (void)is_loopback_host(text);
   (void)godwit::config::parse_listen(text);
   const godwit::WallTime now(std::chrono::days(20'000));

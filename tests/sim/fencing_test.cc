@@ -155,7 +155,7 @@ asio::awaitable<void> break_response(http::Exchange& link) {
 }
 
 TEST_F(FencingTest, a_request_without_a_response_fails_only_after_its_permit_has_expired) {
-  std::shared_ptr<const WritePermit> permit;
+  std::shared_ptr<WritePermit> permit;
   node("a").requests()->set_handler([&](http::Exchange& link, const auto& /*head*/, auto granted) {
     permit = std::move(granted);
     return break_response(link);
@@ -167,7 +167,7 @@ TEST_F(FencingTest, a_request_without_a_response_fails_only_after_its_permit_has
   ASSERT_FALSE(forwarded);
   EXPECT_EQ(forwarded.error().outcome(), godwit::Outcome::unknown);
   ASSERT_NE(permit, nullptr);
-  EXPECT_GE(cluster_.node_of("a").world->mono_now(), permit->deadline);
+  EXPECT_GE(cluster_.node_of("a").world->mono_now(), permit->deadline());
 }
 
 TEST_F(FencingTest, a_target_acknowledges_no_earlier_epoch_even_after_a_restart_in_isolation) {

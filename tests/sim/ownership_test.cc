@@ -107,6 +107,9 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
     OwnerDirectory directory;
     std::optional<Ownership> ownership;
     std::size_t shards = 0;
+    std::uint64_t pings = 0;
+    bool has_port = true;
+    bool can_call = true;
     bool can_open = true;
     bool can_serve = true;
     bool passes_self_test = true;
@@ -123,7 +126,9 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
                                  kShards,
                                  std::bind_front(&OwnershipTest::serve, this, std::ref(node)),
                                  std::bind_front(probe, std::cref(node)),
-                                 std::bind_front(self_test, std::cref(node))};
+                                 std::bind_front(self_test, std::cref(node)),
+                                 std::bind_front(&OwnershipTest::ping, this, std::cref(node)),
+                                 [&node] { return node.pings; }};
       node.ownership.emplace(node.world, node.etcd, node.directory, null_log(), options).start();
     }
     wait(15s);
@@ -138,6 +143,14 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
   static Task<void> self_test(const Node& node, const Context& context) {
     GODWIT_CO_CHECK(co_await context.sleep(node.passes_self_test ? 50ms : 5s));
     co_return node.passes_self_test ? Result<void>() : fail(Code::timed_out, "no store");
+  }
+  Task<void> ping(const Node& from, Context context, std::string name,
+                  http::Endpoint /*endpoint*/) {
+    Node& to = nodes_[static_cast<std::size_t>(name.front() - 'a')];
+    GODWIT_CO_CHECK(co_await context.sleep(
+        from.can_call && to.has_port && !to.world.is_frozen() ? 10ms : 1min));
+    ++to.pings;
+    co_return Result<void>();
   }
   Task<void> serve(Node& node, std::uint32_t shard, std::shared_ptr<Tenure> tenure,
                    CancelToken stop) {
@@ -211,6 +224,32 @@ TEST_P(OwnershipTest, an_owner_without_the_store_leaves_its_shards_to_a_node_tha
   for (Node& node : nodes_) node.can_serve = node.passes_self_test = true;
   wait(25s);
   EXPECT_EQ(loads(), (std::multiset<std::size_t>{2, 2, 3}));
+}
+
+TEST_P(OwnershipTest, an_owner_that_no_node_can_call_leaves_its_shards_until_its_port_works) {
+  for (const bool can_call : {true, false}) {
+    nodes_[0].has_port = false;
+    nodes_[0].can_call = can_call;
+    wait(can_call ? 5s : 8s);
+    EXPECT_EQ(nodes_[1].shards + nodes_[2].shards, kShards);
+    wait(20s);
+    EXPECT_EQ(nodes_[0].shards, 0U);
+    EXPECT_TRUE(nodes_[0].directory.is_cut_off());
+    nodes_[0].has_port = nodes_[0].can_call = true;
+    wait(20s);
+    EXPECT_EQ(loads(), (std::multiset<std::size_t>{2, 2, 3}));
+    EXPECT_FALSE(nodes_[0].directory.is_cut_off());
+  }
+}
+
+TEST_P(OwnershipTest, the_silence_of_the_other_nodes_does_not_withdraw_the_survivor) {
+  nodes_[1].world.freeze_for(10s);
+  nodes_[2].world.freeze_for(10s);
+  for (int step = 0; step < 80; ++step) {
+    wait(100ms);
+    EXPECT_TRUE(nodes_[0].directory.candidates_in("fra").contains("a"));
+  }
+  EXPECT_EQ(nodes_[0].shards, kShards);
 }
 
 TEST_P(OwnershipTest, an_outage_of_the_store_moves_no_shard_and_leaves_none_without_an_owner) {

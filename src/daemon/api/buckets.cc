@@ -129,7 +129,7 @@ Task<TaggedVersion> find_tagged(Registry& registry, const Call& call, std::strin
   GODWIT_CO_TRY(objects::Bucket bucket,
                 to_result(co_await registry.buckets().find(call.path.at("bucket"), call.id)));
   if (bucket.has_primary) bucket.reads.preference = ReadPreference::primary;
-  bucket.context = bucket.context.with_proxy_permit(call.exchange.proxy_permit());
+  bucket.context = bucket.context.with_permit(call.exchange.permit());
   GODWIT_CO_TRY(std::string full_key, to_result(bucket.key_of(key)));
   const Context context = bucket.operation_context();
   objects::Object object{std::move(bucket), std::move(full_key)};

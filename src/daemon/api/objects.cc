@@ -158,7 +158,7 @@ struct WriteAddress {
       : group(call.path.at("group")),
         key(call.path.at("key")),
         s3(call.service.s3()),
-        permit(call.exchange.proxy_permit()) {
+        permit(call.exchange.permit()) {
     if (s3 != nullptr) bucket = call.service.config().s3->gateway.bucket_of(group, key);
   }
 
@@ -169,14 +169,14 @@ struct WriteAddress {
                                  {.timeout = options.timeout, .request_id = options.request_id}));
     if (!bucket.empty())
       GODWIT_CO_CHECK(co_await s3->call(apply_bucket, group, bucket, options.request_id, object));
-    object.bucket.context = object.bucket.context.with_proxy_permit(permit);
+    object.bucket.context = object.bucket.context.with_permit(permit);
     co_return object;
   }
 
   std::string group;
   std::string key;
   S3Endpoint* s3;
-  std::shared_ptr<ProxyPermit> permit;  ///< may be null
+  std::shared_ptr<WritePermit> permit;  ///< may be null
   std::string bucket;                   ///< empty if no bucket can contain the key
 };
 
@@ -354,7 +354,7 @@ Task<Receipt> put_at(node::Session& session, const WriteAddress& address,
   const Context timed = body.interrupt
                             ? session.streaming_context(options.timeout, options.request_id)
                             : session.context(options.timeout, options.request_id);
-  const Context context = timed.with_proxy_permit(address.permit);
+  const Context context = timed.with_permit(address.permit);
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
   CancelRegistration on_cancel;
   if (body.interrupt) on_cancel = context.cancel().on_cancel(body.interrupt);
@@ -417,7 +417,7 @@ Task<Receipt> remove_at(node::Session& session, const WriteAddress& address,
                         const WriteOptions& options) {
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
   const Context context =
-      session.context(options.timeout, options.request_id).with_proxy_permit(address.permit);
+      session.context(options.timeout, options.request_id).with_permit(address.permit);
   const WriteParams params = write_params(options);
   co_return objects::to_result(co_await object.remove(context, params));
 }
@@ -507,7 +507,7 @@ class LibraryExchange final : public http::Exchange {
   const CancelToken& abandoned() const override { return inner_.abandoned(); }
   void set_response_deadline(MonoTime deadline) override { inner_.set_response_deadline(deadline); }
   void abort_body() override { inner_.abort_body(); }
-  std::shared_ptr<ProxyPermit> proxy_permit() const override { return inner_.proxy_permit(); }
+  std::shared_ptr<WritePermit> permit() const override { return inner_.permit(); }
 
  private:
   using Frame = node::codec::Frame;

@@ -49,7 +49,7 @@ Task<std::optional<objects::Bucket>> find_restored_bucket(objects::Registry& reg
   GODWIT_CO_CHECK(registry.buckets().check_group(name, call.path.at("group")));
   if (!settings || !(settings->encrypts || settings->notifications)) co_return std::nullopt;
   GODWIT_CO_TRY(objects::Bucket bucket, to_result(co_await registry.buckets().find(name, call.id)));
-  bucket.context = bucket.context.with_proxy_permit(call.exchange.proxy_permit());
+  bucket.context = bucket.context.with_permit(call.exchange.permit());
   co_return bucket;
 }
 
@@ -59,7 +59,7 @@ Task<RestoreReport> run_restore(node::Session& session, const Call& call,
                                 const RestoreOptions& options) {
   const objects::FindBucket find = bucket_finder(call);
   const Context context =
-      session.streaming_context({}, call.id).with_proxy_permit(call.exchange.proxy_permit());
+      session.streaming_context({}, call.id).with_permit(call.exchange.permit());
   co_return co_await operation(context, session.group(), session.stores(), options, find);
 }
 

@@ -169,7 +169,9 @@ Result<void> Front::join_etcd() {
       .shards = layout.shards,
       .serve = std::bind_front(&LocalShards::run, &local_),
       .probe = std::bind_front(&Front::check_storage, this),
-      .self_test = std::bind_front(&Front::test_storage, this)};
+      .self_test = std::bind_front(&Front::test_storage, this),
+      .ping = std::bind_front(&TunnelClient::ping, &tunnels_),
+      .pings_received = std::bind_front(&TunnelClient::pings_received, &tunnels_)};
   ownership_.emplace(world_, *etcd_, addresses_.owners, log_, std::move(options)).start();
   return {};
 }

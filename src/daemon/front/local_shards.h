@@ -4,11 +4,17 @@
 #include <memory>
 #include <ostream>
 
-#include "daemon/front/tunnel.h"
 #include "daemon/service/service.h"
 #include "http/inlet.h"
+#include "peers/tunnel.h"
 
 namespace godwit::daemon {
+
+using peers::Addresses;
+using peers::Door;
+using peers::kOwnerPatience;
+using peers::TunnelClient;
+using peers::Tunnelled;
 
 /// The shards that this node runs, each as a Service with an event loop of its own.
 /// Use only on the main event loop.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "daemon/front/local_shards.h"
+#include "peers/tunnel_server.h"
 
 namespace godwit::daemon {
 
@@ -20,19 +21,21 @@ class Router {
   [[nodiscard]] asio::awaitable<void> serve_loopback(http::Exchange& link);
 
  private:
-  [[nodiscard]] asio::awaitable<std::optional<Tunnelled>> accept(http::Exchange& link,
-                                                                 std::string tokens);
-  [[nodiscard]] asio::awaitable<void> deliver(http::Exchange& link, Tunnelled request);
-  [[nodiscard]] asio::awaitable<void> deliver_to_shard(http::Exchange& link,
-                                                       const Tunnelled& request);
+  [[nodiscard]] asio::awaitable<bool> deliver(Door door, std::uint32_t shard,
+                                              http::Exchange& exchange);
 
   ApiService& front_;
   const config::Config& config_;
   const Addresses& addresses_;
   LocalShards& local_;
   TunnelClient& tunnels_;
-  const std::uint64_t process_ = front_.world().random();  ///< see ClockReading
-  http::LoginThrottle logins_{front_.log(), "s3"};
+  peers::TunnelServer server_{front_.world(),
+                              front_.log(),
+                              addresses_,
+                              tunnels_,
+                              {std::bind_front(&LocalShards::is_open, &local_),
+                               std::bind_front(&LocalShards::why_closed, &local_),
+                               std::bind_front(&Router::deliver, this)}};
 };
 
 }  // namespace godwit::daemon

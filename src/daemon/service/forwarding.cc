@@ -3,75 +3,22 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "daemon/service/service.h"
+#include "http/inlet.h"
 
 namespace godwit::daemon {
 namespace {
 
-constexpr std::array<std::pair<const char*, std::string ForwardedRequest::*>, 7> kForwardedFields{
-    {{"method", &ForwardedRequest::method},
-     {"target", &ForwardedRequest::target},
-     {"body", &ForwardedRequest::body},
-     {"request_id", &ForwardedRequest::request_id},
-     {"caller", &ForwardedRequest::caller},
-     {"address", &ForwardedRequest::address},
-     {"from", &ForwardedRequest::from}}};
-
-/// Presents a forwarded request to a handler. Routes with a placement return their response as a
-/// `Reply`, so this exchange cannot stream.
-class ForwardedExchange final : public http::Exchange {
- public:
-  explicit ForwardedExchange(const ForwardedRequest& request)
-      : head_{.method = request.method, .target = request.target, .peer = request.address},
-        body_(request.body) {
-    head_.headers.set("X-Request-Id", request.request_id);
-  }
-
-  const http::RequestHead& head() const override { return head_; }
-  std::optional<Bytes> body_size() const override { return body_.size(); }
-  Task<std::string> read_body(Bytes /*limit*/) override { co_return body_; }
-  bool has_responded() const override { return false; }
-  const CancelToken& stopping() const override { return never_.token(); }
-  const CancelToken& abandoned() const override { return never_.token(); }
-  bool evict_if_slow() override { return false; }
-  void set_response_deadline(MonoTime /*deadline*/) override {}
-  void abort_body() override {}
-
-  Task<void> log_in(const http::Login& /*login*/) override { return refuse<void>(); }
-  Task<std::size_t> read(MutableByteSpan /*into*/) override { return refuse<std::size_t>(); }
-  Task<void> respond(http::ServerResponse /*response*/) override { return refuse<void>(); }
-  Task<void> begin(http::ServerResponse /*head*/, http::ResponseLength /*size*/) override {
-    return refuse<void>();
-  }
-  Task<void> send(ByteSpan /*bytes*/) override { return refuse<void>(); }
-  Task<void> end() override { return refuse<void>(); }
-
- private:
-  template <class T>
-  static Task<T> refuse() {
-    co_return fail(Code::internal, "a forwarded request has no connection");
-  }
-
-  http::RequestHead head_;
-  std::string body_;
-  CancelSource never_;
-};
-
-std::string encode_request(const Call& call, const std::string& group) {
+/// Returns the envelope of `call`, whose route names the client for the receiver's logs.
+http::Envelope envelope_of(const Call& call, const std::string& group) {
   const http::RequestHead& head = call.exchange.head();
-  const ForwardedRequest request{.method = head.method,
-                                 .target = head.target,
-                                 .body = call.body.is_null() ? "" : dump(call.body),
-                                 .request_id = call.id,
-                                 .caller = call.caller,
-                                 .address = head.peer,
-                                 .from = own_store(call.service, group)};
-  Json json;
-  for (const auto& [name, member] : kForwardedFields) json[name] = request.*member;
-  return dump(json);
+  http::Envelope envelope{
+      .head = {.method = head.method, .target = head.target, .peer = head.peer},
+      .route = fmt::format("{} via {}", call.caller, own_store(call.service, group))};
+  envelope.head.headers.set("X-Request-Id", call.id);
+  return envelope;
 }
 
 Result<Reply> decode_reply(const std::string& text) {
@@ -86,30 +33,40 @@ Result<Reply> decode_reply(const std::string& text) {
 }
 
 Task<std::string> send_to_node(node::Session& session, const std::string& store,
-                               const std::string& request) {
+                               const http::Envelope& envelope, const std::string& body) {
   // The receiver applies the operation's own timeout, and the link detects a silent node.
   const Context context = session.streaming_context({}, "forward");
-  co_return co_await session.links().admin(context, store, request);
+  co_return co_await session.links().admin(context, store, envelope, body);
 }
 
 Task<Reply> try_forward(const Call& call, const NodeRef& node) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(node.group));
-  const std::string request = encode_request(call, node.group);
+  const http::Envelope envelope = envelope_of(call, node.group);
+  const std::string body = call.body.is_null() ? "" : dump(call.body);
   GODWIT_CO_TRY(const std::string response,
-                co_await group->host->call(send_to_node, node.store, request));
+                co_await group->host->call(send_to_node, node.store, envelope, body));
   co_return decode_reply(response);
 }
 
-Task<std::string> receive_forwarded(Service& service, std::string group, std::string text) {
+Task<std::string> execute_forwarded(Service& service, std::string group, std::string caller,
+                                    http::Exchange& exchange) {
   if (!service.is_ready()) co_return fail(Code::unavailable, "the node is starting or stopping");
-  GODWIT_CO_TRY(const ForwardedRequest request, parse_forwarded(text));
-  ForwardedExchange exchange(request);
-  const std::string caller = fmt::format("{} via {}", request.caller, request.from);
   Reply reply = co_await serve_forwarded(service, exchange, group, caller);
   Json response;
   response["status"] = reply.status;
   response["body"] = std::move(reply.body);
   co_return dump(response);
+}
+
+/// Takes a request from the thread of `engine`, on which this function runs, to the main loop.
+Task<std::string> receive_forwarded(Service& service, World& engine, std::string group,
+                                    http::EnvelopeExchange& request) {
+  Result<std::string> response;
+  const http::Handler execute = [&](http::Exchange& exchange) {
+    return store_result(execute_forwarded(service, group, request.route(), exchange), response);
+  };
+  co_await http::serve_on(service.world(), execute, engine, request);
+  co_return response;
 }
 
 /// Returns the configs of the call's group, or of all open groups if the call names none.
@@ -142,19 +99,6 @@ Result<std::optional<NodeRef>> find_node(const Call& call, const std::string& at
 }
 
 }  // namespace
-
-Result<ForwardedRequest> parse_forwarded(std::string_view text) {
-  // An ordered_json copies its values while it parses, so deep nesting would overflow the stack.
-  const auto json = nlohmann::json::parse(text, nullptr, false);
-  ForwardedRequest request;
-  for (const auto& [name, member] : kForwardedFields) {
-    if (!json.contains(name) || !json[name].is_string()) {
-      return fail(Code::invalid_argument, fmt::format("the forwarded request has no '{}'", name));
-    }
-    request.*member = json[name].get<std::string>();
-  }
-  return request;
-}
 
 std::string own_store(Service& service, const std::string& group) {
   const GroupConfig& config = *service.groups().all().at(group).config;
@@ -222,11 +166,9 @@ Task<Reply> dispatch(Call& call, const Route& route) {
 Task<void> accept_forwarded(Service& service) {
   for (const auto& entry : service.groups().all()) {
     if (!entry.second.host) continue;
-    const peers::AdminHandler handler = [&service, group = entry.first](std::string request) {
-      return node::run_on(service.world(), receive_forwarded(service, group, std::move(request)));
-    };
-    const auto install = [&handler](node::Session& session) -> Result<void> {
-      session.links().set_admin_handler(handler);
+    const auto install = [&](node::Session& session) -> Result<void> {
+      session.links().set_admin_handler(std::bind_front(receive_forwarded, std::ref(service),
+                                                        std::ref(session.world()), entry.first));
       return {};
     };
     GODWIT_CO_CHECK(co_await entry.second.host->call(install));

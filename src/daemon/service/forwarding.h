@@ -22,19 +22,6 @@ struct NodeRef {
   bool operator==(const NodeRef&) const = default;
 };
 
-/// An API request between nodes. Encoded as a JSON object, in which unknown fields are ignored.
-struct ForwardedRequest {
-  std::string method;
-  std::string target;
-  std::string body;
-  std::string request_id;
-  std::string caller;   ///< how the client logged in, such as "operate token"
-  std::string address;  ///< of the client
-  std::string from;     ///< the store of the node that the client called
-};
-/// Errors: invalid_argument.
-[[nodiscard]] Result<ForwardedRequest> parse_forwarded(std::string_view text);
-
 /// Returns the name of this node's first store in `group`, which must exist.
 [[nodiscard]] std::string own_store(Service& service, const std::string& group);
 /// Returns the other nodes of the call's group, or of all open groups if the call names none.

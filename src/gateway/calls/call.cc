@@ -85,12 +85,8 @@ S3Task<Bucket> Call::bucket(const std::string& name) const {
   found.reads.may_be_local = may_be_local;
   if (found.state->settings->notifications && !request.is_read())
     found.origin = std::make_shared<EventOrigin>(event_origin_of(*this));
-  if (auto proxy = exchange.proxy_permit())
-    found.context = found.context.with_proxy_permit(std::move(proxy));
-  if (permit) {
-    found.context = found.context.with_permit(permit);
-    found.reads.preference = ReadPreference::primary;
-  }
+  if (auto permit = exchange.permit()) found.context = found.context.with_permit(std::move(permit));
+  if (is_forwarded) found.reads.preference = ReadPreference::primary;
   co_return found;
 }
 

@@ -44,8 +44,7 @@ struct Call {
   /// The version whose ACL or tags have authorized this request, if nothing else has.
   std::optional<Version> authorized_version = {};
   bool may_be_local = false;  ///< see `may_read_locally`
-  /// Set if another node has forwarded the request.
-  std::shared_ptr<const WritePermit> permit = {};
+  bool is_forwarded = false;  ///< the gateway of another region has sent the request
   /// The headers that the result adds to the response, once they are known ahead of the commit.
   mutable std::optional<http::Headers> early_headers = {};
   /// Fails if `signer` has expired, or has been revoked or changed, since the request began.

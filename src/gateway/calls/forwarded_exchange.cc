@@ -39,47 +39,12 @@ Task<char> read_frame(Body& frames, std::string& content) {
   co_return fail(Code::corrupted, "the response of the primary's node is incomplete");
 }
 
-/// Appends `headers` and the `size` of the body. Both end the head of a request or a response.
-std::string finish_head(Packer& packer, const http::Headers& headers, std::optional<Bytes> size) {
-  packer.add(size ? *size + 1 : 0);
-  packer.add(headers.fields().size());
-  for (const auto& [name, value] : headers.fields()) pack_into(packer, name, value);
-  return packer.take();
-}
-
-/// Reads the output of `finish_head`. Returns false if the input is malformed.
-bool read_head_end(Unpacker& packed, http::Headers& headers, std::optional<Bytes>& size) {
-  if (const Bytes number = packed.number(); number > 0) size = number - 1;
-  for (auto left = packed.number(); left > 0 && !packed.is_broken(); --left) {
-    const std::string name = packed.text();
-    headers.add(name, packed.text());
-  }
-  return packed.is_complete();
-}
-
 }  // namespace
 
-std::string ForwardedHead::encode() const {
-  Packer packer;
-  pack_into(packer, view, request_id, head.method, head.target, head.peer, head.is_peer_a_proxy,
-            head.is_secure);
-  return finish_head(packer, head.headers, body_size);
-}
-
-std::optional<ForwardedHead> ForwardedHead::decode(std::string_view text) {
-  Unpacker packed(text);
-  ForwardedHead request;
-  http::RequestHead& own = request.head;
-  const bool is_valid = unpack_from(packed, request.view, request.request_id, own.method,
-                                    own.target, own.peer, own.is_peer_a_proxy, own.is_secure) &&
-                        read_head_end(packed, own.headers, request.body_size);
-  return is_valid ? std::optional(std::move(request)) : std::nullopt;
-}
-
-ForwardedExchange::ForwardedExchange(http::Exchange& link, ForwardedHead request,
+ForwardedExchange::ForwardedExchange(http::Exchange& link, http::Envelope envelope,
+                                     std::shared_ptr<WritePermit> permit,
                                      const CancelToken& stopped)
-    : link_(link),
-      request_(std::move(request)),
+    : EnvelopeExchange(link, std::move(envelope), std::move(permit)),
       stopped_(stopped),
       on_stop_(stopped.on_cancel([&link] {
         if (!link.evict_if_slow()) link.abort_body();
@@ -89,7 +54,7 @@ Task<void> ForwardedExchange::begin(http::ServerResponse response, http::Respons
   has_responded_ = true;
   Packer packer;
   packer.add(response.status);
-  add_frame(unsent_, kHeadFrame, finish_head(packer, response.headers, size.bytes));
+  add_frame(unsent_, kHeadFrame, http::finish_head(packer, response.headers, size.bytes));
   co_return Result<void>();
 }
 
@@ -103,12 +68,12 @@ Task<void> ForwardedExchange::respond(http::ServerResponse response) {
 
 Task<void> ForwardedExchange::send(ByteSpan bytes) {
   if (stopped_.cancelled()) co_return fail(Code::unavailable, "the node is stopping");
-  if (!link_.has_responded()) {
+  if (!link().has_responded()) {
     const http::ResponseLength unknown;
-    GODWIT_CO_CHECK(co_await link_.begin(http::ServerResponse(), unknown));
+    GODWIT_CO_CHECK(co_await link().begin(http::ServerResponse(), unknown));
   }
   add_frame(unsent_, kBodyFrame, as_text(bytes));
-  Result<void> sent = co_await link_.send(as_bytes(unsent_));
+  Result<void> sent = co_await link().send(as_bytes(unsent_));
   unsent_.clear();
   co_return sent;
 }
@@ -122,11 +87,11 @@ asio::awaitable<void> ForwardedExchange::finish(const AccessRecord& record) {
   add_frame(unsent_, kLastFrame,
             pack(is_complete_, record.operation, record.source, record.deleted, record.status,
                  record.error, record.bytes_received, record.bytes_sent));
-  if (!link_.has_responded()) {
+  if (!link().has_responded()) {
     http::ServerResponse whole{.body = std::move(unsent_)};
-    std::ignore = co_await link_.respond(std::move(whole));
-  } else if (co_await link_.send(as_bytes(unsent_))) {
-    std::ignore = co_await link_.end();
+    std::ignore = co_await link().respond(std::move(whole));
+  } else if (co_await link().send(as_bytes(unsent_))) {
+    std::ignore = co_await link().end();
   }
 }
 
@@ -138,7 +103,7 @@ Task<void> relay_response(const Call& call, Body& frames) {
   Unpacker packed(content);
   http::ServerResponse response{.status = static_cast<unsigned>(packed.number())};
   http::ResponseLength size;
-  if (type != kHeadFrame || !read_head_end(packed, response.headers, size.bytes))
+  if (type != kHeadFrame || !http::read_head_end(packed, response.headers, size.bytes))
     co_return fail(malformed);
   // A slow client would hold a connection to the primary's node, so a small body is read first.
   const bool is_small =

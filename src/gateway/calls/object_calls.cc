@@ -235,7 +235,7 @@ Reply get_object(const Call& call) {
   const http::Headers common = call.headers;
   GODWIT_CO_TRY(auto response, co_await try_get_object(call, download));
   // A forwarded request would hold a connection between the nodes, so its sender queues it.
-  if (!response && !call.permit) {
+  if (!response && !call.is_forwarded) {
     call.headers = common;
     GODWIT_CO_CHECK(co_await download.wait());
     GODWIT_CO_TRY(response, co_await try_get_object(call, download));

@@ -171,7 +171,7 @@ S3Task<OpenSource> OtherShards::open_source(const Call& call, const std::string&
   GODWIT_CO_TRY(
       AdmissionControl::Share stream,
       co_await call.admission.for_download(call.holder(), AdmissionControl::Source::connection));
-  const ForwardedHead request{.request_id = call.id, .head = call.exchange.head()};
+  const http::Envelope request{.head = call.exchange.head(), .route = call.id};
   const ByteRange bytes = range.value_or(ByteRange());
   const std::string arguments = pack(request.encode(), range.has_value(), bytes.offset, bytes.size);
   const http::RpcClient shard = client_of(transport_, own_.index_of(bucket));
@@ -189,9 +189,9 @@ Task<void> OtherShards::answer_source(http::Exchange& link, const std::string& a
   bool has_range = false;
   ByteRange range;
   if (!unpack(arguments, head, has_range, range.offset, range.size)) co_return malformed_call();
-  std::optional<ForwardedHead> request = ForwardedHead::decode(head);
+  std::optional<http::Envelope> request = http::Envelope::decode(head);
   if (!request) co_return malformed_call();
-  ForwardedExchange exchange(link, *std::move(request), CancelToken());
+  http::EnvelopeExchange exchange(link, *std::move(request));
   http::ServerResponse response;
   const S3Result<OpenSource> source =
       co_await open_(exchange, has_range ? std::optional(range) : std::nullopt, response.headers);

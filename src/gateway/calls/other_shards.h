@@ -1,8 +1,8 @@
 #pragma once
 
 #include "gateway/calls/call.h"
-#include "gateway/calls/forwarded_exchange.h"
 #include "http/calls.h"
+#include "http/envelope.h"
 #include "objects/registry.h"
 #include "store/shard.h"
 
@@ -14,7 +14,7 @@ class OtherShards {
  public:
   /// Opens the source of the copy that `exchange` requests. The headers go into the response.
   using OpenSourceFor = std::function<S3Task<OpenSource>(
-      ForwardedExchange& exchange, std::optional<ByteRange> range, http::Headers& headers)>;
+      http::EnvelopeExchange& exchange, std::optional<ByteRange> range, http::Headers& headers)>;
 
   /// `transport` takes the port of a request as the index of a shard. The references must outlive
   /// this object. REQUIRES: `registry` has exactly one group.

@@ -610,7 +610,7 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
   /// Offers `to` as the successor of the unreachable primary of `from`, if writes could commit
-  /// there.
+  /// there. A primary that commits alone steps down only if its own calls still arrive.
   Task<void> offer_successor(const Context& context, const GroupState& from,
                              const std::string& to) {
     const group::GroupOptions& options = replicas_.options();
@@ -619,9 +619,9 @@ class MultiNodeLease final : public PrimaryLease {
     const MonoTime now = world_.mono_now();
     // A primary that can still commit declines every offer, so repeat the offer ever more rarely.
     const Duration interval = std::clamp(outage() / 4, kMinOfferInterval, kMaxOfferInterval);
-    if (!needs_targets || now < offered_ + interval || !could_commit(to, from.primary)) {
+    const bool may_step_down = needs_targets || silence() < ttl_ / 2;
+    if (!may_step_down || now < offered_ + interval || !could_commit(to, from.primary))
       co_return Result<void>();
-    }
     offered_ = now;
     const PrimaryRole::Edit offer = [&](GroupState& state) -> Result<void> {
       if (state.epoch == from.epoch && state.lease == from.lease && state.members == from.members)

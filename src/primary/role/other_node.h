@@ -46,7 +46,7 @@ struct RequestEnvelope {
   GroupState state;            ///< the request's writes must start in this epoch
   ClockReading deadline = {};  ///< for the start of those writes, on the receiver's clock
   std::uint64_t id = 0;        ///< random
-  std::string head = {};       ///< empty in a renewal
+  std::string head = {};       ///< an encoded http::Envelope; empty in a renewal
 };
 
 /// The primary's versions of a key, which a target must have in order to serve a read. Absent while

@@ -39,11 +39,9 @@ class WriteFence {
   bool has_started_ = false;
 };
 
-/// Returns the deadline for the start of a write that the permits of `context` set, if any.
+/// Returns the deadline for the start of a write that the permit of `context` sets, if any.
 [[nodiscard]] inline MonoTime latest_start(const Context& context) {
-  const ProxyPermit* const proxy = context.proxy_permit();
-  return std::min(context.permit() == nullptr ? kNoDeadline : context.permit()->deadline,
-                  proxy == nullptr ? kNoDeadline : proxy->deadline());
+  return context.permit() == nullptr ? kNoDeadline : context.permit()->deadline();
 }
 
 /// Returns `guard` for a further step of an operation that has already met its deadline.

@@ -19,7 +19,10 @@ struct RequestForwarder::Sent {
   const std::string store;  ///< of `receiver`
   const std::uint64_t id;
   CancelSource given_up;
-  WritePermit granted = {};  ///< the latest permit, on this node's clock
+  struct {
+    std::uint32_t epoch;
+    MonoTime deadline;
+  } granted = {};  ///< the latest permit, on this node's clock
 };
 
 bool RequestForwarder::should_forward(group::RequestKind kind) const {
@@ -29,8 +32,8 @@ bool RequestForwarder::should_forward(group::RequestKind kind) const {
 }
 
 Task<void> RequestForwarder::forward(const Context& context, const group::WholeRequest& request) {
-  if (ProxyPermit* const proxy = context.proxy_permit())
-    GODWIT_CO_CHECK(co_await proxy->ensure(kTimeToLock));
+  if (WritePermit* const held = context.permit())
+    GODWIT_CO_CHECK(co_await held->ensure(kTimeToLock));
   if (!should_forward(request.kind)) co_return fail(primary_changed());
   Sent sent{*lease_.locate_primary().remote, role_.primary(), node_.world.random(),
             CancelSource(context.cancel())};
@@ -98,8 +101,8 @@ asio::awaitable<void> RequestForwarder::keep_permitted(Context context, Sent& se
     const Context pause = context.with_deadline(last + kPermitRenewalInterval);
     std::ignore = co_await role_.availability().wait_until(pause, is_outdated);
     // Without an extension, the receiver fails the request at the proxy's deadline.
-    if (ProxyPermit* const proxy = context.proxy_permit(); proxy != nullptr && context.check())
-      std::ignore = co_await proxy->ensure(permit_period());
+    if (WritePermit* const held = context.permit(); held != nullptr && context.check())
+      std::ignore = co_await held->ensure(permit_period());
     if (is_outdated() && context.check()) {
       const Context limited = context.with_timeout(timeout);
       co_await lease_.refresh(limited, sent.store);
@@ -114,11 +117,13 @@ asio::awaitable<void> RequestForwarder::keep_permitted(Context context, Sent& se
 }
 
 asio::awaitable<void> RequestForwarder::execute(http::Exchange& link, RequestEnvelope envelope) {
-  const WritePermit first{envelope.state.epoch, MonoTime(envelope.deadline.time)};
-  const bool is_valid = role_.learn(envelope.state) && first.epoch == role_.epoch() &&
-                        lease_.is_own(envelope.deadline) && node_.world.mono_now() < first.deadline;
+  const std::uint32_t epoch = envelope.state.epoch;
+  const MonoTime deadline(envelope.deadline.time);
+  const bool is_valid = role_.learn(envelope.state) && epoch == role_.epoch() &&
+                        lease_.is_own(envelope.deadline) && node_.world.mono_now() < deadline;
   if (!is_valid || !handler_ || lease_.locate_primary().local == nullptr) co_return;
-  const auto [entry, is_new] = permits_.emplace(envelope.id, std::make_shared<WritePermit>(first));
+  const auto [entry, is_new] =
+      permits_.emplace(envelope.id, std::make_shared<WritePermit>(deadline, epoch));
   if (!is_new) co_return;
   co_await handler_(link, std::move(envelope.head), entry->second);
   permits_.erase(entry);
@@ -127,20 +132,21 @@ asio::awaitable<void> RequestForwarder::execute(http::Exchange& link, RequestEnv
 void RequestForwarder::renew(const RequestEnvelope& envelope) {
   const auto entry = permits_.find(envelope.id);
   if (entry == permits_.end() || !lease_.is_own(envelope.deadline)) return;
-  if (!role_.learn(envelope.state) || envelope.state.epoch < entry->second->epoch) return;
-  *entry->second = {envelope.state.epoch, MonoTime(envelope.deadline.time)};
+  if (!role_.learn(envelope.state)) return;
+  entry->second->extend(MonoTime(envelope.deadline.time), envelope.state.epoch);
   role_.availability().notify_all();
 }
 
 Task<void> until_permitted(const Context& context, PrimaryRole& role) {
   GODWIT_ASSERT(context.permit() != nullptr);
   for (const WritePermit* const permit = context.permit();;) {
-    if (context.world().mono_now() >= permit->deadline) {
+    const bool has_expired = context.world().mono_now() >= permit->deadline();
+    if (has_expired && !permit->needs_extension(kTimeToLock)) {
       co_return fail(Error(Code::unavailable, "the forwarded request has expired")
                          .with_hint("retry the request"));
     }
-    if (permit->epoch == role.epoch()) co_return Result<void>();
-    GODWIT_CO_CHECK(co_await role.availability().wait(context, permit->deadline));
+    if (permit->covers(role.epoch())) co_return Result<void>();
+    GODWIT_CO_CHECK(co_await role.availability().wait(context, permit->deadline()));
   }
 }
 

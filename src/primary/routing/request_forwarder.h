@@ -18,7 +18,7 @@ namespace godwit::primary {
 ///   t=2  The former primary's node responds to a heartbeat, so this node grants the permit. The
 ///        record goes to the new primary. A silent node would get no permit, and the part fails.
 ///
-/// If the request has come through a proxy, its WritePermit never outlasts its ProxyPermit.
+/// If the request has come through a proxy, the new permit never outlasts the proxy's.
 ///
 /// Thread safety: engine executor only.
 class RequestForwarder final : public group::RequestChannel {
@@ -38,7 +38,7 @@ class RequestForwarder final : public group::RequestChannel {
   /// Executes a request of another node, and never forwards the request. Returns without a response
   /// unless this process is the primary of the sender's epoch and the handler accepts the request.
   [[nodiscard]] asio::awaitable<void> execute(http::Exchange& link, RequestEnvelope envelope);
-  /// Replaces the permit of a request in progress.
+  /// Extends the permit of a request in progress.
   void renew(const RequestEnvelope& envelope);
 
  private:
@@ -60,8 +60,8 @@ class RequestForwarder final : public group::RequestChannel {
   std::map<std::uint64_t, std::shared_ptr<WritePermit>> permits_;  ///< of the received requests
 };
 
-/// Waits until the permit of `context` names the current epoch. REQUIRES: there is a permit.
-/// Errors: unavailable if the permit has expired; those of `context`.
+/// Waits until the permit of `context` covers the current epoch. REQUIRES: there is a permit.
+/// Errors: unavailable if the permit has expired for good; those of `context`.
 [[nodiscard]] Task<void> until_permitted(const Context& context, PrimaryRole& role);
 
 }  // namespace godwit::primary

@@ -93,9 +93,7 @@ Task<Receipt> WriteRouter::write(const Context& context, group::ClientWrite& wri
   // client's own retry finds the next primary.
   const StreamWatch stream(write);
   for (int retries = 0;; ++retries) {
-    auto waiting = context.proxy_permit() == nullptr ? until_writable(context, write)
-                                                     : until_proxy_permits(context, write, retries);
-    auto primary = co_await std::move(waiting);
+    auto primary = co_await until_writable(context, write, retries);
     if (!primary) co_return fail(std::move(primary).error().with(outcome));
     auto attempting = primary->local != nullptr
                           ? attempt(context, *primary->local, write, latest_start(context))
@@ -140,33 +138,23 @@ asio::awaitable<WriteAttempt> WriteRouter::write_forwarded(const Context& contex
 
 /// Waits for a serving primary. A large write also waits while a switchover delays such writes,
 /// because the switchover would otherwise have to wait for the write. A write of a forwarded
-/// request also waits for a permit of the primary's epoch.
+/// request also waits for a permit of the primary's epoch that leaves time for the next attempt.
 Task<PrimaryLocation> WriteRouter::until_writable(const Context& context,
-                                                  const group::ClientWrite& write) {
+                                                  const group::ClientWrite& write, int retries) {
   // A switchover itself waits for automatic replays.
   const bool is_awaited = write.options.replay && write.options.replay->needs_row;
   while (write.is_large() && !is_awaited &&
          (role_.delays_large_writes() || lease_.node_of(role_.primary()).is_reconfiguring)) {
     GODWIT_CO_CHECK(co_await role_.availability().wait(context));
   }
-  while (true) {
-    if (context.permit() != nullptr) GODWIT_CO_CHECK(co_await until_permitted(context, role_));
+  for (WritePermit* const permit = context.permit();;) {
+    if (permit != nullptr) GODWIT_CO_CHECK(co_await until_permitted(context, role_));
     GODWIT_CO_TRY(const PrimaryLocation primary, co_await locator_.until_serving(context));
-    if (context.permit() == nullptr || context.permit()->epoch == role_.epoch()) co_return primary;
-  }
-}
-
-/// Waits like `until_writable`, and until the proxy's permit leaves time for the next attempt.
-Task<PrimaryLocation> WriteRouter::until_proxy_permits(const Context& context,
-                                                       const group::ClientWrite& write,
-                                                       int retries) {
-  ProxyPermit& permit = *context.proxy_permit();
-  while (true) {
-    GODWIT_CO_TRY(const PrimaryLocation primary, co_await until_writable(context, write));
+    if (permit == nullptr) co_return primary;
     const Duration needed =
         primary.local != nullptr ? kTimeToLock * (1 + retries) : time_to_start(write, retries);
-    if (node_.world.mono_now() + needed <= permit.deadline()) co_return primary;
-    GODWIT_CO_CHECK(co_await permit.ensure(needed));  // the primary can change meanwhile
+    if (permit->covers(role_.epoch()) && !permit->needs_extension(needed)) co_return primary;
+    GODWIT_CO_CHECK(co_await permit->ensure(needed));  // the primary can change meanwhile
   }
 }
 

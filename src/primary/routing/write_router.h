@@ -42,10 +42,8 @@ class WriteRouter {
 
  private:
   [[nodiscard]] Task<PrimaryLocation> until_writable(const Context& context,
-                                                     const group::ClientWrite& write);
-  [[nodiscard]] Task<PrimaryLocation> until_proxy_permits(const Context& context,
-                                                          const group::ClientWrite& write,
-                                                          int retries);
+                                                     const group::ClientWrite& write,
+                                                     int retries = 0);
   [[nodiscard]] asio::awaitable<WriteAttempt> attempt(const Context& context, Member& primary,
                                                       group::ClientWrite& write, MonoTime deadline);
   [[nodiscard]] Task<Receipt> commit(const Context& context, Member& primary,

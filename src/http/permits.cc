@@ -1,13 +1,14 @@
-#include "daemon/front/permits.h"
+#include "http/permits.h"
 
 #include <algorithm>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <tuple>
 #include <utility>
 
 #include "base/described.h"
-#include "node/engine.h"
 
-namespace godwit::daemon {
+namespace godwit::http {
 namespace {
 
 /// A client whose owner dies waits this long, which should barely exceed the time of a takeover.
@@ -62,18 +63,30 @@ bool PermitIssuer::extend(const PermitExtension& extension) {
   return true;
 }
 
+std::string clock_report(World& world, std::uint64_t process) {
+  return pack(process, Duration(world.mono_now().time_since_epoch()));
+}
+
+Result<void> PermitIssuer::record_clock(const std::string& owner, std::string_view report) {
+  ClockReading reading;
+  if (!unpack(report, reading.process, reading.time))
+    return fail(Code::corrupted, "the node's report of its clock is malformed");
+  clocks_[owner] = {.reading = reading, .arrival = world_.mono_now()};
+  return {};
+}
+
 Task<void> HeldPermit::activate() {
-  if (terms_.deadline.process == process_)
-    deadline_ = std::max(deadline(), MonoTime(terms_.deadline.time));
+  if (terms_.deadline.process == process_) extend(MonoTime(terms_.deadline.time));
   return ensure(Duration::zero());
 }
 
 Task<void> HeldPermit::ensure(Duration needed) {
   constexpr int kMaxExtensions = 3;
-  for (int extensions = 0; deadline() < world_.mono_now() + needed; ++extensions) {
+  for (int extensions = 0; needs_extension(needed); ++extensions) {
     Result<void> extended = fail(Code::timed_out, "the proxy responds too slowly");
     if (extensions < kMaxExtensions)
-      extended = co_await node::run_on(world_, extend(permit_period(needed)));
+      extended = co_await asio::co_spawn(world_.executor(), ask_for(permit_period(needed)),
+                                         asio::use_awaitable);
     if (extended) continue;
     const std::string& cause = extended.error().message();
     co_return fail(Error(Code::unavailable, "cannot extend the request's permit: " + cause)
@@ -82,12 +95,12 @@ Task<void> HeldPermit::ensure(Duration needed) {
   co_return Result<void>();
 }
 
-Task<void> HeldPermit::extend(Duration period) {
+Task<void> HeldPermit::ask_for(Duration period) {
   const MonoTime asked = world_.mono_now();
   const PermitExtension extension{terms_.id, {process_, asked.time_since_epoch()}, period};
   GODWIT_CO_CHECK(co_await ask_(extension));
-  deadline_ = std::max(deadline(), asked + less_drift(period));
+  extend(asked + less_drift(period));
   co_return Result<void>();
 }
 
-}  // namespace godwit::daemon
+}  // namespace godwit::http

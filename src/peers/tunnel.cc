@@ -1,4 +1,4 @@
-#include "daemon/front/tunnel.h"
+#include "peers/tunnel.h"
 
 #include <fmt/format.h>
 
@@ -7,9 +7,8 @@
 #include "base/checksum.h"
 #include "base/described.h"
 #include "base/integer.h"
-#include "gateway/calls/forwarded_exchange.h"
 
-namespace godwit::daemon {
+namespace godwit::peers {
 namespace {
 
 constexpr Duration kOwnerRetryInterval = std::chrono::milliseconds(50);
@@ -55,7 +54,7 @@ class RepeatableBody final : public Body {
 /// One attempt at a write, and then the body of its response. A slow copy or completion begins its
 /// response before it writes, so the permit lasts as long as that body.
 struct PermittedCall final : Body {
-  PermittedCall(Context caller, PermitIssuer& issuer, const std::string& owner)
+  PermittedCall(Context caller, http::PermitIssuer& issuer, const std::string& owner)
       : context(std::move(caller)), grant(issuer, owner) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
@@ -65,7 +64,7 @@ struct PermittedCall final : Body {
   }
 
   Context context;
-  PermitIssuer::Grant grant;
+  http::PermitIssuer::Grant grant;
   std::unique_ptr<Body> body;
 };
 
@@ -86,26 +85,24 @@ Task<void> relay_to(http::Exchange& exchange, http::Response response) {
 
 }  // namespace
 
-std::string Tunnelled::encode() const {
-  const gateway::ForwardedHead request{.head = head, .body_size = body_size};
-  return to_base64(as_bytes(pack(std::uint32_t{std::to_underlying(door)}, shard, claim, permit.id,
-                                 permit.deadline.process, permit.deadline.time, permit.proxy_url,
-                                 request.encode())));
+http::Envelope Tunnelled::envelope() const {
+  return {head, body_size, pack(std::uint32_t{std::to_underlying(door)}, shard, claim), permit};
 }
 
+std::string Tunnelled::encode() const { return to_base64(as_bytes(envelope().encode())); }
+
 std::optional<Tunnelled> Tunnelled::decode(std::string_view text) {
+  std::optional<http::Envelope> sent = http::Envelope::decode(from_base64(text).value_or(""));
+  if (!sent) return std::nullopt;
+  Tunnelled request{.head = std::move(sent->head),
+                    .body_size = sent->body_size,
+                    .permit = std::move(sent->permit)};
   std::uint32_t number = 0;
-  std::uint32_t index = 0;
-  std::uint64_t tenure = 0;
-  PermitTerms terms;
-  std::string inner;
-  if (!unpack(from_base64(text).value_or(""), number, index, tenure, terms.id,
-              terms.deadline.process, terms.deadline.time, terms.proxy_url, inner))
+  if (!unpack(sent->route, number, request.shard, request.claim) ||
+      number > std::to_underlying(Door::node))
     return std::nullopt;
-  auto request = gateway::ForwardedHead::decode(inner);
-  if (!request || number > std::to_underlying(Door::node)) return std::nullopt;
-  return Tunnelled{static_cast<Door>(number), index,  std::move(request->head),
-                   request->body_size,        tenure, std::move(terms)};
+  request.door = static_cast<Door>(number);
+  return request;
 }
 
 http::Node Addresses::credentials() const {
@@ -141,6 +138,7 @@ Task<http::Response> TunnelClient::open_at(const Context& context, const http::N
                       .expect = http::Expect::continue_100,
                       .tls = node.tls ? &*node.tls : nullptr,
                       .proxying = http::Proxying::never};
+  if (request.door == Door::ping) outer.lane = http::Lane::control;
   if (body != nullptr) {
     // A small body of known size would be read before the owner has authorized the client.
     const bool awaits_continue = request.head.headers.find("Expect").has_value();
@@ -177,8 +175,7 @@ Task<http::Response> TunnelClient::open_permitted(const Context& context, const 
 Task<http::Response> TunnelClient::open(const Context& context, Tunnelled request, Body* body,
                                         Duration patience) {
   const Context waiting = context.with_timeout(patience);
-  const bool is_read =
-      request.head.method == "GET" || request.head.method == "HEAD" || request.door == Door::shards;
+  const bool is_read = request.is_read();
   while (true) {
     const OwnerDirectory::Owner owner = addresses_.owner_of(request.shard);
     request.claim = static_cast<std::uint64_t>(owner.claim);
@@ -210,7 +207,7 @@ Task<unsigned> TunnelClient::relay(http::Exchange& exchange, const Tunnelled& re
   co_return status;
 }
 
-Task<void> TunnelClient::ask_proxy(std::string url, PermitExtension extension) {
+Task<void> TunnelClient::ask_proxy(std::string url, http::PermitExtension extension) {
   http::Node proxy = addresses_.loopback;
   if (!url.empty()) {
     GODWIT_CO_TRY(const http::Url parsed, http::parse_url(url));
@@ -226,6 +223,17 @@ Task<void> TunnelClient::ask_proxy(std::string url, PermitExtension extension) {
                  fmt::format("the proxy refused with status {}", response.status));
 }
 
+Task<void> TunnelClient::ping(Context context, std::string name, http::Endpoint endpoint) {
+  http::Node node = addresses_.credentials();
+  node.endpoint = std::move(endpoint);
+  const Tunnelled call{.door = Door::ping, .head = {"GET"}};
+  GODWIT_CO_TRY(const http::Response response, co_await open_at(context, node, call, nullptr));
+  GODWIT_CO_TRY(const std::string clock, co_await read_all(*response.body, kKiB));
+  if (response.status == 200) co_return permits_.record_clock(name, clock);
+  co_return fail(Code::unavailable,
+                 fmt::format("{} responded with status {}", name, response.status));
+}
+
 Task<http::Response> TunnelClient::send(const Context& context, http::Request& request) {
   const Tunnelled call{
       Door::shards, request.endpoint.port, {request.method, request.target}, request.body_size};
@@ -234,7 +242,8 @@ Task<http::Response> TunnelClient::send(const Context& context, http::Request& r
 
 Task<void> TunnelClient::close() {
   GODWIT_CO_CHECK(co_await transport_.close());
-  co_return co_await client_->close();
+  if (client_) GODWIT_CO_CHECK(co_await client_->close());
+  co_return Result<void>();
 }
 
-}  // namespace godwit::daemon
+}  // namespace godwit::peers

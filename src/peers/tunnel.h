@@ -5,21 +5,21 @@
 #include <string>
 
 #include "coordination/owner_directory.h"
-#include "daemon/front/permits.h"
 #include "http/calls.h"
 #include "http/client.h"
+#include "http/envelope.h"
 
-/// A tunnel is an HTTP request to the port for other nodes that carries another request: the same
-/// method and body, with the head in a header. The response is that of the inner request.
-namespace godwit::daemon {
+/// A tunnel is an HTTP request to the port for other nodes that carries an http::Envelope to a
+/// shard's owner. Its method, its body and its response are those of the inner request.
+namespace godwit::peers {
 
-/// The servers of a shard, and two of a node's front: `permits` extends the permits that the node
-/// has issued, and `node` is its API, which accepts only reloads.
-enum class Door : std::uint8_t { s3, api, shards, peers, permits, node };
+/// The servers of a shard, and three of a node: `permits` extends the permits that the node has
+/// issued, `ping` reports its clock, and `node` is its API, which accepts only reloads.
+enum class Door : std::uint8_t { s3, api, shards, peers, permits, ping, node };
 
 inline constexpr std::string_view kTunnelPath = "/.tunnel";
-/// The status with which a node refuses a tunnel, unread, because it does not serve the shard or
-/// has no valid permit.
+/// The status with which a node reports that a tunnel has had no effect, because the node does
+/// not serve the shard or has no valid permit.
 inline constexpr unsigned kNotTheOwner = 421;
 /// The status with which a node reports that a write has lost its shard or its permit midway.
 inline constexpr unsigned kWriteInterrupted = 424;
@@ -34,11 +34,15 @@ struct Tunnelled {
   std::optional<Bytes> body_size = {};
   /// The only tenure in which the request may run. Its sender gives up when that tenure ends.
   std::uint64_t claim = 0;
-  PermitTerms permit = {};
+  http::PermitTerms permit = {};
 
   [[nodiscard]] bool has_body() const {
     return body_size > 0U || head.headers.find("Transfer-Encoding");
   }
+  [[nodiscard]] bool is_read() const {
+    return head.method == "GET" || head.method == "HEAD" || door == Door::shards;
+  }
+  [[nodiscard]] http::Envelope envelope() const;
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<Tunnelled> decode(std::string_view text);
 };
@@ -72,6 +76,9 @@ class TunnelClient final : public http::Transport {
  public:
   /// `addresses` must outlive this object.
   TunnelClient(World& world, const Addresses& addresses);
+  /// Sends through `network`, which must outlive this object, instead of through sockets.
+  TunnelClient(World& world, const Addresses& addresses, http::Transport& network)
+      : world_(world), addresses_(addresses), transport_(world, network, addresses.owners) {}
 
   /// Sends `request` to the owner of its shard. `body` may be null. Until `patience` ends, repeats
   /// a request that has had no effect, if its body can rewind. A request that can write gets a
@@ -88,8 +95,14 @@ class TunnelClient final : public http::Transport {
 
   /// Asks the proxy at `url` (see PermitTerms) for `extension`.
   /// Errors: those of `open_at`; unavailable if the proxy refuses.
-  [[nodiscard]] Task<void> ask_proxy(std::string url, PermitExtension extension);
-  [[nodiscard]] PermitIssuer& permits() { return permits_; }
+  [[nodiscard]] Task<void> ask_proxy(std::string url, http::PermitExtension extension);
+  [[nodiscard]] http::PermitIssuer& permits() { return permits_; }
+
+  /// Shows the node `name` that its port works, and learns its clock, so that small writes need no
+  /// extension. Errors: those of `open_at`; unavailable if the node refuses.
+  [[nodiscard]] Task<void> ping(Context context, std::string name, http::Endpoint endpoint);
+  void count_ping() { ++pings_received_; }
+  [[nodiscard]] std::uint64_t pings_received() const { return pings_received_; }
 
   /// Calls `Door::shards` of the shard whose index is the request's port.
   [[nodiscard]] Task<http::Response> send(const Context& context, http::Request& request) override;
@@ -103,9 +116,10 @@ class TunnelClient final : public http::Transport {
 
   World& world_;
   const Addresses& addresses_;
-  std::unique_ptr<http::Client> client_;
+  std::unique_ptr<http::Client> client_;  ///< null with another network
   OwnerTransport transport_;
-  PermitIssuer permits_{world_};
+  http::PermitIssuer permits_{world_};
+  std::uint64_t pings_received_ = 0;
 };
 
-}  // namespace godwit::daemon
+}  // namespace godwit::peers

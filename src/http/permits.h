@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <functional>
 #include <map>
 #include <optional>
@@ -9,9 +8,10 @@
 #include "world/context.h"
 #include "world/remote_clock.h"
 
-/// Permits keep a write whose tunnel has broken from replacing a later write. The proxy, which has
-/// the client's connection, promises to report no failure before a deadline on the owner's clock.
-/// The owner starts writes only before that deadline, and asks if it needs more time:
+/// Permits keep a write whose connection has broken from replacing a later write. The proxy, which
+/// has the client's connection, promises to report no failure before a deadline on the owner's
+/// clock. The owner, which executes the request, starts writes only before that deadline, and asks
+/// if it needs more time:
 ///
 ///   t=0  The proxy sends k=old with a permit until t=4. The network holds the request.
 ///   t=1  The connection is reset. The proxy grants no more extensions.
@@ -20,7 +20,7 @@
 ///
 /// Each request for an extension tells the proxy the owner's clock. A proxy without a recent
 /// reading issues a permit that is too short, and so obtains the next reading.
-namespace godwit::daemon {
+namespace godwit::http {
 
 /// The permit that accompanies a request.
 struct PermitTerms {
@@ -28,7 +28,7 @@ struct PermitTerms {
   /// Applies only once the whole request has arrived, so that the proxy need not wait after a
   /// request that it has not sent completely.
   ClockReading deadline = {};
-  std::string proxy_url = {};  ///< empty if the proxy and the owner are one process
+  std::string proxy_url = {};  ///< empty if the owner knows how to call the proxy
 };
 
 /// An owner's request for more time.
@@ -40,6 +40,9 @@ struct PermitExtension {
   [[nodiscard]] std::string encode() const;
   [[nodiscard]] static std::optional<PermitExtension> decode(std::string_view text);
 };
+
+/// Returns the current reading of the clock that `process` identifies, for a PermitIssuer.
+[[nodiscard]] std::string clock_report(World& world, std::uint64_t process);
 
 /// The proxy's side of all permits. Use on one event loop.
 class PermitIssuer {
@@ -71,6 +74,8 @@ class PermitIssuer {
 
   /// Extends a permit. Returns false if this node no longer awaits the response to its request.
   [[nodiscard]] bool extend(const PermitExtension& extension);
+  /// Records a `clock_report` that has just arrived from `owner`. Errors: corrupted.
+  [[nodiscard]] Result<void> record_clock(const std::string& owner, std::string_view report);
 
  private:
   World& world_;
@@ -79,30 +84,35 @@ class PermitIssuer {
 };
 
 /// The owner's side of one permit.
-class HeldPermit final : public ProxyPermit {
+class HeldPermit final : public WritePermit {
  public:
   /// Sends an extension to the proxy, and fails unless the proxy grants it.
   using AskProxy = std::function<Task<void>(PermitExtension)>;
 
   /// `ask` runs on the thread of `world`. `process` identifies this node's clock.
   HeldPermit(World& world, std::uint64_t process, PermitTerms terms, AskProxy ask)
-      : world_(world), process_(process), terms_(std::move(terms)), ask_(std::move(ask)) {}
+      : WritePermit(MonoTime::min()),
+        world_(world),
+        process_(process),
+        terms_(std::move(terms)),
+        ask_(std::move(ask)) {}
 
   /// Puts the first deadline into force, and checks that the proxy still waits. Call on the thread
   /// of `world`, once the whole request has arrived. Errors: see `ensure`.
   [[nodiscard]] Task<void> activate();
 
-  [[nodiscard]] MonoTime deadline() const override { return deadline_; }
+  [[nodiscard]] bool needs_extension(Duration needed) const override {
+    return deadline() < world_.mono_now() + needed;
+  }
   [[nodiscard]] Task<void> ensure(Duration needed) override;
 
  private:
-  [[nodiscard]] Task<void> extend(Duration period);
+  [[nodiscard]] Task<void> ask_for(Duration period);
 
   World& world_;
   const std::uint64_t process_;
   const PermitTerms terms_;
   const AskProxy ask_;
-  std::atomic<MonoTime> deadline_ = MonoTime::min();  ///< written only on the thread of `world_`
 };
 
-}  // namespace godwit::daemon
+}  // namespace godwit::http
