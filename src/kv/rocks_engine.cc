@@ -15,6 +15,7 @@
 
 #include "kv/ballast.h"
 #include "kv/private_files.h"
+#include "kv/rocks_cursor.h"
 #include "kv/rocks_error.h"
 #include "kv/rocks_log.h"
 #include "kv/rocks_options.h"
@@ -146,18 +147,15 @@ class RocksDatabase final : public Database {
   [[nodiscard]] Result<std::vector<Row>> scan(const Range& range) override {
     const std::shared_lock lock(use_);
     GODWIT_CHECK(check_open());
-    rocksdb::ReadOptions options;
-    const rocksdb::Slice end = slice(range.end);
-    if (!range.end.empty()) options.iterate_upper_bound = &end;
-    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
+    RocksCursor at(*db_, empty_ranges_, {range.first, range.end});
     std::vector<Row> rows;
-    Bytes bytes = 0;
-    for (at->Seek(range.first); at->Valid() && rows.size() < range.max_rows; at->Next()) {
-      bytes += at->key().size() + at->value().size();
+    for (Bytes bytes = 0; at.has_row() && rows.size() < range.max_rows;) {
+      bytes += at.key().size() + at.value().size();
       if (!rows.empty() && bytes > range.max_bytes) break;
-      rows.push_back({at->key().ToString(), at->value().ToString()});
+      rows.push_back({std::string(at.key()), std::string(at.value())});
+      if (rows.size() < range.max_rows) at.next();
     }
-    GODWIT_CHECK(check(at->status(), reading_));
+    GODWIT_CHECK(check(at.status(), reading_));
     return rows;
   }
 
@@ -166,17 +164,13 @@ class RocksDatabase final : public Database {
     GODWIT_ASSERT(!end.empty());
     const std::shared_lock lock(use_);
     GODWIT_CHECK(check_open());
-    rocksdb::ReadOptions options;
-    const rocksdb::Slice bound = slice(end);
-    options.iterate_upper_bound = &bound;
-    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
-    for (at->Seek(first); at->Valid();) {
-      const WalkStep step = visit(at->key().ToStringView(), at->value().ToStringView());
+    RocksCursor at(*db_, empty_ranges_, {first, end});
+    while (at.has_row()) {
+      const WalkStep step = visit(at.key(), at.value());
       if (step.stops) break;
-      at->Next();  // much cheaper than a seek, and often sufficient
-      if (at->Valid() && at->key().compare(step.skip_to) < 0) at->Seek(step.skip_to);
+      at.next(step.skip_to);
     }
-    return check(at->status(), reading_);
+    return check(at.status(), reading_);
   }
 
  private:
@@ -191,6 +185,7 @@ class RocksDatabase final : public Database {
     }
     const std::shared_lock lock(use_);
     GODWIT_CHECK(check_open());
+    const EmptyRanges::Write announced(empty_ranges_, batch);
     const std::uint64_t sequence = db_->GetLatestSequenceNumber() + changes.Count();
     const rocksdb::Status status = write_to(*db_, changes, durability);
     if (status.ok() && durability == Durability::now) durable_sequence_ = sequence;
@@ -267,6 +262,7 @@ class RocksDatabase final : public Database {
     GODWIT_CHECK(check_space());
     if (db_) last_sequence_ = db_->GetLatestSequenceNumber();
     db_.reset();
+    empty_ranges_.clear();  // reopening can lose deletes that were not durable
     GODWIT_CHECK(cut_logs(*options_.env, directory_, last_sequence_));
     OpenedDb again = reopen(Access::write);
     if (again) {
@@ -310,6 +306,7 @@ class RocksDatabase final : public Database {
   /// Held shared by all calls, and exclusively by `recover`.
   mutable std::shared_mutex use_;
   std::unique_ptr<rocksdb::DB> db_;
+  EmptyRanges empty_ranges_;
   std::uint64_t last_sequence_ = 0;  // last visible sequence number when writes stopped
   std::atomic<std::uint64_t> durable_sequence_ = 0;  // writes up to here are on stable storage
   std::atomic<bool> stopped_ = false;

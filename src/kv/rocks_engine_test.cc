@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/perf_context.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -12,6 +13,8 @@
 #include <atomic>
 #include <filesystem>
 #include <fstream>
+#include <random>
+#include <set>
 #include <thread>
 
 #include "support/eventually.h"
@@ -445,6 +448,50 @@ TEST_F(RocksFiles, a_real_full_disk_accepts_writes_again_once_there_is_space) {
   database.reset();
   EXPECT_EQ(rows_of_prefix(50'000), static_cast<std::size_t>(stored));
   EXPECT_EQ(::umount(root_.c_str()), 0);
+}
+
+TEST_F(RocksFiles, emptying_a_range_from_its_front_takes_linear_time) {
+  constexpr int kRows = 1000;
+  fill(kRows, 0);
+  auto database = open().value();
+  rocksdb::get_perf_context()->Reset();
+  for (int i = 0; i < kRows; ++i) {
+    ASSERT_EQ(database->scan({.first = "0", .end = "9", .max_rows = 1})->at(0).key, key(i));
+    Batch removal;
+    removal.erase(key(i));
+    ASSERT_TRUE(database->write(removal, Durability::later));
+  }
+  const std::uint64_t skipped = rocksdb::get_perf_context()->internal_delete_skipped_count;
+  EXPECT_GT(skipped, 0U) << "RocksCursor needs this counter";
+  EXPECT_LT(skipped, 32U * kRows);
+}
+
+TEST_F(RocksFiles, a_walk_finds_every_row_between_runs_of_deleted_rows) {
+  auto database = open().value();
+  std::mt19937 random(1);
+  const auto below = [&random](unsigned end) { return static_cast<int>(random() % end); };
+  std::set<std::string> model;
+  for (int round = 0; round < 500; ++round) {
+    Batch batch;
+    for (int i = below(1000), end = i + below(80); i < end; ++i) {
+      batch.erase(key(i));
+      model.erase(key(i));
+    }
+    for (int i = below(4); i > 0; --i) batch.put(*model.insert(key(below(1000))).first, "");
+    ASSERT_TRUE(database->write(batch, Durability::later));
+
+    const std::string first = key(below(500));
+    const std::string end = key(500 + below(600));
+    auto expected = model.lower_bound(first);
+    const RowVisitor visit = [&](std::string_view found, std::string_view /*value*/) {
+      EXPECT_EQ(found, expected == model.end() ? "" : *expected);
+      WalkStep step{.skip_to = below(8) == 0 ? key(below(1200)) : ""};
+      expected = model.lower_bound(std::max(std::string(found) + '\0', step.skip_to));
+      return step;
+    };
+    ASSERT_TRUE(database->walk(first, end, visit));
+    ASSERT_TRUE(expected == model.end() || *expected >= end) << round;
+  }
 }
 
 }  // namespace
