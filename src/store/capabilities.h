@@ -36,6 +36,9 @@ struct Capabilities {
   Bytes min_part_size = 1;  ///< does not apply to the last part
   Bytes max_part_size = std::numeric_limits<Bytes>::max();
   std::uint32_t max_parts = std::numeric_limits<std::uint32_t>::max();
+  /// Even without `server_side_copy`, `copy` moves smaller objects between a key of this store and
+  /// that key's older versions.
+  Bytes version_copy_limit = 0;
   std::size_t max_removes = 1;  ///< maximum keys per `remove` call
 
   /// Null if the store can hold any set of valid keys. Otherwise keys are paths, so "a" and "a/b"

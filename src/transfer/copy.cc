@@ -280,7 +280,8 @@ Task<Copied> Copier::copy_in_service(const Context& context, const ListEntry& en
     GODWIT_CO_TRY(info, co_await source.head(context, entry.key));
   }
   if (fits && !fits(info)) co_return fail(unexpected_version(source, entry.key));
-  if (impl_->wants_parts(entry)) {
+  // A store that copies only versions (Capabilities::version_copy_limit) cannot copy parts.
+  if (same_service(impl_->stores) && impl_->wants_parts(entry)) {
     const Precondition unconditional;
     const PartsCopyParams params = impl_->parts_params(unconditional, info.etag);
     const Result<Bytes> moved = co_await copy_in_parts(context, params, entry.key, target_key);

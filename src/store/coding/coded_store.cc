@@ -45,6 +45,9 @@ class CodedStore final : public ForwardingStore {
     capabilities_.put_if_absent = backend.put_if_absent;
     capabilities_.put_if_match = backend.put_if_match;
     capabilities_.max_removes = backend.max_removes;
+    // Encoding adds less than 1 % to an object that is near the backend's limit.
+    capabilities_.version_copy_limit =
+        backend.server_side_copy ? backend.max_put_size / 100 * 99 : 0;
     return capabilities_;
   }
   /// Returns this wrapper, not the backend, so that a server-side copy cannot bypass the encoding.
@@ -71,12 +74,15 @@ class CodedStore final : public ForwardingStore {
     co_return stored;
   }
 
-  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource&,
-                       const PutOptions&) override {
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
+                       const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(check_key(key));
-    co_return located(Error(Code::unsupported, "an encoded store has no server-side copy"), "copy",
-                      key);
+    if (&source.store->driver() != this)
+      co_return located(Error(Code::unsupported, "the source is in another store"), "copy", key);
+    Result<PutResult> copied = co_await writer_.copy(context, key, source, options);
+    if (!copied) co_return located(std::move(copied).error(), "copy", key);
+    co_return copied;
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,

@@ -746,5 +746,30 @@ TEST(CodingSpec, options_are_extracted_and_validated) {
   }
 }
 
+TEST_F(CodedTest, a_version_moves_as_ciphertext_and_seals_its_metadata_anew) {
+  both_.binds_keys = true;
+  const auto store = with_coding(world_, raw(), both_).value();
+  const std::string text = text_of(100'000);
+  const std::string older = ".godwit/versions/k/~1";
+  const std::string etag = put(*store, text)->etag;
+  const std::string ciphertext = get(*raw()).value();
+  const PutOptions options{.metadata = {.user = {{kAttributesMetadata, "5,,AAAA"}}}};
+  const auto copy = [&](const std::string& from, const std::string& to) {
+    return run(
+        store->copy(context_, to, {store.get(), from, etag, {}, MetadataFrom::options}, options));
+  };
+  EXPECT_EQ(copy("k", ".godwit/versions/other/~1").error().code(), Code::unsupported);
+  EXPECT_EQ(copy("k", older).value().etag, etag);
+  EXPECT_EQ(copy(older, "k").value().etag, etag);
+  EXPECT_TRUE(get(*raw()).value() == ciphertext);
+  EXPECT_TRUE(run(read_object(context_, *store, older)).value() == text);
+  EXPECT_EQ(head(*store)->metadata.user, options.metadata.user);
+  const auto sealed_text = [&](const std::string& key) {
+    const std::string field = run(raw()->head(context_, key))->metadata.user.at("godwit-sealed");
+    return field.substr(0, field.rfind(':'));
+  };
+  EXPECT_NE(sealed_text("k"), sealed_text(older));
+}
+
 }  // namespace
 }  // namespace godwit::coding

@@ -107,7 +107,7 @@ Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo st
   if (is_encrypted && spec_.binds_keys) {
     const Salt& salt = decoded.encoding->encryption->salt;
     // The copy tool binds its objects to "", and a group can adopt those under any key.
-    if (!is_bound_to(salt, decoded.info.key) && !is_bound_to(salt, ""))
+    if (!is_bound_to(salt, bound_name(decoded.info.key)) && !is_bound_to(salt, ""))
       co_return damaged("it was encrypted under another name");
   }
   if (!decoded.encoding) co_return decoded;

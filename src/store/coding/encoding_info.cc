@@ -8,6 +8,7 @@
 #include "base/integer.h"
 #include "base/text.h"
 #include "store/object.h"
+#include "store/shard.h"
 
 namespace godwit::coding {
 namespace {
@@ -55,8 +56,16 @@ Result<void> read_names(std::string_view names, EncodingInfo& encoding) {
                   .with_hint("a newer godwit may have written the object"));
 }
 
-/// Parses "KEYID:BASE64", where BASE64 holds the salt and the encrypted "SIZE ETAG[ ATTRIBUTES]".
-/// Adds any attributes to `metadata`.
+/// Returns the parameters that encrypt `godwit-sealed`. Each salt must encrypt only one text.
+EncryptionParams sealing_params(const EncodingInfo& encoding) {
+  EncryptionParams params = *encoding.encryption;
+  if (!encoding.copy_nonce.empty())
+    params.salt = hmac_sha256(params.salt, as_bytes(encoding.copy_nonce));
+  return params;
+}
+
+/// Parses "KEYID:BASE64[:NONCE]", where BASE64 holds the salt and the encrypted "SIZE ETAG[
+/// ATTRIBUTES]". Adds any attributes to `metadata`.
 Result<void> read_encrypted(const std::optional<std::string>& value, const KeyRing* keys,
                             EncodingInfo& encoding, Metadata& metadata) {
   const std::size_t colon = value ? value->find(':') : std::string::npos;
@@ -64,7 +73,9 @@ Result<void> read_encrypted(const std::optional<std::string>& value, const KeyRi
   EncryptionParams& encryption = *encoding.encryption;
   encryption.key_id = value->substr(0, colon);
   if (!check_key_id(encryption.key_id)) return bad_encoding("bad key id");
-  const auto bytes = from_base64(std::string_view(*value).substr(colon + 1));
+  std::string_view fields = std::string_view(*value).substr(colon + 1);
+  const auto bytes = from_base64(take_until(fields, ':'));
+  encoding.copy_nonce = fields;
   if (!bytes || bytes->size() < encryption.salt.size()) return bad_encoding("bad salt");
   std::ranges::copy(as_bytes(*bytes).first(encryption.salt.size()), encryption.salt.begin());
   if (keys == nullptr) {
@@ -76,7 +87,8 @@ Result<void> read_encrypted(const std::optional<std::string>& value, const KeyRi
   }
   GODWIT_TRY(const MasterKey* key, keys->find(encryption.key_id));
   GODWIT_TRY(const std::string text,
-             decrypt_text(*key, encryption, as_bytes(*bytes).subspan(encryption.salt.size())));
+             decrypt_text(*key, sealing_params(encoding),
+                          as_bytes(*bytes).subspan(encryption.salt.size())));
   if (!text.contains(' ')) return bad_encoding("bad size");
   std::string_view rest = text;
   const std::string_view size = take_until(rest, ' ');
@@ -92,11 +104,20 @@ std::string encrypted_value(const EncodingInfo& encoding, const MasterKey& key,
   text += " " + encoding.etag;
   if (attributes) text += " " + *attributes;
   const std::string bytes = std::string(as_text(encoding.encryption->salt)) +
-                            encrypt_text(key, *encoding.encryption, text);
-  return fmt::format("{}:{}", encoding.encryption->key_id, to_base64(as_bytes(bytes)));
+                            encrypt_text(key, sealing_params(encoding), text);
+  return fmt::format("{}:{}{}{}", encoding.encryption->key_id, to_base64(as_bytes(bytes)),
+                     encoding.copy_nonce.empty() ? "" : ":", encoding.copy_nonce);
 }
 
 }  // namespace
+
+std::string_view bound_name(std::string_view key) {
+  constexpr std::string_view kHistory = "versions/";
+  std::string_view name = internal_name(key);
+  if (!name.starts_with(kHistory)) return key;
+  name.remove_prefix(kHistory.size());
+  return name.substr(0, name.rfind("/~"));
+}
 
 void write_encoding(const EncodingInfo& encoding, const KeyRing* keys, Metadata& metadata) {
   metadata.user[kCoding] = name_of(encoding);

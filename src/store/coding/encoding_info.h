@@ -19,7 +19,14 @@ struct EncodingInfo {
   std::optional<EncryptionParams> encryption;
   std::optional<Bytes> size;
   std::string etag;  ///< empty if unknown
+  /// Random text that follows another colon in the `godwit-sealed` of a copy. A copy has the salt
+  /// of its source, but may seal other values, and so needs its own key for them.
+  std::string copy_nonce = {};
 };
+
+/// Returns the name to which a group binds the ciphertext at `key`. An older version has the name
+/// of its key, so that a version can move without being encrypted again.
+[[nodiscard]] std::string_view bound_name(std::string_view key);
 
 /// Adds `encoding` to `metadata`. `keys` must contain the key named by `encoding.encryption`.
 void write_encoding(const EncodingInfo& encoding, const KeyRing* keys, Metadata& metadata);

@@ -65,7 +65,7 @@ Coding EncodingWriter::new_coding(const std::string& key) {
     coding.key = keys_->active_key();
     coding.encryption = EncryptionParams{.key_id = coding.key.id};
     world_.fill_secure_random(coding.encryption->salt);
-    bind_salt(coding.encryption->salt, spec_.binds_keys ? key : "");
+    bind_salt(coding.encryption->salt, spec_.binds_keys ? bound_name(key) : "");
     world_.fill_secure_random(coding.prefix);
   }
   return coding;
@@ -131,6 +131,37 @@ Task<PutResult> EncodingWriter::put(const Context& context, const std::string& k
   GODWIT_CO_TRY(std::string body, co_await read_exactly(upload));
   GODWIT_CO_CHECK(context.check());
   co_return co_await put_small(context, key, std::move(body), here);
+}
+
+Task<PutResult> EncodingWriter::copy(const Context& context, const std::string& key,
+                                     const CopySource& source, const PutOptions& options) {
+  const bool has_metadata =
+      source.metadata == MetadataFrom::options && !options.metadata.user.empty();
+  if (bound_name(source.key) != bound_name(key) || !has_metadata)
+    co_return fail(Code::unsupported, "an encoded store copies only versions server-side");
+  GODWIT_CO_CHECK(check_not_encoded(options.metadata));
+  GODWIT_CO_TRY(DecodedInfo original, co_await reader_.head(context, source.key));
+  if (!source.if_match.empty() && source.if_match != original.info.etag)
+    co_return version_mismatch();
+  std::optional<EncodingInfo>& encoding = original.encoding;
+  const bool is_encrypted = encoding && encoding->encryption;
+  if ((keys_ != nullptr && !is_encrypted) || is_doubtful(original.stored_etag))
+    co_return fail(Code::unsupported, "the source has yet to be encrypted or verified");
+
+  GODWIT_CO_TRY(PutOptions here, co_await with_stored_etag(context, key, options));
+  CopySource stored = source;
+  stored.store = &inner_;
+  stored.if_match = original.stored_etag;
+  if (!encoding) co_return co_await inner_.copy(context, key, stored, here);
+  std::array<std::byte, 12> nonce{};
+  world_.fill_secure_random(nonce);
+  encoding->copy_nonce = to_base64(nonce);
+  write_encoding(*encoding, keys_, here.metadata);
+  const bool has_content_etag =
+      inner_.capabilities().etag_is_md5 && ContentEtag::parse(original.stored_etag);
+  here.content_etag = has_content_etag ? original.stored_etag : "";
+  GODWIT_CO_TRY(const PutResult copied, co_await inner_.copy(context, key, stored, here));
+  co_return plaintext_result(copied, encoding->etag, std::nullopt);
 }
 
 EncodingWriter::Coded EncodingWriter::encode_small(std::string body, const PutOptions& options,

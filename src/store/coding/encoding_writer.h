@@ -27,6 +27,11 @@ class EncodingWriter {
 
   [[nodiscard]] Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                                     const PutOptions& options);
+  /// Copies the stored bytes of `source`, an object of this store, without decoding them.
+  /// Errors: also unsupported unless the copy moves a version (`bound_name`) and has new metadata,
+  /// or if the bytes have yet to be verified or encrypted.
+  [[nodiscard]] Task<PutResult> copy(const Context& context, const std::string& key,
+                                     const CopySource& source, const PutOptions& options);
 
   /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const { return spec_.changes(); }

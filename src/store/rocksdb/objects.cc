@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "store/errors.h"
+#include "store/etag.h"
 
 namespace godwit::rocks {
 namespace {
@@ -21,10 +22,25 @@ Result<void> check_condition(const PutOptions& options, const std::optional<Head
   return {};
 }
 
+/// REQUIRES: `extents` is not empty.
+Objects::OwnerChange& owners_of(const std::vector<Extent>& extents,
+                                Objects::PendingChanges& changes) {
+  Objects::OwnerChange& change = changes.owners[extents.front().number];
+  change.extents = extents;
+  return change;
+}
+
 /// Releases the body of an object that is being deleted or replaced.
 void release_body(const std::vector<Extent>& extents, Objects::PendingChanges& changes) {
-  Bodies::disown(changes.batch, extents);
-  changes.retired.insert(changes.retired.end(), extents.begin(), extents.end());
+  if (!extents.empty()) ++owners_of(extents, changes).removed;
+}
+
+/// Locks `mutexes` in a fixed order, to avoid deadlock.
+std::vector<std::unique_lock<std::mutex>> lock_all(const std::set<std::mutex*>& mutexes) {
+  std::vector<std::unique_lock<std::mutex>> locks;
+  locks.reserve(mutexes.size());
+  for (std::mutex* const mutex : mutexes) locks.emplace_back(*mutex);
+  return locks;
 }
 
 }  // namespace
@@ -79,12 +95,16 @@ std::vector<Result<PutResult>> Objects::commit(std::span<Put> puts) {
 std::vector<Result<PutResult>> Objects::commit_batch(std::span<Put> puts) {
   std::vector<std::string> keys;
   keys.reserve(puts.size());
-  for (const Put& put : puts) keys.push_back(put.key);
+  for (const Put& put : puts) {
+    keys.push_back(put.key);
+    if (put.source) keys.push_back(put.source->key);
+  }
   std::vector<Result<PutResult>> outcomes;
   {
     const auto locks = lock_commits(keys);
     PendingChanges changes;
-    for (Put& put : puts) outcomes.push_back(add(put, changes));
+    for (Put& put : puts)
+      outcomes.push_back(put.source ? add_copy(put, changes) : add(put, changes));
     const Result<void> written = write(keys, changes);
     for (Result<PutResult>& outcome : outcomes) {
       if (outcome && !written) outcome = fail(Error(written.error()));
@@ -107,6 +127,23 @@ Result<PutResult> Objects::add(Put& put, PendingChanges& changes) {
   return result;
 }
 
+/// Adds an object that shares the data of `put.source`. Adds nothing on failure.
+Result<PutResult> Objects::add_copy(const Put& put, PendingChanges& changes) {
+  GODWIT_TRY(Header header, find(put.source->key));
+  const std::string& wanted = put.source->if_match;
+  if (!wanted.empty() && wanted != header.etag) return version_mismatch();
+  Header own = header_of(put.options, put.defaults);
+  // The content is identical, so the source's content ETag remains valid.
+  if (!ContentEtag::parse(header.etag)) header.etag = std::move(own.etag);
+  if (put.source->metadata == MetadataFrom::options) {
+    header.modified = own.modified;
+    header.metadata = std::move(own.metadata);
+  }
+  GODWIT_TRY(PutResult result, add(put.key, header, put.options, changes));
+  if (!header.extents.empty()) ++owners_of(header.extents, changes).added;
+  return result;
+}
+
 /// Checks the put's precondition and adds the object's row to `changes`. Adds nothing on failure.
 Result<PutResult> Objects::add(const std::string& key, const Header& header,
                                const PutOptions& options, PendingChanges& changes) {
@@ -125,8 +162,33 @@ Result<PutResult> Objects::replace(const std::string& key, const Header& header,
   return result;
 }
 
-Result<void> Objects::write(std::span<const std::string> keys, const PendingChanges& changes) {
+/// Adds the new numbers of owners to the batch, and retires the bodies that have no owner left.
+Result<void> Objects::count_owners(PendingChanges& changes) const {
+  for (const auto& [number, change] : changes.owners) {
+    GODWIT_TRY(const auto row, database_.get(owners_row(number)));
+    GODWIT_TRY(const std::uint64_t before, row ? decode_number(*row) : Result<std::uint64_t>(1));
+    if (before < change.removed) return fail(Code::corrupted, "a shared body has uncounted owners");
+    const std::uint64_t after = before + change.added - change.removed;
+    if (after > 1) {
+      changes.batch.put(owners_row(number), encode_number(after));
+    } else if (row) {
+      changes.batch.erase(owners_row(number));
+    }
+    if (after > 0) continue;
+    Bodies::disown(changes.batch, change.extents);
+    std::ranges::copy(change.extents, std::back_inserter(changes.retired));
+  }
+  return {};
+}
+
+Result<void> Objects::write(std::span<const std::string> keys, PendingChanges& changes) {
   if (changes.batch.empty()) return {};
+  // The locks outlast the wait for readers, whose data the last other owner could otherwise free.
+  std::set<std::mutex*> stripes;
+  for (const auto& [number, change] : changes.owners)
+    stripes.insert(&owner_stripes_[number % kOwnerStripes]);
+  const auto locks = lock_all(stripes);
+  GODWIT_CHECK(count_owners(changes));
   GODWIT_CHECK(database_.write(changes.batch, durability_));
   for (const std::string& key : keys) wait_for_header_readers(key);
   bodies_.retire(changes.retired);
@@ -134,19 +196,16 @@ Result<void> Objects::write(std::span<const std::string> keys, const PendingChan
 }
 
 std::vector<std::unique_lock<std::mutex>> Objects::lock_commits(std::span<const std::string> keys) {
-  // Lock in a fixed order to avoid deadlock.
-  std::set<Stripe*, std::less<>> wanted;
-  for (const std::string& key : keys) wanted.insert(&stripe_of(key));
-  std::vector<std::unique_lock<std::mutex>> locks;
-  locks.reserve(wanted.size());
-  for (Stripe* stripe : wanted) locks.emplace_back(stripe->commits);
-  return locks;
+  std::set<std::mutex*> wanted;
+  for (const std::string& key : keys) wanted.insert(&stripe_of(key).commits);
+  return lock_all(wanted);
 }
 
 Result<void> Objects::remove(std::span<const std::string> keys, const RemoveOptions& options) {
   const auto locks = lock_commits(keys);
   PendingChanges changes;
-  for (const std::string& key : keys) {
+  // A key that is named twice must release its body only once.
+  for (const std::string& key : std::set(keys.begin(), keys.end())) {
     GODWIT_TRY(const std::optional<Header> old, find_if_exists(key));
     if (!old) continue;
     if (!options.if_match.empty() && options.if_match != old->etag) return version_mismatch();

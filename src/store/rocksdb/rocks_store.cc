@@ -110,6 +110,16 @@ class RocksStore final : public Driver, public MountPoint {
       co_return fail(Error(Code::unsupported, "the source is not a rocksdb: store")
                          .at(location_of(*this, "copy", key)));
     }
+    // The delete of a version copies the previous version to the key.
+    const SpaceUse use = std::max(space_use_of(key), space_use_of(source.key));
+    if (from->access_.directory() == access_.directory()) {
+      GODWIT_CO_CHECK(from->check_call(context, "copy", source.key));
+      Put put{
+          .key = root_ + key, .options = options, .defaults = access_.defaults(), .source = source};
+      put.source->key.insert(0, from->root_);
+      const auto no_body = std::make_shared<ReceivedBody>();
+      co_return located(co_await commit(context, key, std::move(put), no_body, use), "copy", key);
+    }
     const GetOptions wanted{.if_match = source.if_match};
     GODWIT_CO_TRY(const GetResult got, co_await from->get(context, source.key, wanted));
     PutOptions kept = options;
@@ -122,8 +132,6 @@ class RocksStore final : public Driver, public MountPoint {
       kept.content_etag = got.info.etag;
     }
     const Upload upload{got.body.get(), got.info.size};
-    // The delete of a version copies the previous version to the key.
-    const SpaceUse use = std::max(space_use_of(key), space_use_of(source.key));
     co_return located(co_await store(context, key, upload, kept, use), "copy", key);
   }
 
@@ -177,6 +185,11 @@ class RocksStore final : public Driver, public MountPoint {
     GODWIT_CO_TRY(auto body, co_await access_.receive(context, hashed.upload(), use));
     Put put{.key = root_ + key, .options = options, .defaults = access_.defaults()};
     put.options.content_etag = co_await hashed.md5_or(options.content_etag);
+    co_return co_await commit(context, key, std::move(put), std::move(body), use);
+  }
+
+  Task<PutResult> commit(const Context& context, const std::string& key, Put put,
+                         std::shared_ptr<ReceivedBody> body, SpaceUse use) {
     auto stored = co_await commits_.put(context, key, std::move(put), std::move(body), use);
     if (stored) co_return stored;
     co_return fail(co_await access_.reclaim_if_full(std::move(stored).error()));

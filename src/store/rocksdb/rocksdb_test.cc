@@ -439,5 +439,25 @@ TEST_F(RocksdbStore, a_put_that_timed_out_neither_fails_its_batch_nor_undoes_a_l
   }
 }
 
+TEST_F(RocksdbStore, a_copy_shares_the_data_until_the_last_object_is_gone) {
+  const std::string bytes(kThreeChunks, 'x');
+  const auto copy = [this](const std::string& from, const std::string& to) {
+    return run(store_->copy(context_, to, {.store = store_.get(), .key = from}, {}));
+  };
+  ASSERT_TRUE(put("a", bytes));
+  ASSERT_TRUE(copy("a", "b") && copy("b", "c") && copy("c", "a") && copy("a", "a"));
+  EXPECT_EQ(count_after_close("c"), 3U);
+  const std::vector<std::string> twice{"a", "a"};
+  ASSERT_TRUE(run(store_->remove(context_, twice)));
+  ASSERT_TRUE(put("b", ""));
+  EXPECT_TRUE(get("c").value() == bytes);
+
+  ASSERT_TRUE(copy("c", "d"));
+  const std::vector<std::string> both{"c", "d"};
+  ASSERT_TRUE(run(store_->remove(context_, both)));
+  EXPECT_EQ(count_after_close("c"), 0U);
+  EXPECT_EQ(count_after_close("s"), 0U);
+}
+
 }  // namespace
 }  // namespace godwit::rocks

@@ -49,6 +49,12 @@ std::string unowned_row(std::uint64_t number) {
   return row;
 }
 
+std::string owners_row(std::uint64_t number) {
+  std::string row = "s";
+  append_big_endian(row, number);
+  return row;
+}
+
 std::string upload_row(std::string_view id) { return kUploads + std::string(id); }
 
 std::string part_rows(std::string_view id) { return fmt::format("p{}/", id); }

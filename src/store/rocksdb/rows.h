@@ -15,6 +15,7 @@
 ///   o KEY          an object's header
 ///   c NUMBER INDEX a chunk of a body
 ///   d NUMBER       marks a body without an owner (uncommitted or replaced)
+///   s NUMBER       how many objects share the extents that begin with this body, if several do
 ///   u ID           a multipart upload
 ///   p ID / PART    a part's header
 /// Numbers are big-endian, so that rows sort numerically.
@@ -25,7 +26,7 @@ namespace godwit::rocks {
 inline constexpr Bytes kChunk = 256 * kKiB;
 
 inline constexpr const char* kFormatRow = "v";
-inline constexpr const char* kFormat = "godwit rocksdb store 1";
+inline constexpr const char* kFormat = "godwit rocksdb store 2";
 inline constexpr const char* kNumbersRow = "n";
 inline constexpr const char* kObjects = "o";
 inline constexpr const char* kUnowned = "d";
@@ -56,6 +57,7 @@ struct UploadRow {
 [[nodiscard]] std::string object_row(std::string_view key);
 [[nodiscard]] std::string chunk_row(std::uint64_t number, std::uint32_t index);
 [[nodiscard]] std::string unowned_row(std::uint64_t number);
+[[nodiscard]] std::string owners_row(std::uint64_t number);
 [[nodiscard]] std::string upload_row(std::string_view id);
 /// Returns the key prefix of an upload's part rows.
 [[nodiscard]] std::string part_rows(std::string_view id);
