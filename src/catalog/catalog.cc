@@ -443,4 +443,10 @@ Task<void> Catalog::close() {
   co_return Result<void>();
 }
 
+bool has_pending_write(const Catalog& catalog, std::string_view key) {
+  return std::ranges::any_of(catalog.pending(), [key](const auto& write) {
+    return write.first == key || client_key_of(write.first) == key;
+  });
+}
+
 }  // namespace godwit::catalog

@@ -131,7 +131,8 @@ class Catalog {
                                 const std::string& first, const EntryVisitor& visit) const {
     return walk_table(context, 'r', prefix, first, visit);
   }
-  /// Like `walk`, for the older versions that have a label. All keys come from `history_name`.
+  /// Like `walk`, for the older versions that have a label. All keys come from `history_name`
+  /// or `alias_prefix`.
   [[nodiscard]] Task<void> walk_history(const Context& context, const std::string& prefix,
                                         const std::string& first, const EntryVisitor& visit) const {
     return walk_table(context, 'v', prefix, first, visit);
@@ -217,5 +218,9 @@ class Catalog {
   bool is_closing_ = false;
   TaskGroup tasks_;
 };
+
+/// Returns true if `key` or one of its older versions has a write whose result is not committed.
+/// Cost: linear in the number of writes in flight.
+[[nodiscard]] bool has_pending_write(const Catalog& catalog, std::string_view key);
 
 }  // namespace godwit::catalog

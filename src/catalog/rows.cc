@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/public_enums.h"
+#include "base/text.h"
 #include "catalog/packed_clock.h"
 
 namespace godwit {
@@ -95,6 +96,17 @@ template <class T>
 Result<T> if_valid(bool is_valid, T value) {
   if (is_valid) return value;
   return fail(Code::corrupted, "the catalog contains a corrupt row");
+}
+
+/// Returns the alias in the text of a replica::Label, or "".
+std::string_view alias_in(std::string_view label) {
+  std::string_view alias;
+  while (!label.empty()) {
+    std::string_view field = take_until(label, ',');
+    if (field == "null=1") return "null";
+    if (take_until(field, '=') == "service") alias = field;
+  }
+  return alias;
 }
 
 }  // namespace
@@ -297,11 +309,22 @@ std::string history_name(std::string_view key, std::string_view id) {
   return name;
 }
 
-std::string history_key(std::string_view version_key) {
+std::string alias_prefix(std::string_view key, std::string_view alias) {
+  // UTF-8 never contains the byte 0xff, so these names follow those of all keys.
+  return '\xff' + history_name(key, "").append(alias) + '\0';
+}
+
+std::vector<std::string> history_keys(std::string_view version_key, const Record& record) {
+  const Version* const version = labelled(record);
+  if (version == nullptr) return {};
   version_key.remove_prefix(kVersionKeys.size());
   const std::string_view key = version_key.substr(0, version_key.rfind(kBeforeVersionId));
   version_key.remove_prefix(std::min(key.size() + kBeforeVersionId.size(), version_key.size()));
-  return std::string("v").append(history_name(key, version_key));
+  const std::string name = history_name(key, version_key);
+  std::vector<std::string> keys{'v' + name};
+  if (const std::string_view alias = alias_in(version->label()); !alias.empty())
+    keys.push_back('v' + alias_prefix(key, alias) + name.substr(key.size() + 1));
+  return keys;
 }
 
 std::string history_feed_key(std::string_view key, FeedPosition position) {

@@ -29,6 +29,7 @@
 ///   p              the progress and the result of the scrub: replica/upkeep/scrubber.h
 ///   e KEY          abandoned writes that can still change the key: replica/state/exposed_keys.h
 ///   v NAME         a copy of the Entry of an older version that has a label: `history_name`
+///   v 0xff ALIAS   another such copy, if clients know the version by an alias: `alias_prefix`
 ///   w KEY POSITION the change feed of the older versions of one key: `history_feed_key`
 ///   x KEY          why the store lacks the key's object, and when to retry: Hole
 ///   q KEY          a change that waits for its cut: replica/format/cut_record.h
@@ -36,7 +37,7 @@ namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
 /// increment the version and add a step to migrations.cc.
-inline constexpr std::uint32_t kFormat = 7;
+inline constexpr std::uint32_t kFormat = 8;
 
 /// The number and total size of user objects.
 struct Usage {
@@ -252,8 +253,12 @@ inline const std::string kRenouncedKey = "n";
 /// Returns a name that sorts by `key`, and then from the newest version to the oldest: the key, a
 /// NUL, and `id` with inverted digits. The keys of older versions do not sort this way.
 [[nodiscard]] std::string history_name(std::string_view key, std::string_view id);
-/// Returns the key of the index row for the older version at `version_key`.
-[[nodiscard]] std::string history_key(std::string_view version_key);
+/// Returns the prefix of the names under which Catalog::walk_history finds the older versions of
+/// `key` that have an *alias*, newest first. An alias is "null", or the ID of an imported version.
+[[nodiscard]] std::string alias_prefix(std::string_view key, std::string_view alias);
+/// Returns the keys of the index rows for the older version at `version_key`, which has `record`.
+[[nodiscard]] std::vector<std::string> history_keys(std::string_view version_key,
+                                                    const Record& record);
 /// Returns the key of the row that lists a change of an older version of `key` at `position`.
 [[nodiscard]] std::string history_feed_key(std::string_view key, FeedPosition position);
 [[nodiscard]] std::string usage_key(std::string_view segment);

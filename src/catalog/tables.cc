@@ -479,8 +479,8 @@ Result<void> CatalogTables::put_entry(RowBatch& changes, const std::string& key,
     return {};
   }
   if (kind.is_in_history) {
-    if (labelled(old.record) != nullptr) changes.erase(history_key(key));
-    if (labelled(entry.record) != nullptr) changes.put(history_key(key), encode(entry));
+    for (const std::string& row : history_keys(key, old.record)) changes.erase(row);
+    for (const std::string& row : history_keys(key, entry.record)) changes.put(row, encode(entry));
   }
   subtract_from_totals(self_, old);
   add_to_totals(self_, entry);

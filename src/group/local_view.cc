@@ -111,6 +111,29 @@ Task<std::vector<ObjectVersion>> LocalView::versions_of(const Context& context,
   return replicas_.home().replica->versions_of(context, key);
 }
 
+Task<Bytes> LocalView::moved_size(const Context& context, const std::string& key,
+                                  const std::string& deleted_id) const {
+  replica::Replica& home = *replicas_.home().replica;
+  if (!keeps_versions()) {
+    GODWIT_CO_TRY(const replica::VersioningPolicy policy, co_await versioning(context, key));
+    if (policy.state == replica::Versioning::off) co_return 0;
+  }
+  if (deleted_id.empty()) {
+    GODWIT_CO_TRY(const catalog::KeyState row, co_await home.committed_state(context, key));
+    co_return row.stored.size;
+  }
+  // The next current version may follow the deleted marker, or the deleted version's copy.
+  Bytes size = 0;
+  int visited = 0;
+  const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& older) {
+    size = std::max(size, older.stored.size);
+    return kv::WalkStep{.stops = ++visited == 2};
+  };
+  const std::string history = catalog::history_name(key, "");
+  GODWIT_CO_CHECK(co_await home.catalog().walk_history(context, history, history, visit));
+  co_return size;
+}
+
 Task<Usage> LocalView::usage(const Context& context, const std::string& prefix) const {
   const Member* source = &replicas_.home();
   for (const Member* const member : replicas_.members()) {

@@ -50,6 +50,10 @@ class LocalView {
   /// Returns the history of `key`. See replica::History::versions_of.
   [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
                                                              const std::string& key) const;
+  /// Returns the maximum number of bytes copied within a store by a put or a delete of `key`.
+  /// `deleted_id` names the version to delete, or is empty.
+  [[nodiscard]] Task<Bytes> moved_size(const Context& context, const std::string& key,
+                                       const std::string& deleted_id) const;
   /// Returns true if this node has the primary, and all stores are known to hold all its writes.
   [[nodiscard]] bool is_all_replicated() const;
   /// Returns true if all stores are known to hold the version of `key` that was written at `time`.

@@ -64,6 +64,20 @@ void assert_counted(const ReplicaSet& replicas, const Member& writer, const Vote
   }
 }
 
+/// Reads `key`, and then the `history` after the position `after`. Both reads share one fsync.
+Task<catalog::FeedEntry> read_with_history(const Context& context, replica::Replica& writer,
+                                           const std::string& key, catalog::FeedPosition after,
+                                           std::optional<catalog::FeedPage>& history) {
+  Result<catalog::FeedEntry> entry;
+  Result<catalog::FeedPage> page;
+  TaskGroup reads(context.world().executor());
+  reads.spawn(store_result(writer.read_key(context, key), entry));
+  reads.spawn(store_result(writer.read_history(context, key, after), page));
+  co_await reads.join();
+  GODWIT_CO_TRY(history, std::move(page));
+  co_return entry;
+}
+
 Task<Bytes> copied_bytes(const Member& member) { co_return member.progress->moved(); }
 
 }  // namespace
@@ -402,7 +416,12 @@ bool WritePath::is_hopeless(const Acks& acks) const {
 Task<replica::Push> WritePath::push_of(const Context& context, const Member& writer,
                                        const std::string& key, const replica::Written& written) {
   // `read_key` syncs the catalog: a target must never hold a write that its writer could forget.
-  GODWIT_CO_TRY(catalog::FeedEntry entry, co_await writer.replica->read_key(context, key));
+  const auto committed = [&] { return commits_.committed_position(writer, key); };
+  std::optional<catalog::FeedPage> history;
+  auto reading = written.stamp.label.empty()
+                     ? writer.replica->read_key(context, key)
+                     : read_with_history(context, *writer.replica, key, committed(), history);
+  GODWIT_CO_TRY(catalog::FeedEntry entry, co_await std::move(reading));
   const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
   const bool has_id = written.stamp.dot.counter != 0;
   const catalog::Dot write = has_id || current == nullptr ? written.stamp.dot : current->dot;
@@ -411,8 +430,10 @@ Task<replica::Push> WritePath::push_of(const Context& context, const Member& wri
                      std::move(object)};
   GODWIT_CO_TRY(const bool is_versioned, co_await writer.replica->is_versioned(context, key));
   if (!is_versioned) co_return push;
-  const catalog::FeedPosition committed = commits_.committed_position(writer, key);
-  GODWIT_CO_TRY(push.history, co_await writer.replica->read_history(context, key, committed));
+  if (!history) {
+    GODWIT_CO_TRY(history, co_await writer.replica->read_history(context, key, committed()));
+  }
+  push.history = std::move(history);
   co_return push;
 }
 

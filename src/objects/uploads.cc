@@ -214,17 +214,17 @@ S3Task<Receipt> write_uploaded(const Object& object, const transfer::Incoming& b
                                const WriteParams& options) {
   const Uploaded& upload = *body.uploaded;
   const UploadTable table(object.bucket);
-  std::optional<Context> context;
+  const Context context = co_await object.write_context(upload.size());
+  bool has_started = false;
   S3Result<Receipt> written;
   TaskGroup writing(object.bucket.context.world().executor());
   const auto start = [&](const std::string& /*label*/) {
-    if (context) return;
-    context = object.bucket.operation_context(upload.size());
-    writing.spawn(store_result(object.put(*context, body, options), written));
+    if (std::exchange(has_started, true)) return;
+    writing.spawn(store_result(object.put(context, body, options), written));
   };
   const Result<void> listed = co_await table.write(replica::part_list_key(upload),
                                                    replica::encode_part_list(upload), {}, start);
-  if (!context) GODWIT_CO_CHECK(listed);
+  if (!has_started) GODWIT_CO_CHECK(listed);
   start({});
   co_await writing.join();
   co_return written;
@@ -468,7 +468,7 @@ S3Task<Receipt> Uploads::put(const Object& object, const transfer::Incoming& bod
     };
     co_return co_await put_staged(object, body, with_checksum);
   }
-  const Context context = bucket.operation_context(body.size.value_or(0));
+  const Context context = co_await object.write_context(body.size.value_or(0));
   if (!is_streamed) co_return co_await object.put(context, body, options);
   bool is_interrupted = false;
   transfer::Incoming watched = body;

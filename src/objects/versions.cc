@@ -165,20 +165,17 @@ Task<std::optional<VersionEntry>> find_version(const Object& object) {
     row.key = object.key.substr(bucket.prefix.size());
     co_return VersionEntry{std::move(row), version_of(*read), true, std::string(kNullVersion)};
   }
-  const ListOptions range{.prefix = listed_name(object.key, ""),
-                          .page_size = id.empty() ? 2 : kMaxPageSize};
+  const ListOptions range{.prefix = replica::history_search(object.key, id)};
   const std::unique_ptr<Listing> listing = bucket.group->list(range, bucket.reads);
-  while (true) {
-    GODWIT_CO_TRY(std::vector<ListEntry> listed, co_await listing->next(context));
-    for (ListEntry& name : listed) {
-      const Label label = Label::parse(name.label);
-      const bool is_wanted = id.empty() ? label.is_latest : label.is_named(id);
-      if (!is_wanted) continue;
-      if (is_encrypted(name)) GODWIT_CO_CHECK(co_await reveal(bucket, name));
-      co_return version_entry(bucket, std::move(name));
-    }
-    if (listed.size() < range.page_size) co_return std::nullopt;
+  GODWIT_CO_TRY(std::vector<ListEntry> listed, co_await listing->next(context));
+  for (ListEntry& name : listed) {
+    const Label label = Label::parse(name.label);
+    const bool is_wanted = id.empty() ? label.is_latest : label.is_named(id);
+    if (!is_wanted) continue;
+    if (is_encrypted(name)) GODWIT_CO_CHECK(co_await reveal(bucket, name));
+    co_return version_entry(bucket, std::move(name));
   }
+  co_return std::nullopt;
 }
 
 Task<group::ReadResult> read_version(const Context& context, const Object& object, ReadBody open) {

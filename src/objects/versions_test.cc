@@ -364,5 +364,37 @@ TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave
   EXPECT_EQ(history(), "1*x1");
 }
 
+TEST_F(VersionedBucket, the_search_for_a_version_skips_the_others) {
+  open();
+  ASSERT_TRUE(put(key_, "0"));
+  ASSERT_EQ(outcome(set_versioning(bucket(), Versioning::enabled)), "ok");
+  const std::string marker = add_marker();
+  for (int i = 0; i < 8; ++i) add("1");
+  for (const std::string& id : {marker, std::string(kNullVersion)}) {
+    const VersionEntry found = run(find_version(object(id))).value().value();
+    EXPECT_EQ(found.version.id, id);
+    EXPECT_FALSE(found.is_latest);
+    const auto listing = first_store().list({.prefix = replica::history_search(key_, id)});
+    EXPECT_EQ(run(listing->next(context_))->size(), 3U);
+    EXPECT_EQ(destroy(id), "ok");
+    EXPECT_FALSE(run(find_version(object(id))).value());
+  }
+}
+
+Task<Duration> time_to_write(Object object) {
+  const Context context = co_await object.write_context();
+  co_return context.deadline() - context.world().mono_now();
+}
+
+TEST_F(VersionedBucket, a_write_gets_time_to_copy_the_version_that_it_moves) {
+  start();
+  EXPECT_LE(run(time_to_write(object())).value(), 1min);
+  add(std::string(kMiB, 'x'));
+  wait(1s);
+  EXPECT_GT(run(time_to_write(object())).value(), 1min);
+  const std::string marker = add_marker();
+  EXPECT_GT(run(time_to_write(object(marker))).value(), 1min);
+}
+
 }  // namespace
 }  // namespace godwit::objects

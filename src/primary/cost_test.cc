@@ -245,6 +245,31 @@ TEST_F(CostTest, a_versioned_overwrite_costs_one_head_per_store) {
   for (const std::string& store : kStores) EXPECT_EQ(bills_[store].heads, 1U) << store;
 }
 
+class MovedVersionCost : public CostTest, public testing::WithParamInterface<Mode> {};
+INSTANTIATE_TEST_SUITE_P(Modes, MovedVersionCost, testing::Values(Mode::async, Mode::sync));
+
+TEST_P(MovedVersionCost, targets_download_no_version_that_they_hold) {
+  mode_ = GetParam();
+  start();
+  const replica::VersioningPolicy policy{.state = replica::Versioning::enabled};
+  ASSERT_TRUE(put(replica::policy_key("b/"), policy.to_text()));
+  const auto settled = [this](const Result<Receipt>& written) {
+    wait(5s);
+    return replica::DeleteVersion{replica::Label::parse(written.value().label).id};
+  };
+  const std::string first(100 * kKiB, '1');  // too large for the record of a cut
+  settled(put("b/k", first));
+  const replica::DeleteVersion second = settled(put("b/k", std::string(100 * kKiB, '2')));
+  bills_["sgp1"] = {};
+  for (int round = 0; round < 2; ++round) {
+    const replica::DeleteVersion marker = settled(remove("b/k"));
+    settled(run(group_->apply(context_, "b/k", marker, {})));
+  }
+  settled(run(group_->apply(context_, "b/k", second, {})));
+  EXPECT_EQ(bills_["sgp1"].downloads, 0);
+  EXPECT_TRUE(held("b/k") == first + "|" + first + "|" + first);
+}
+
 TEST_F(CostTest, a_conditional_overwrite_costs_one_head) {
   start();
   const Version first = put("k", "1").value().version;

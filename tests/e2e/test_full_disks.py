@@ -5,7 +5,7 @@ import shutil
 import botocore.exceptions
 import pytest
 
-from support.gateway import MIB, noise
+from support.gateway import MIB, b64, noise
 from support.small_disk import fill_disk
 from support.wait import eventually
 
@@ -21,9 +21,9 @@ def disk(mount_small_disk, gateway):
     return path
 
 
-def start(gateway, disk, full, scheme="file"):
+def start(gateway, disk, full, scheme="file", options=""):
     gateway.stores = {name: f"file://{gateway.home}/{name}" for name in ("primary", "target")}
-    gateway.stores[full] = f"{scheme}://{disk}/objects"
+    gateway.stores[full] = f"{scheme}://{disk}/objects{options}"
     gateway.start("primary", group='mode = "semi_sync"\n')
 
 
@@ -84,6 +84,29 @@ def test_versions_are_deleted_after_another_program_has_filled_the_disk(gateway,
     gateway.daemon.wait_settled().verify("--level", "content")
     delete(gateway, "key", VersionId=old)
     eventually(lambda: accepts(gateway, "after", MIB))
+
+
+@pytest.mark.parametrize("scheme, full, is_encrypted", [
+    ("rocksdb", "primary", False), ("rocksdb", "target", True), ("file", "primary", True)])
+def test_a_version_moves_without_room_for_its_data(gateway, disk, scheme, full, is_encrypted):
+    keys = gateway.home / "keys"
+    keys.touch(mode=0o600)
+    keys.write_text(f"one {b64(noise(32))}\n")
+    options = f"?compression=zstd&encryption_key_file={keys}" if is_encrypted else ""
+    start(gateway, disk, full, scheme, options)
+    gateway.s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    old = gateway.put("key", LARGE)["VersionId"]
+    gateway.crash_and_restart()  # RocksDB turns its log into tables.
+    new = gateway.put("key", b"new")["VersionId"]
+    gateway.daemon.wait_settled()
+    fill_disk(disk)
+
+    delete(gateway, "key", VersionId=new)
+    delete(gateway, "key", VersionId=delete(gateway, "key")["VersionId"])
+    assert gateway.get("key") == LARGE
+    gateway.daemon.wait_settled().verify("--level", "content")
+    delete(gateway, "key", VersionId=old)
+    assert "Versions" not in gateway.s3.list_object_versions(Bucket="bucket")
 
 
 @pytest.mark.parametrize("scheme", ["file", "rocksdb"])

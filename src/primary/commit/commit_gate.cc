@@ -32,14 +32,19 @@ bool saw_pending_write(const catalog::KeyState& state, const CommitGate::Observa
 /// Returns the position of the latest change of `key`, or of its history after `after`.
 Task<catalog::FeedPosition> last_change(const Context& context, replica::Replica& primary,
                                         const std::string& key, catalog::FeedPosition after) {
-  if (primary.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await primary.drain(context));
+  if (has_pending_write(primary.catalog(), key)) GODWIT_CO_CHECK(co_await primary.drain(context));
   GODWIT_CO_TRY(const catalog::KeyState entry, co_await primary.committed_state(context, key));
   GODWIT_CO_TRY(const bool is_versioned, co_await primary.is_versioned(context, key));
-  catalog::FeedPage page{.end = after, .is_last = !is_versioned};
-  while (!page.is_last) {
-    GODWIT_CO_TRY(page, co_await primary.read_history(context, key, page.end));
+  if (!is_versioned) co_return std::max(entry.position, after);
+  // Unlike `read_history`, this needs no fsync, because no peer sees the result.
+  std::string feed = catalog::history_feed_key(key, 0);
+  feed.resize(feed.size() - sizeof after);
+  while (true) {
+    const std::string last = catalog::history_feed_key(key, after);
+    GODWIT_CO_TRY(const auto rows, co_await primary.catalog().raw_rows(context, feed, last));
+    if (rows.empty()) co_return std::max(entry.position, after);
+    after = catalog::number_of(std::string_view(rows.back().key).substr(feed.size() - 1));
   }
-  co_return std::max(entry.position, page.end);
 }
 
 /// Returns a position in the primary's change feed that includes the `observed` state of `key`.
@@ -132,6 +137,8 @@ Task<void> CommitGate::confirm_key(const Context& context, const Member& primary
                                    const std::string& key, catalog::FeedPosition end) const {
   const catalog::FeedPosition committed = commits_.committed_position(primary, key);
   if (committed >= end) co_return Result<void>();
+  // Without targets, `committed` stays 0, and the search would read the key's whole history.
+  if (node_.group.replicas().size() == 1) co_return Result<void>();
   const auto position = co_await last_change(context, *primary.replica, key, committed);
   if (!position) co_return fail(Error(position.error()).with(Outcome::not_applied));
   Result<void> confirmed =

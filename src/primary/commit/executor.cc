@@ -6,6 +6,21 @@
 #include "replica/format/version_attributes.h"
 
 namespace godwit::primary {
+namespace {
+
+/// Returns the prefix of the lock records on which `write` can depend, or "" if there are none.
+std::string locks_of(const group::ClientWrite& write) {
+  if (!needs_history(write.operation)) return "";
+  std::string_view id;
+  if (const auto* const deletion = std::get_if<replica::DeleteVersion>(&write.operation))
+    id = deletion->version;
+  if (const auto* const change = std::get_if<replica::SetLock>(&write.operation))
+    id = change->version;
+  if (!replica::is_version_id(id)) return replica::lock_records_of(write.key);
+  return attribute_key(replica::Attribute::lock, write.key, replica::written_of(id));
+}
+
+}  // namespace
 
 Task<Receipt> Executor::execute(const Context& context, Member& primary,
                                 group::ClientWrite& write) {
@@ -42,8 +57,7 @@ Task<Receipt> Executor::change_history(const Context& context, Member& primary,
   if (is_shared || write.is_protection())
     GODWIT_CO_CHECK(co_await gate_.confirm_key(context, primary, write.key));
   // A change of a lock that has failed must neither release nor protect a version.
-  const std::string locks =
-      needs_history(write.operation) ? replica::lock_records_of(write.key) : "";
+  const std::string locks = locks_of(write);
   if (!locks.empty()) GODWIT_CO_CHECK(co_await gate_.confirm_below(context, primary, locks));
 
   GODWIT_CO_TRY(Receipt receipt, co_await refused_.write(context, primary, write));

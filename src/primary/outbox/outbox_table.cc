@@ -31,19 +31,15 @@ Task<catalog::Entry> resolved_entry(const Context& context, replica::Replica& re
 
 Task<std::optional<SeenVersion>> find_in_history(const Context& context, replica::Replica& replica,
                                                  const std::string& key, const std::string& id) {
-  const std::string name = catalog::history_name(key, replica::is_version_id(id) ? id : "");
-  const std::size_t page_size = id.empty() ? 2 : 1000;
   const std::unique_ptr<Listing> listing =
-      replica.list({.prefix = std::string(replica::kHistoryKeys) + name, .page_size = page_size});
-  while (true) {
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    for (const ListEntry& entry : page) {
-      const replica::Label label = replica::Label::parse(entry.label);
-      if (id.empty() ? label.is_latest : label.is_named(id))
-        co_return SeenVersion{entry.label, entry.size, entry.etag};
-    }
-    if (page.size() < page_size) co_return std::nullopt;
+      replica.list({.prefix = replica::history_search(key, id)});
+  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+  for (const ListEntry& entry : page) {
+    const replica::Label label = replica::Label::parse(entry.label);
+    if (id.empty() ? label.is_latest : label.is_named(id))
+      co_return SeenVersion{entry.label, entry.size, entry.etag};
   }
+  co_return std::nullopt;
 }
 
 }  // namespace

@@ -45,6 +45,27 @@ bool is_side_copy(const Fetcher::CopyRequest& request) {
   return request.target_key != request.key && !request.target_key.starts_with(kCutKeys);
 }
 
+/// Returns true if the store can copy `row`, its own object, for `request` without reading it, and
+/// if that is worthwhile.
+bool copies_own_in_service(const ReplicaCore& core, const ListEntry& row,
+                           const Fetcher::CopyRequest& request) {
+  const Capabilities& can = core.store.capabilities();
+  const bool moves_version =
+      row.key != request.target_key &&
+      catalog::client_key_of(row.key) == catalog::client_key_of(request.target_key);
+  if (!can.server_side_copy) return moves_version && row.size < can.version_copy_limit;
+  return moves_version || is_history_copy(request) ||
+         row.size > std::min(kMaxStreamedSize, core.options.part_size);
+}
+
+/// Returns the region of the store that wrote `version`, or this region if that store is unknown.
+std::string writer_region(const ReplicaCore& core, const catalog::Version& version) {
+  for (const Peer* const peer : core.peers) {
+    if (peer->self().id == version.dot.replica) return peer->region();
+  }
+  return core.options.region;
+}
+
 bool may_have_history(const ReplicaCore& core, const std::string& key) {
   return core.keeps_versions_of(key) || (kind_of(key).is_user_data && !core.policies.is_empty());
 }
@@ -103,7 +124,8 @@ void add_attributes(const Fetcher::CopyRequest& request, Bytes size, Metadata& m
 /// Gives `metadata`, of a copy of `object`, the stamp and the attributes that `request` calls for.
 void stamp_copy(const ReplicaCore& core, const Fetcher::Source& source,
                 const Fetcher::CopyRequest& request, const ObjectInfo& object, Metadata& metadata) {
-  const Owner owner = core.options.owner_of(request.stamp ? request.target_key : request.key);
+  const bool changes_owner = request.stamp && is_side_copy(request);
+  const Owner owner = core.options.owner_of(changes_owner ? request.target_key : request.key);
   const auto stamp = core.stamp(object, request.key);
   if (request.stamp) {
     put_stamp(metadata, owner, *request.stamp);
@@ -141,6 +163,10 @@ Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
 transfer::Precondition unchanged(const std::optional<std::string>& etag) {
   if (!etag) return {.condition = Condition::absent, .etag = {}};
   return {.condition = etag->empty() ? Condition::none : Condition::matches, .etag = *etag};
+}
+
+bool is_moved(const catalog::Version& version) {
+  return !version.label().empty() && Label::of(version).origin.epoch != 0;
 }
 
 bool is_rejection(const Store& store, const Error& error) {
@@ -424,6 +450,30 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Copy
   co_return co_await copy(context, safety_copy, request);
 }
 
+Task<catalog::StoredObject> Fetcher::copy_moved(const Context& context, CopyRequest request) {
+  const catalog::Version& version = request.version;
+  if (!is_moved(version)) co_return no_such_object();
+  const std::string key(catalog::client_key_of(request.key));
+  const std::string id = version_id(version);
+  const std::array names{version_key(key, id), key};
+  for (const std::string& name : names) {
+    if (name == request.target_key) continue;
+    if (core_.catalog.pending().contains(name))
+      GODWIT_CO_CHECK(co_await core_.catalog.drain(context));
+    GODWIT_CO_TRY(const catalog::KeyState row, co_await core_.catalog.find(context, name));
+    const auto own = core_.winner(row.record.versions);
+    const bool is_same =
+        own && own->content && version_id(*own) == id && own->content->crc == version.content->crc;
+    if (!is_same || row.pending || row.stored.gap != catalog::Gap::none) continue;
+    request.stamp = Stamp{.dot = version.dot,
+                          .version = public_version(version, writer_region(core_, version)),
+                          .label = std::string(version.label())};
+    const Source source{&self_, {.key = name, .size = row.stored.size, .etag = row.stored.etag}};
+    co_return co_await copy(context, source, request);
+  }
+  co_return no_such_object();
+}
+
 /// Copies a version from `source` to this store. Errors: also not_found if `source` lacks it.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
                                           const CopyRequest& request) {
@@ -466,8 +516,9 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   const bool is_own = source.replica == &self_;
   const bool is_open = source.opened != nullptr && source.opened->body;
   const bool is_hot = is_open || (!is_own && rewritten_.contains(row.key, core_.world.mono_now()));
-  const bool is_in_service = (!is_small || (is_own && is_history_copy(request))) && !is_hot &&
-                             !must_stream && transfer::same_service(stores);
+  const bool is_in_service =
+      !is_hot && (is_own ? copies_own_in_service(core_, row, request)
+                         : !is_small && !must_stream && transfer::same_service(stores));
   // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
   if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
     row.etag.clear();

@@ -113,6 +113,10 @@ class Fetcher {
                                                      const CopyRequest& request,
                                                      const std::string& etag,
                                                      const ObjectInfo* known = nullptr);
+  /// Like `fetch`, for a version that the primary has moved into or out of its history. Copies the
+  /// data within this store, from the same version's other place.
+  /// Errors: as for `fetch`; not_found if the store lacks the data.
+  [[nodiscard]] Task<catalog::StoredObject> copy_moved(const Context& context, CopyRequest request);
   /// Copies `loser`, the losing version of a conflict, from any replica to the local conflict
   /// archive, as `entry_key`. Succeeds without a copy if no replica holds the version.
   [[nodiscard]] Task<void> archive_version(const Context& context, const std::string& key,
@@ -182,6 +186,8 @@ inline const Fetcher::Source kHoleSource{.row = {.etag = catalog::kHoleEtag}};
 /// Returns the precondition that the object still has `etag`, or is still absent if `etag` is
 /// nullopt. An empty `etag` is unknown, and gives no precondition.
 [[nodiscard]] transfer::Precondition unchanged(const std::optional<std::string>& etag);
+/// Returns true if `version` repeats an earlier write, whose data a target may have already.
+[[nodiscard]] bool is_moved(const catalog::Version& version);
 /// Returns true if `error` means that `store` rejects the object itself, as for its size.
 [[nodiscard]] bool is_rejection(const Store& store, const Error& error);
 /// Deletes an object if the precondition `replaced` holds. Succeeds if the object is absent.

@@ -124,7 +124,10 @@ Task<void> HeldChanges::stage(const Context& context, const Held& held, Peer& pr
   const Fetcher::CopyRequest request{offer.key, version, body_key(kHeldKeys, version.dot), {}};
   const Fetcher::Source source = Fetcher::Source::of(primary, offer);
   const auto attempt = [&] { return fetcher_.fetch(context, request, source); };
-  auto staged = co_await attempt();
+  // Even a version that the store has is staged, because the same cut may delete its other copy.
+  auto staged = co_await fetcher_.copy_moved(context, request);
+  if (!is_not_found(staged)) core_.report("stage a version within its store", staged);
+  if (!staged) staged = co_await attempt();
   if (!staged) staged = co_await holes_.insist(context, held, std::move(staged), attempt, &primary);
   if (staged) {
     change.staged_etag = std::move(staged->etag);

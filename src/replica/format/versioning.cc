@@ -196,6 +196,10 @@ ObjectLock tightened_lock(ObjectLock lock, const ObjectLock& other, WallTime now
   return lock;
 }
 
+std::string history_search(std::string_view key, std::string_view id) {
+  return std::string(kHistoryKeys).append(key).append(kBeforeSearchedId).append(id);
+}
+
 std::string policy_key(std::string_view prefix) {
   const std::string folder = fmt::format("{}{}/", catalog::kSystemKeys, kPolicyFolder);
   if (prefix.empty()) return folder + "group";

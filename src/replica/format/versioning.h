@@ -118,5 +118,10 @@ inline constexpr std::size_t kMaxPolicyPrefix = 200;  ///< in bytes
 /// A virtual folder. Listing it returns the current versions, older versions and delete markers of
 /// all keys, each with its label, under the names that catalog::history_name returns.
 inline constexpr std::string_view kHistoryKeys = ".godwit/system/history/";
+/// Returns the prefix for a search of kHistoryKeys. The listing has one short page, which includes
+/// the latest entry of `key`, and the version that has the name `id` (Label::is_named), if any.
+[[nodiscard]] std::string history_search(std::string_view key, std::string_view id);
+/// Separates the key and the ID in the result of `history_search`.
+inline constexpr std::string_view kBeforeSearchedId{"\0?", 2};
 
 }  // namespace godwit::replica

@@ -62,12 +62,48 @@ struct HistoryPage {
   }
 };
 
+/// Turns a `history_search` into a listing of its key, and returns the ID. Otherwise returns
+/// nullopt.
+std::optional<std::string> take_searched_id(ListOptions& range) {
+  const std::size_t separator = range.prefix.find(kBeforeSearchedId);
+  if (separator == std::string::npos) return std::nullopt;
+  std::string id = range.prefix.substr(separator + kBeforeSearchedId.size());
+  range.prefix.resize(separator + 1);
+  return id;
+}
+
+/// Visits the newest older version of `key`, which decides how the others appear, and the versions
+/// that may have the name `id`.
+Task<void> search_history(const Context& context, const ReplicaCore& core, const std::string& key,
+                          const std::string& id, const catalog::Catalog::EntryVisitor& visit) {
+  std::set<std::string, std::less<>> wanted;
+  if (is_version_id(id)) {
+    wanted.insert(catalog::history_name(key, id));
+  } else if (!id.empty()) {
+    const catalog::Catalog::EntryVisitor want = [&](std::string_view, catalog::Entry& row) {
+      wanted.insert(catalog::history_name(key, version_id(*labelled(row.record))));
+      return kv::WalkStep();
+    };
+    const std::string aliases = catalog::alias_prefix(key, id);
+    GODWIT_CO_CHECK(co_await core.catalog.walk_history(context, aliases, aliases, want));
+  }
+  const catalog::Catalog::EntryVisitor visit_wanted = [&](std::string_view name,
+                                                          catalog::Entry& row) {
+    const auto next = wanted.upper_bound(name);
+    if (visit(name, row).stops || next == wanted.end()) return kv::WalkStep{.stops = true};
+    return kv::WalkStep{.skip_to = *next};
+  };
+  const std::string all = catalog::history_name(key, "");
+  co_return co_await core.catalog.walk_history(context, all, all, visit_wanted);
+}
+
 }  // namespace
 
 Task<std::vector<ListEntry>> list_history(const Context& context, ReplicaCore& core,
                                           ListOptions range) {
   range.prefix.erase(0, kHistoryKeys.size());
   range.start_after.erase(0, kHistoryKeys.size());
+  const std::optional<std::string> searched = take_searched_id(range);
   HistoryPage page{range};
   const std::string first_key(key_in(range.start_after));
   std::map<std::string, Label, std::less<>> latest;  // by key
@@ -102,8 +138,10 @@ Task<std::vector<ListEntry>> list_history(const Context& context, ReplicaCore& c
     if (top != latest.end() && is_leftover(label, top->second)) return kv::WalkStep();
     return page.add(name, row, version, label);
   };
-  GODWIT_CO_CHECK(
-      co_await core.catalog.walk_history(context, range.prefix, range.start_after, add_older));
+  auto walking =
+      searched ? search_history(context, core, key_prefix, *searched, add_older)
+               : core.catalog.walk_history(context, range.prefix, range.start_after, add_older);
+  GODWIT_CO_CHECK(co_await std::move(walking));
   std::vector<ListEntry> entries;
   for (auto& [name, entry] : page.entries) {
     if (entries.size() < range.page_size) entries.push_back(std::move(entry));

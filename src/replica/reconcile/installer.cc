@@ -49,16 +49,18 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
   Result<StoredObject> stored;
   if (version) {
     const Fetcher::CopyRequest request{key, *version, key, replaced};
-    const bool may_be_local = kind_of(key).is_in_history && !source.is_only;
-    if (may_be_local) stored = co_await copy_from_current(context, request);
+    const bool is_older = kind_of(key).is_in_history;
+    // After an attempt without a definite response, the store may be unable to read its own copy.
+    const bool is_promoted =
+        kind_of(key).is_user_data && is_moved(*version) && !intents_.was_abandoned(key);
+    const bool may_be_local = (is_older || is_promoted) && !source.is_only;
+    if (may_be_local) {
+      auto copying =
+          is_older ? copy_from_current(context, request) : fetcher_.copy_moved(context, request);
+      stored = co_await std::move(copying);
+    }
     if (!may_be_local || (!stored && stored.error().outcome() == Outcome::not_applied)) {
       stored = co_await fetcher_.fetch(context, request, source);
-    }
-    const bool is_full = !stored && stored.error().code() == Code::no_space &&
-                         stored.error().outcome() == Outcome::not_applied;
-    if (is_full && kind_of(key).is_user_data && !source.is_only) {
-      auto promoted = co_await copy_from_history(context, request);
-      if (!is_not_found(promoted)) stored = std::move(promoted);
     }
   } else {
     const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
@@ -196,7 +198,9 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
                                                 const Fetcher::CopyRequest& retained) {
   const auto name = parse_version_key(retained.key);
   if (!name) co_return no_such_object();
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, name->key));
+  if (core_.catalog.pending().contains(name->key))
+    GODWIT_CO_CHECK(co_await core_.catalog.drain(context));
+  GODWIT_CO_TRY(const catalog::KeyState entry, co_await core_.catalog.find(context, name->key));
   const auto current = core_.winner(entry.record.versions);
   if (!current || version_id(*current) != name->id || entry.stored.is_hole())
     co_return no_such_object();
@@ -205,23 +209,6 @@ Task<StoredObject> Installer::copy_from_current(const Context& context,
                     {},
                     std::string(retained.version.label())};
   const Fetcher::CopyRequest request{name->key, *current, retained.key, retained.replaced, stamp};
-  co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
-}
-
-/// Makes an older version current by a copy within the store, which a full disk still allows.
-/// Errors: also not_found if the store's history lacks the version.
-Task<StoredObject> Installer::copy_from_history(const Context& context,
-                                                const Fetcher::CopyRequest& promoted) {
-  const catalog::Version& version = promoted.version;
-  if (version.label().empty()) co_return no_such_object();
-  const std::string older = version_key(promoted.key, version_id(version));
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, older));
-  const auto kept = core_.winner(entry.record.versions);
-  if (!kept || !kept->content || kept->content->crc != version.content->crc)
-    co_return no_such_object();
-  const Stamp stamp{
-      version.dot, public_version(version, core_.options.region), {}, std::string(version.label())};
-  const Fetcher::CopyRequest request{older, *kept, promoted.key, promoted.replaced, stamp};
   co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
 }
 

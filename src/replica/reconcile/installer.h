@@ -47,8 +47,6 @@ class Installer {
                                             const catalog::Dot& lost, const ObjectInfo* object);
   [[nodiscard]] Task<catalog::StoredObject> copy_from_current(const Context& context,
                                                               const Fetcher::CopyRequest& retained);
-  [[nodiscard]] Task<catalog::StoredObject> copy_from_history(const Context& context,
-                                                              const Fetcher::CopyRequest& promoted);
 
   ReplicaCore& core_;
   IntentLog& intents_;

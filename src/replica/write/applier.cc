@@ -677,8 +677,9 @@ Task<void> Applier::save_replaced(const Context& context, const Held& held, cons
     co_return co_await retain_replaced(context, held, effect, peer, offer);
   }
   const std::string copy_key = version_key(offer.key, version_id(version));
-  GODWIT_CO_TRY(const catalog::Entry own_copy,
-                co_await core_.catalog.find_latest(context, copy_key));
+  if (core_.catalog.pending().contains(copy_key))
+    GODWIT_CO_CHECK(co_await core_.catalog.drain(context));
+  GODWIT_CO_TRY(const catalog::KeyState own_copy, co_await core_.catalog.find(context, copy_key));
   if (own_copy.stored.is_hole()) {
     GODWIT_CO_TRY(const bool is_last,
                   co_await is_last_copy(context, core_, peer, offer.key, version));

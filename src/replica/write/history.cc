@@ -120,10 +120,10 @@ Task<catalog::SharedContent> History::labelled_content(const Context& context,
     // Every write of another program is a null version, but only one version can have that name.
     const catalog::Catalog::EntryVisitor visit = [&label](std::string_view, catalog::Entry& entry) {
       const Label older = Label::of(*labelled(entry.record));
-      label.is_null = !older.is_null || older.id == label.id;
-      return kv::WalkStep{.stops = older.is_null};
+      label.is_null = older.id == label.id;
+      return kv::WalkStep{.stops = true};
     };
-    const std::string prefix = catalog::history_name(key, "");
+    const std::string prefix = catalog::alias_prefix(key, kNullVersion);
     GODWIT_CO_CHECK(co_await core_.catalog.walk_history(context, prefix, prefix, visit));
   }
   co_return content_of_copy(version, std::move(label));

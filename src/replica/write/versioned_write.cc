@@ -85,13 +85,16 @@ Task<void> VersionedWrite::load() {
 }
 
 Task<void> VersionedWrite::find_current() {
-  GODWIT_CO_TRY(catalog::Entry entry, co_await core_.catalog.find_latest(context_, key_));
+  // This call and the walks of the history read committed rows.
+  if (has_pending_write(core_.catalog, key_))
+    GODWIT_CO_CHECK(co_await core_.catalog.drain(context_));
   if (core_.catalog.pending().contains(key_)) {
-    // The result of the previous write has just failed to commit, so `entry` may be outdated.
+    // The result of the previous write has just failed to commit.
     GODWIT_CO_CHECK(co_await replica_.intents.until_resolved(context_, held_));
-    GODWIT_CO_TRY(entry, co_await core_.catalog.find_latest(context_, key_));
+    GODWIT_CO_CHECK(co_await core_.catalog.drain(context_));
     if (core_.catalog.pending().contains(key_)) co_return core_.in_doubt_error(key_);
   }
+  GODWIT_CO_TRY(catalog::KeyState entry, co_await core_.catalog.find(context_, key_));
   const bool exists = entry.stored.gap == catalog::Gap::none || entry.stored.is_hole();
   current_ = exists ? core_.winner(entry.record.versions) : std::nullopt;
   current_object_ = std::move(entry.stored);
@@ -130,14 +133,17 @@ Task<void> VersionedWrite::resolve_in_doubt() {
 }
 
 /// Returns the newest marker or noncurrent version that passes `filter`, which may be null.
-Task<std::optional<Label>> VersionedWrite::newest_older(Filter filter) const {
+/// Unless `alias` is empty, examines only the versions that clients see under that ID.
+Task<std::optional<Label>> VersionedWrite::newest_older(Filter filter,
+                                                        std::string_view alias) const {
   std::optional<Label> found;
   const catalog::Catalog::EntryVisitor visit = [&](std::string_view, catalog::Entry& entry) {
     Label label = Label::of(*labelled(entry.record));
     if (!is_current(label) && (!filter || filter(label))) found = std::move(label);
     return kv::WalkStep{.stops = found.has_value()};
   };
-  const std::string prefix = catalog::history_name(key_, "");
+  const std::string prefix =
+      alias.empty() ? catalog::history_name(key_, "") : catalog::alias_prefix(key_, alias);
   GODWIT_CO_CHECK(co_await core_.catalog.walk_history(context_, prefix, prefix, visit));
   co_return found;
 }
@@ -145,8 +151,7 @@ Task<std::optional<Label>> VersionedWrite::newest_older(Filter filter) const {
 /// Returns the version or marker `id`, or for an empty `id` the current version.
 Task<std::optional<Label>> VersionedWrite::find_version(const std::string& id) const {
   if (current_ && (id.empty() || Label::of(*current_).is_named(id))) co_return Label::of(*current_);
-  const Filter has_name = [&id](const Label& label) { return label.is_named(id); };
-  if (is_service_id(id)) co_return co_await newest_older(has_name);
+  if (is_service_id(id)) co_return co_await newest_older(nullptr, id);
   if (!is_version_id(id)) co_return std::nullopt;
   const std::string older = version_key(key_, id);
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context_, older));
@@ -169,9 +174,8 @@ Task<std::optional<ObjectLock>> VersionedWrite::find_lock_record(const Label& ve
 
 /// Saves the current version, and returns the label of its successor, dated `time` or later.
 Task<Label> VersionedWrite::begin_version(HybridTime time) {
-  GODWIT_CO_TRY(const auto newest, co_await newest_older(nullptr));
   // IDs define the order of versions, and a former primary's clock may have been ahead.
-  HybridTime latest = newest ? newest->written() : HybridTime();
+  HybridTime latest = newest_older_time_;
   if (current_) latest = std::max(latest, current_->time);
   auto suffix = core_.catalog.self().id;
   if (time <= latest) {
@@ -352,6 +356,7 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
     GODWIT_CO_CHECK(co_await remove(version_key(key_, newest->id)));
     GODWIT_CO_TRY(newest, co_await newest_older(nullptr));
   }
+  if (newest) newest_older_time_ = newest->written();
   if (current_ ? is_written_as_null(*current_) : newest && newest->is_null) {
     GODWIT_CO_CHECK(co_await remove_nulls_below(current_ ? version_id(*current_) : newest->id));
   }
@@ -366,7 +371,8 @@ Task<void> VersionedWrite::tidy(const std::string& deleted) {
 Task<void> VersionedWrite::remove_nulls_below(const std::string& id) {
   const Filter is_replaced = [&id](const Label& label) { return label.is_null && label.id < id; };
   while (true) {
-    GODWIT_CO_TRY(const std::optional<Label> replaced, co_await newest_older(is_replaced));
+    GODWIT_CO_TRY(const std::optional<Label> replaced,
+                  co_await newest_older(is_replaced, kNullVersion));
     if (!replaced) co_return Result<void>();
     GODWIT_CO_CHECK(co_await remove(version_key(key_, replaced->id)));
   }

@@ -57,7 +57,8 @@ class VersionedWrite {
   [[nodiscard]] Task<void> load();
   [[nodiscard]] Task<void> find_current();
   [[nodiscard]] Task<void> resolve_in_doubt();
-  [[nodiscard]] Task<std::optional<Label>> newest_older(Filter filter) const;
+  [[nodiscard]] Task<std::optional<Label>> newest_older(Filter filter,
+                                                        std::string_view alias = {}) const;
   [[nodiscard]] Task<std::optional<Label>> find_version(const std::string& id) const;
   [[nodiscard]] Task<std::optional<ObjectLock>> find_lock_record(const Label& version);
   [[nodiscard]] Task<Label> begin_version(HybridTime time);
@@ -107,6 +108,7 @@ class VersionedWrite {
   VersioningPolicy policy_;
   std::optional<catalog::Version> current_;  ///< as of `find_current`
   catalog::StoredObject current_object_;     ///< in this store
+  HybridTime newest_older_time_;       ///< when the newest older version was written, as of `tidy`
   std::optional<ObjectInfo> matched_;  ///< the key's object as of `resolve_in_doubt`, if known
 };
 

@@ -126,7 +126,8 @@ class CheckedCatalog {
       if (entry.stored.gap == catalog::Gap::held) rows.emplace(catalog::held_key(key), "");
       if (!catalog::kind_of(key).is_in_history) continue;
       rows.emplace(catalog::history_feed_key(client_key, entry.position), key);
-      if (labelled(entry.record) != nullptr) rows.emplace(catalog::history_key(key), encode(entry));
+      for (const std::string& row : catalog::history_keys(key, entry.record))
+        rows.emplace(row, encode(entry));
     }
     for (const auto& [segment, usage] : segments) {
       if (!segment.empty() && usage != catalog::Usage())
