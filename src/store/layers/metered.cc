@@ -52,7 +52,12 @@ class MeteredStore final : public ForwardingStore {
   }
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
                        const PutOptions& options) override {
-    return watch(key, inner().copy(context, key, source, options), copied_size(source));
+    const auto call =
+        std::make_shared<MeteredCall>(meter_, MeteredCall::Load{.copied = copied_size(source)});
+    const Context metered = context.with_metered_call(call);
+    Result<PutResult> copied = co_await inner().copy(metered, key, source, options);
+    if (copied || copied.error().code() == Code::not_found) call->succeed();
+    co_return copied;
   }
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
