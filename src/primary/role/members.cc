@@ -479,7 +479,8 @@ void Members::observe(const Member& primary) {
   const Goal finished{primary.replica->self().clock, now};
   for (const std::string& store : entering) {
     // The goal must include the rollbacks, because a takeover trusts every row of an in-sync store.
-    if (state_.may_diverge(store) && !is_merged(store)) continue;
+    // For the same reason, it must include the keys that the landing sets aside.
+    if (primary.is_landing() || (state_.may_diverge(store) && !is_merged(store))) continue;
     Goal& goal = progress_.catching_up.try_emplace(store, finished).first->second;
     // After a long round, the writes that were made meanwhile need another round.
     // The first commits will wait for that round, so continue for as long as the rounds get
