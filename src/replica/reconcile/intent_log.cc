@@ -436,7 +436,12 @@ Task<void> IntentLog::check_late_writes(const Context& context, const Held& held
   const IfUnknown action = has_epoch_ended ? IfUnknown::abandon : IfUnknown::wait;
   GODWIT_CO_TRY(const bool is_resolved, co_await try_resolve(context, held, action));
   if (!is_resolved || !core_.exposed.contains(key)) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await reconcile_(context, held));
+  if (const auto reconciled = co_await reconcile_(context, held); !reconciled) {
+    // Nobody reads what a late write leaves in a hole, and the hole's retries report the refusal.
+    if (!is_refusal(reconciled.error())) co_return std::unexpected(reconciled.error());
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(context, key));
+    if (!entry.stored.is_hole()) co_return std::unexpected(reconciled.error());
+  }
   if (!core_.exposed.forget_before(key, begun)) co_return Result<void>();
   auto step = [&key](CatalogTables& /*tables*/, RowBatch& changes) {
     changes.erase(catalog::exposure_key(key));
