@@ -36,7 +36,7 @@ bool copies_promptly(const ReplicaSet& replicas, const replica::Peer& node) {
   return node.has_synced() && !replicas.is_unavailable(node);
 }
 
-/// Executes the put `write` at `writer`, and copies its body to `spool`.
+/// Executes the put `write` at `writer`, and copies the body to `spool`.
 Task<replica::Written> apply_spooling(const Context& context, const Member& writer,
                                       const replica::ClientWrite& write,
                                       replica::Replication replication, replica::Spool& spool) {
@@ -56,7 +56,7 @@ std::shared_ptr<const replica::PushedObject> without_body(const replica::PushedO
       .metadata = object.metadata, .md5 = std::move(etag), .modified = object.modified});
 }
 
-/// Returns the spools of all parts of `upload`, or none if `find_part` lacks one.
+/// Returns the spools of all parts of `upload`, or none if `find_part` lacks a part.
 template <class Find>
 std::vector<std::shared_ptr<const replica::Spool>> spools_of(const transfer::Uploaded& upload,
                                                              const Find& find_part) {
@@ -71,11 +71,11 @@ std::vector<std::shared_ptr<const replica::Spool>> spools_of(const transfer::Upl
 
 }  // namespace
 
-/// Who would download a body from its writer's store.
+/// The readers that would download a body from the writer's store.
 struct BodyRelay::Readers {
   std::vector<replica::KeptBodies*> stores;  ///< of this node
   replica::RecentBodies* recent = nullptr;   ///< set for other nodes, and for the writer itself
-  bool await_completion = false;  ///< the body is a part, and is read when its upload ends
+  bool await_completion = false;  ///< the body is a part, and is read when the upload ends
 
   [[nodiscard]] bool empty() const { return stores.empty() && recent == nullptr; }
 };
@@ -119,7 +119,7 @@ BodyRelay::Readers BodyRelay::readers_of(const Member& writer,
   return readers;
 }
 
-/// Executes a put that has readers, and gives them its body if there is room.
+/// Executes a put that has readers, and keeps the body if there is room.
 Task<replica::Written> BodyRelay::put(const Context& context, const Member& writer,
                                       const replica::ClientWrite& write,
                                       replica::Replication replication) {
@@ -166,7 +166,7 @@ Task<replica::Written> BodyRelay::put(const Context& context, const Member& writ
   co_return written;
 }
 
-/// Completes an upload, and gives its object to each reader for which all parts are spooled.
+/// Completes an upload, and gives the object to each reader for which all parts are spooled.
 Task<replica::Written> BodyRelay::complete(const Context& context, const Member& writer,
                                            const replica::ClientWrite& write,
                                            replica::Replication replication) {

@@ -6,10 +6,10 @@
 
 namespace godwit::group {
 
-/// Keeps the body of a client's write for all who would otherwise download it from the writer's
-/// store: the node's other healthy stores (replica::KeptBodies), and other nodes and the assembly
-/// of an upload (replica::RecentBodies). A body of up to GroupOptions::part_size stays in memory
-/// while there is room. Other bodies, and parts that await their completion, are spooled in
+/// Keeps the body of a client's write for the readers that would otherwise download from the
+/// writer's store: the node's other healthy stores (replica::KeptBodies), and other nodes and the
+/// assembly of an upload (replica::RecentBodies). A body of up to GroupOptions::part_size stays in
+/// memory while there is room. Other bodies, and parts that await their completion, are spooled in
 /// `data_dir`. A body that finds no room is downloaded. Thread safety: engine executor only.
 class BodyRelay {
  public:

@@ -48,8 +48,8 @@ class IdleTracker {
     last_write_probe_.reset();
   }
   void record_ping(MonoTime now) { next_ping_ = std::max(next_ping_, now + kPingInterval); }
-  /// Records that the store has received a new marker since `begun`. Like a ping, that shows that
-  /// the store works, and tells a starting process that the store is in use.
+  /// Records that the store has received a new marker since `begun`. Like a ping, a marker shows
+  /// that the store works, and tells a starting process that the store is in use.
   void record_marker(MonoTime begun) {
     if (is_quiet() && is_pinged()) next_ping_ = std::max(next_ping_, begun + kMaxPause);
   }
@@ -65,7 +65,7 @@ class IdleTracker {
   }
   /// Returns true if the store is quiet, and a service may bill its checks.
   [[nodiscard]] bool saves_requests() const { return is_quiet() && !is_embedded_; }
-  /// Returns true if the store is quiet, and its next ping is not due.
+  /// Returns true if the store is quiet, and the next ping is not due.
   [[nodiscard]] bool may_skip_ping(MonoTime now) const { return is_quiet() && now < next_ping_; }
   /// Returns true if the store is idle, and regular pings would reveal an outage.
   [[nodiscard]] bool is_watched_by_pings(MonoTime now) const {
