@@ -1,6 +1,9 @@
 #pragma once
 
 #include <atomic>
+#include <map>
+#include <mutex>
+#include <string>
 
 #include "world/world.h"
 
@@ -20,20 +23,27 @@ class Tenure {
   }
   void end() { until_ = MonoTime::min(); }
 
-  /// Reports that the owner cannot use the shard's store or catalog, so that Ownership looks for a
-  /// node that can. Returns the time since the first of the consecutive reports.
-  Duration report_failure() {
+  /// Reports that the owner cannot use a store or catalog of `group`, so that Ownership looks for a
+  /// node that can. Returns the time since the first of that group's consecutive reports.
+  Duration report_failure(const std::string& group) {
+    const std::scoped_lock lock(mutex_);
     const MonoTime now = world_.mono_now();
-    MonoTime since = MonoTime::max();
-    return failing_since_.compare_exchange_strong(since, now) ? Duration() : now - since;
+    return now - failing_since_.try_emplace(group, now).first->second;
   }
-  void report_success() { failing_since_ = MonoTime::max(); }
-  [[nodiscard]] bool is_failing() const { return failing_since_.load() != MonoTime::max(); }
+  void report_success(const std::string& group) {
+    const std::scoped_lock lock(mutex_);
+    failing_since_.erase(group);
+  }
+  [[nodiscard]] bool is_failing() const {
+    const std::scoped_lock lock(mutex_);
+    return !failing_since_.empty();
+  }
 
  private:
   World& world_;
   std::atomic<MonoTime> until_;
-  std::atomic<MonoTime> failing_since_ = MonoTime::max();
+  mutable std::mutex mutex_;
+  std::map<std::string, MonoTime> failing_since_;  ///< by group; guarded by `mutex_`
 };
 
 }  // namespace godwit

@@ -11,10 +11,6 @@
 namespace godwit::http {
 namespace {
 
-/// A client whose owner dies waits this long, which should barely exceed the time of a takeover.
-constexpr Duration kFirstPermitPeriod = std::chrono::seconds(4);
-static_assert(less_drift(kFirstPermitPeriod) > kTimeToLock, "every write would need an extension");
-
 /// Returns a period on the proxy's clock that leaves the owner at least the time `needed`.
 constexpr Duration permit_period(Duration needed) {
   constexpr Duration kTimeInTransit = std::chrono::milliseconds(1500);

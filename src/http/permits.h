@@ -22,6 +22,10 @@
 /// reading issues a permit that is too short, and so obtains the next reading.
 namespace godwit::http {
 
+/// A client whose owner dies waits this long, which should barely exceed the time of a takeover.
+inline constexpr Duration kFirstPermitPeriod = std::chrono::seconds(4);
+static_assert(less_drift(kFirstPermitPeriod) > kTimeToLock, "every write would need an extension");
+
 /// The permit that accompanies a request.
 struct PermitTerms {
   std::uint64_t id = 0;  ///< 0 for a request that cannot write

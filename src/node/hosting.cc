@@ -67,10 +67,10 @@ bool Hosting::has_successor() const {
   return !tenure->is_valid() || candidates.size() > candidates.count(node);
 }
 
-bool Hosting::offer_shard(bool is_failing) const {
+bool Hosting::offer_shard(const std::string& group, bool is_failing) const {
   if (!tenure) return false;
-  if (is_failing) return tenure->report_failure() < kHandoverPatience && has_successor();
-  tenure->report_success();
+  if (is_failing) return tenure->report_failure(group) < kHandoverPatience && has_successor();
+  tenure->report_success(group);
   return false;
 }
 

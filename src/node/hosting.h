@@ -27,9 +27,9 @@ struct Hosting {
 
   /// Returns true if another node serves the shard, or will do so once this node closes it.
   [[nodiscard]] bool has_successor() const;
-  /// Tells Ownership whether this node has lost the shard's store or catalog. Returns true while
+  /// Tells Ownership whether this node has lost a store or catalog of `group`. Returns true while
   /// another node of the region may take the shard over, for which a failover must wait.
-  [[nodiscard]] bool offer_shard(bool is_failing) const;
+  [[nodiscard]] bool offer_shard(const std::string& group, bool is_failing) const;
   /// Returns how much of `wanted` a closing session may wait for its targets. The clients of a
   /// successor wait that long too.
   [[nodiscard]] Duration limit_drain(Duration wanted) const;

@@ -40,7 +40,7 @@ primary::PrimaryReplicaOptions primary_options_of(const GroupConfig& config, con
     roles.expects_takeover = [owners = hosting.owners](const std::string& region) {
       return !owners->candidates_in(region).empty();
     };
-    roles.offer_to_region = std::bind_front(&Hosting::offer_shard, &hosting);
+    roles.offer_to_region = std::bind_front(&Hosting::offer_shard, &hosting, config.name);
   }
   roles.on_change = std::bind_front(update_settings, std::ref(links));
   return roles;

@@ -33,10 +33,11 @@ struct AdminCall {
   Task<std::string> extend() const {
     GODWIT_CO_TRY(const std::string arguments, co_await link.read_body(kMaxArgumentsSize));
     const auto extension = http::PermitExtension::decode(arguments);
-    const auto grants = [&](RemotePeer* peer) {
-      return peer->admin().permits().extend(*extension);
-    };
-    if (extension && std::ranges::any_of(nodes.others, grants)) co_return "";
+    if (!extension) co_return fail(Code::invalid_argument, "the extension is malformed");
+    for (RemotePeer* const peer : nodes.others) {
+      GODWIT_CO_TRY(const bool is_extended, co_await peer->admin().extend(*extension));
+      if (is_extended) co_return "";
+    }
     co_return fail(Code::unavailable, "the sender no longer awaits the response");
   }
 
@@ -74,15 +75,27 @@ Task<std::string> AdminClient::send(const Context& context, http::Envelope envel
     Result<std::string> clock = co_await client_.ask(context, kAdminClock, "");
     if (!clock) co_return fail(std::move(clock).error().with(Outcome::not_applied));
     GODWIT_CO_CHECK(permits_.record_clock(client_.url(), *clock));
+    if (WritePermit* const own = context.permit())
+      GODWIT_CO_CHECK(co_await own->ensure(http::kFirstPermitPeriod));
     envelope.permit = grant.emplace(permits_, client_.url()).terms("");
+    sending_.emplace(envelope.permit.id, context);
   }
   envelope.body_size = body.size();
   const std::string arguments = envelope.encode();
   ViewBody bytes(as_bytes(body));
   Result<std::string> response =
       co_await client_.send(context, kAdminRequest, arguments, bytes, body.size());
+  sending_.erase(envelope.permit.id);
   if (!response && grant) co_await grant->expire(context, response.error().outcome());
   co_return response;
+}
+
+Task<bool> AdminClient::extend(http::PermitExtension extension) {
+  if (!sending_.contains(extension.id)) co_return false;
+  const Context context = sending_.at(extension.id);  // the call can end during the wait
+  if (WritePermit* const own = context.permit())
+    GODWIT_CO_CHECK(co_await own->ensure(extension.period));
+  co_return permits_.extend(extension);
 }
 
 Task<void> AdminClient::ask_for(http::PermitExtension extension) const {

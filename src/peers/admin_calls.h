@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "http/calls.h"
@@ -34,13 +35,16 @@ class AdminClient {
   /// Asks the node to extend a permit that it has issued. Errors: unavailable if the node refuses;
   /// those of http::RpcClient.
   [[nodiscard]] Task<void> ask_for(http::PermitExtension extension) const;
-  [[nodiscard]] http::PermitIssuer& permits() { return permits_; }
+  /// Extends a permit that `send` has issued, within the permit of that call's context. Returns
+  /// false if no such call awaits its response. Errors: those of `WritePermit::ensure`.
+  [[nodiscard]] Task<bool> extend(http::PermitExtension extension);
 
  private:
   World& world_;
   const http::RpcClient& client_;
   const bool& is_unresponsive_;
   http::PermitIssuer permits_{world_};
+  std::map<std::uint64_t, Context> sending_;  ///< by the ID of the permit
 };
 
 /// Serves a `call` that begins with `kAdminCalls`. `handler` may be null.
