@@ -33,8 +33,8 @@ from support.sharded import ShardedGroup
 from support.wait import eventually
 from support.webhook import Webhook, rule, subscribe
 
-SINGLE_NODE_FAULTS = ("kill", "freeze", "terminate", "cut_from_etcd")
-FAULTS = (*SINGLE_NODE_FAULTS, "kill", "freeze", "two_owners", "etcd", "database", "region")
+SINGLE_NODE_FAULTS = ("kill", "freeze", "terminate", "cut_from_etcd", "lose_port")
+FAULTS = (*SINGLE_NODE_FAULTS, "freeze", "two_owners", "etcd", "database", "region")
 ROTATION = 1.5  # Seconds until a new key replaces the older of a shard's two hot keys.
 RECOVERY = 100  # Seconds. Longer than late_write_window plus a health check interval.
 
@@ -114,13 +114,13 @@ class TakeoverCluster(ShardedGroup):
                 + " versioned" * self.has_versions + " events" * self.has_events)
 
     def url_of(self, node, seen_from):
-        """Puts a relay between each node of fra and etcd, and between distant regions."""
+        """Puts a relay before each node of fra, between that node and etcd, and between distant regions."""
         url = super().url_of(node, seen_from)
         is_near = node is seen_from or seen_from in self.fra and node in (None, *self.fra)
         # Other regions read an owner's URL from etcd, so a node of fra announces its relay. Tunnels
         # within fra therefore have the latency too.
         round_trip = self.round_trip if node in self.fra or not is_near else 0
-        if not round_trip and (node or seen_from not in self.fra):
+        if not round_trip and (node or seen_from) not in self.fra:
             return url
         link = node or ("etcd", seen_from)
         if link not in self.relays:
@@ -170,7 +170,7 @@ class TakeoverCluster(ShardedGroup):
         victim, second, survivor = rng.sample(self.fra, 3)  # Each node owns a shard.
 
         def wait_for_takeover(*lost):
-            self.avoided = [node.name for node in lost if fault != "cut_from_etcd"]
+            self.avoided = [node.name for node in lost if fault not in ("cut_from_etcd", "lose_port")]
             names = [node.name for node in lost]
             self.wait_for_shards(survivor, lambda shard: shard["owner"] not in names)
             self.log(f"the shards of {', '.join(names)} were taken over")
@@ -192,8 +192,8 @@ class TakeoverCluster(ShardedGroup):
             assert victim.wait_exit() == 0, f"{victim.name} failed to stop cleanly"
             wait_for_takeover(victim)
             stopped = [victim]
-        elif fault == "cut_from_etcd":
-            relay = self.relays["etcd", victim]
+        elif fault in ("cut_from_etcd", "lose_port"):
+            relay = self.relays[victim if fault == "lose_port" else ("etcd", victim)]
             rng.choice([relay.cut, relay.hang])()
             wait_for_takeover(victim)
             relay.heal()

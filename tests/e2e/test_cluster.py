@@ -1,4 +1,5 @@
 """Regions that share the output of `godwit init --nodes`, as docs/guides/primary-nodes.md shows."""
+import base64
 import contextlib
 import http.client
 import itertools
@@ -389,12 +390,12 @@ def test_every_admin_command_works_through_a_target(cluster):
     # The nodes' token authorizes only forwardable routes, and only for its own group.
     nyc3.tls.load_cert_chain(cluster.home / "fra1/node.pem")
     for target in ("/api/v1/keys", "/api/v1/groups/other/review"):
-        request = {"method": "GET", "target": target,
-                   **dict.fromkeys(("body", "request_id", "caller", "address", "from"), "")}
+        envelope = b"\0" * 5 + b"\3GET" + bytes([len(target)]) + target.encode() + b"\0" * 5  # http/envelope.cc
         with contextlib.closing(http.client.HTTPSConnection(nyc3.host, 7071, context=nyc3.tls)) as link:
-            link.request("POST", "/main/nyc3/admin", json.dumps(request),
+            link.request("POST", "/main/nyc3/admin/request", b"",
                          {"Authorization": "Bearer " + cluster.secret("nodes_token"),
-                          "X-Godwit-Protocol": "1-99"})
+                          "X-Godwit-Protocol": "1-99", "X-Godwit-From": "fra1",
+                          "X-Godwit-Arguments": base64.b64encode(envelope)})
             assert b"cannot be forwarded" in link.getresponse().read()
 
 

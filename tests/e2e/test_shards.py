@@ -436,6 +436,22 @@ class TestSeveralNodes:
         write_everywhere(victim.s3(), b"2", buckets)
         assert set(group.owners()) == {victim, survivor} and victim.status()["primary"] == "nyc"
 
+    def test_an_owner_that_loses_its_port_leaves_its_shards_and_is_not_ready(self, make_group):
+        group = make_group(shards=2, others=())
+        victim, survivor = group.fra
+        links = {node: group.enter_context(Relay(node.peer_port)) for node in group.fra}
+        group.url_of = lambda node, _: links[node].endpoint if node else group.etcd.url
+        group.configure()
+        buckets = group.start().create_buckets()
+        readiness = lambda: [node.request("GET", "/readyz")[0] for node in group.fra]
+        links[victim].cut()
+        for node in (survivor, victim):
+            write_everywhere(node.s3(), b"1", buckets)
+        assert set(group.owners()) == {survivor}
+        eventually(lambda: readiness() == [503, 200])
+        links[victim].heal()
+        eventually(lambda: readiness() == [200, 200])
+
     def test_a_region_that_stops_as_a_whole_replicates_its_last_writes(self, make_group):
         group = make_group().start()
         group.create_buckets()

@@ -3,7 +3,7 @@ find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
   audit.cc cluster.cc existing_data.cc failover_run.cc history.cc linearizability.cc mover_run.cc
   network.cc older_versions.cc others.cc primaries_run.cc primaries_scenario.cc region.cc
-  s3_workload.cc scenario.cc source_writer.cc takers.cc witness.cc)
+  s3_workload.cc scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
 set_source_files_properties(mover_run.cc primaries_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
   godwit_node godwit_sim_world godwit_store_layers godwit_store_memory

@@ -5,6 +5,7 @@
 
 #include <tuple>
 
+#include "replica/state/archive.h"
 #include "sim/cluster.h"
 #include "support/run_task.h"
 
@@ -332,7 +333,7 @@ class OneWayPartitionTest : public FencingTest, public testing::WithParamInterfa
   }
 };
 
-TEST_P(OneWayPartitionTest, a_primary_that_most_nodes_cannot_call_steps_down_if_no_write_is_lost) {
+TEST_P(OneWayPartitionTest, a_primary_that_most_nodes_cannot_call_steps_down) {
   for (const char* const from : {"b", "c"}) cluster_.network().block(from, "a", true);
   const MonoTime blocked = world_.mono_now();
   ASSERT_TRUE(result_of(put("a", "acknowledged")));
@@ -340,13 +341,8 @@ TEST_P(OneWayPartitionTest, a_primary_that_most_nodes_cannot_call_steps_down_if_
     ASSERT_LE(cluster_.serving(), 1U);
     wait(10ms);
   }
-  if (GetParam() == Mode::async) {
-    EXPECT_EQ(cluster_.primary(), "a") << "no target has the acknowledged write";
-    EXPECT_EQ(get("a"), "acknowledged");
-    return;
-  }
   EXPECT_FALSE(node("a").receive({}).is_serving);
-  EXPECT_EQ(get("c"), "acknowledged");
+  EXPECT_EQ(get("c"), GetParam() == Mode::async ? "old" : "acknowledged");
   ASSERT_TRUE(result_of(put("b", "new")));
   EXPECT_LT(world_.mono_now() - blocked, 8s) << "simulated time";
   wait(1min);
@@ -364,6 +360,117 @@ TEST_P(OneWayPartitionTest, a_primary_that_one_node_cannot_call_stays) {
 
 INSTANTIATE_TEST_SUITE_P(Modes, OneWayPartitionTest,
                          testing::Values(Mode::async, Mode::semi_sync, Mode::sync));
+
+/// A firewall drops the calls to "a", whose own calls work.
+class FirewallTest : public FencingTest {
+ protected:
+  explicit FirewallTest(Cluster::Options options) : FencingTest(std::move(options)) {
+    EXPECT_TRUE(result_of(put("b", "old")));
+    wait(3s);
+    block(true);
+  }
+  void block(bool is_blocked) {
+    for (const char* const from : {"b", "c"}) cluster_.network().block(from, "a", is_blocked);
+  }
+};
+
+class AsyncFirewallTest : public FirewallTest {
+ protected:
+  AsyncFirewallTest() : FirewallTest({.mode = Mode::async}) {}
+};
+
+TEST_F(AsyncFirewallTest, the_last_writes_of_a_primary_that_has_stepped_down_are_set_aside) {
+  ASSERT_TRUE(result_of(put("a", "acknowledged")));
+  wait(10s);
+  ASSERT_NE(cluster_.primary(), "a");
+  ASSERT_TRUE(result_of(put("b", "new")));
+  wait(10s);
+  block(false);
+  wait(30s);
+  EXPECT_EQ(get("a"), "new");
+  EXPECT_TRUE(std::ranges::any_of(cluster_.stores(), [this](Store* store) {
+    return !result_of(replica::archived_names(context_, *store)).value().empty();
+  }));
+}
+
+TEST_F(AsyncFirewallTest, a_primary_does_not_step_down_for_a_target_beyond_max_failover_lag) {
+  for (const char* const name : {"b", "c"}) cluster_.node_of(name).reaches_etcd = false;
+  for (Duration passed{}; passed < 2 * FailoverConfig().max_lag; passed += 5s) {
+    ASSERT_TRUE(result_of(put("a", "acknowledged")));
+    wait(5s);
+  }
+  for (const char* const name : {"b", "c"}) cluster_.node_of(name).reaches_etcd = true;
+  wait(40s);
+  EXPECT_EQ(cluster_.primary(), "a");
+}
+
+class DegradingFirewallTest : public FirewallTest {
+ protected:
+  DegradingFirewallTest() : FirewallTest({.on_insufficient_acks = OnInsufficientAcks::degrade}) {}
+};
+
+TEST_F(DegradingFirewallTest, a_primary_steps_down_with_all_its_writes) {
+  ASSERT_TRUE(result_of(put("a", "acknowledged")));
+  wait(8s);
+  EXPECT_NE(cluster_.primary(), "a");
+  EXPECT_EQ(get("c"), "acknowledged");
+}
+
+class UncoordinatedFirewallTest : public FirewallTest {
+ protected:
+  UncoordinatedFirewallTest() : FirewallTest({.etcd = false}) {}
+};
+
+TEST_F(UncoordinatedFirewallTest, a_restarted_former_primary_serves_no_stale_read) {
+  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  wait(5s);
+  const MoveOptions failover{.kind = MoveKind::failover, .to = "b"};
+  ASSERT_TRUE(result_of(node("b").move_primary(context_, failover)));
+  ASSERT_TRUE(result_of(put("b", "new")));
+  run(cluster_.start(cluster_.node_of("a")));
+  for (int second = 0; second < 5; ++second) {
+    EXPECT_NE(get("a"), "old");
+    wait(1s);
+  }
+  EXPECT_EQ(node("a").primary(), "b");
+}
+
+/// "a" sends an operator's commands to "b".
+class CommandTest : public FencingTest {
+ protected:
+  CommandTest() {
+    cluster_.node_of("b").server->set_admin_handler(std::bind_front(&CommandTest::execute, this));
+  }
+  Task<std::string> execute(http::EnvelopeExchange& request) {
+    ++started_;
+    GODWIT_CO_CHECK(co_await context_.sleep(duration_));
+    GODWIT_CO_CHECK(co_await request.permit()->ensure(kTimeToLock));
+    ++written_;
+    co_return co_await request.read_body(kKiB);
+  }
+  Result<std::string> command(Duration timeout) {
+    const Context limited = context_.with_timeout(timeout);
+    return result_of(cluster_.node_of("a").links->admin(limited, "b", {{"POST", "/"}}, "body"));
+  }
+
+  Duration duration_ = 1ms;
+  int started_ = 0;
+  int written_ = 0;
+};
+
+TEST_F(CommandTest, a_short_command_needs_no_call_back) {
+  cluster_.network().block("b", "a", true);
+  EXPECT_EQ(command(1min).value_or("failed"), "body");
+}
+
+TEST_F(CommandTest, a_slow_command_writes_only_while_its_sender_waits) {
+  duration_ = 10s;
+  EXPECT_TRUE(command(1min));
+  EXPECT_FALSE(command(5s));
+  wait(10s);
+  EXPECT_EQ(started_, 2);
+  EXPECT_EQ(written_, 1);
+}
 
 class RejectedKeyTest : public FencingTest {
  protected:

@@ -7,6 +7,7 @@
 #include <deque>
 
 #include "sim/node_world.h"
+#include "sim/sim_etcd.h"
 #include "support/sim/sim_world.h"
 #include "world/condition.h"
 
@@ -17,91 +18,10 @@ using namespace std::chrono_literals;
 
 constexpr std::uint32_t kShards = 7;
 
-struct EtcdState {
-  std::map<std::string, etcd::KeyValue> rows;
-  std::map<std::int64_t, MonoTime> leases;
-  std::int64_t revision = 0;
-  std::int64_t last_lease = 0;
-
-  void expire(MonoTime now) {
-    std::erase_if(leases, [now](const auto& lease) { return lease.second <= now; });
-    const auto is_orphan = [this](const auto& row) {
-      return row.second.lease != 0 && !leases.contains(row.second.lease);
-    };
-    if (std::erase_if(rows, is_orphan) > 0) ++revision;
-  }
-};
-
-/// One node's connection, which delays and loses requests and responses.
-class SimEtcd final : public etcd::Client {
- public:
-  SimEtcd(World& world, EtcdState& state) : world_(world), state_(state) {}
-
-  Task<etcd::Snapshot> list(const Context& context, const std::string& /*prefix*/) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    etcd::Snapshot snapshot{state_.revision};
-    for (const auto& [key, row] : state_.rows) snapshot.keys.push_back(row);
-    GODWIT_CO_CHECK(co_await travel(context));
-    co_return snapshot;
-  }
-  Task<void> wait(const Context& context, const std::string& /*prefix*/,
-                  std::int64_t revision) override {
-    while (state_.revision == revision) GODWIT_CO_CHECK(co_await travel(context));
-    co_return Result<void>();
-  }
-  Task<void> replace(const Context& context, const etcd::KeyValue& next) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    if (next.lease != 0 && !state_.leases.contains(next.lease)) co_return no_lease();
-    if (state_.rows[next.key].changed != next.changed)
-      co_return fail(Code::precondition_failed, "changed");
-    state_.rows[next.key] = {next.key, next.value, next.lease, ++state_.revision};
-    co_return co_await travel(context);
-  }
-  Task<std::int64_t> grant(const Context& context, std::chrono::seconds ttl) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    const std::int64_t lease = ++state_.last_lease;
-    state_.leases[lease] = world_.mono_now() + ttl;
-    GODWIT_CO_CHECK(co_await travel(context));
-    co_return lease;
-  }
-  Task<void> renew(const Context& context, std::int64_t lease) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    if (!state_.leases.contains(lease)) co_return no_lease();
-    state_.leases[lease] = world_.mono_now() + Ownership::kLeasePeriod;
-    co_return co_await travel(context);
-  }
-  Task<void> revoke(const Context& context, std::int64_t lease) override {
-    state_.leases.erase(lease);
-    return travel(context);
-  }
-  Task<etcd::Lease> time_to_live(const Context& /*context*/, std::int64_t /*lease*/) override {
-    std::abort();
-  }
-  Task<void> check_revoke(const Context& /*context*/, std::int64_t /*lease*/) override {
-    std::abort();
-  }
-
-  double loss = 0;
-  Duration latency = 50ms;
-
- private:
-  static std::unexpected<Error> no_lease() { return fail(Code::not_found, "the lease has ended"); }
-  Task<void> travel(const Context& context) {
-    GODWIT_CO_CHECK(co_await context.sleep(up_to(world_, latency)));
-    state_.expire(world_.mono_now());
-    std::erase_if(state_.rows, [](const auto& row) { return row.second.changed == 0; });
-    if (happens(world_, loss)) co_return fail(Code::unavailable, "no response");
-    co_return Result<void>();
-  }
-
-  World& world_;
-  EtcdState& state_;
-};
-
 class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
  protected:
   struct Node {
-    Node(World& shared, EtcdState& state) : world(shared), etcd(shared, state) {}
+    Node(World& shared, EtcdState& state) : world(shared), etcd(state) {}
     NodeWorld world;
     SimEtcd etcd;
     OwnerDirectory directory;
@@ -161,8 +81,9 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
     ++node.shards;
     const Context serving = Context(node.world).with_cancel(stop);
     while (co_await serving.sleep(250ms)) {
-      if (node.can_serve) tenure->report_success();
-      if (!node.can_serve) tenure->report_failure();
+      if (node.can_serve) tenure->report_success("g");
+      if (!node.can_serve) tenure->report_failure("g");
+      tenure->report_success("another group");
     }
     (co_await Context(node.world).sleep(up_to(world_, 1s))).value();
     --node.shards;
@@ -177,7 +98,7 @@ class OwnershipTest : public testing::TestWithParam<std::uint64_t> {
   }
 
   SimWorld world_{GetParam()};
-  EtcdState state_;
+  EtcdState state_{world_};
   std::deque<Node> nodes_;
   std::map<std::uint32_t, std::vector<std::shared_ptr<Tenure>>> tenures_;
   std::size_t claims_ = 0;

@@ -283,6 +283,11 @@ GatewayClient::GatewayClient(gateway::Gateway& gateway, http::Credentials creden
   require(gateway.listen({}, make_server).has_value(), "Gateway::listen failed");
 }
 
+GatewayClient::GatewayClient(World& world, http::Handler handler, http::Credentials credentials)
+    : own_server_(std::make_shared<Server>(world, http::ServerOptions(), std::move(handler))),
+      server_(own_server_.get()),
+      credentials_(std::move(credentials)) {}
+
 asio::awaitable<S3Response> GatewayClient::send(S3Request request) {
   const WallTime time = server_->state().world.wall_now() + request.clock_skew;
   http::RequestHead head = sign(request, signer_, request.credentials.value_or(credentials_), time);

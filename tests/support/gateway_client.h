@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -81,6 +82,8 @@ class GatewayClient {
  public:
   /// Calls `gateway.listen`. REQUIRES: the gateway outlives every call of this client.
   GatewayClient(gateway::Gateway& gateway, http::Credentials credentials);
+  /// Sends the requests to `handler`, which stands in front of gateways.
+  GatewayClient(World& world, http::Handler handler, http::Credentials credentials);
 
   /// Signs and sends a request. Returns when the handler has finished, even if the connection
   /// closed earlier. After Gateway::stop, requests get no response.
@@ -91,7 +94,8 @@ class GatewayClient {
  private:
   class Server;
 
-  Server* server_ = nullptr;  ///< owned by the gateway
+  std::shared_ptr<Server> own_server_;
+  Server* server_ = nullptr;  ///< `own_server_`, or owned by the gateway
   http::Credentials credentials_;
   http::Signer signer_{"us-east-1", "s3"};
 };

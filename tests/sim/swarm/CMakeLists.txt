@@ -25,7 +25,7 @@ godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc catalog_dumps_t
 
 godwit_add_program(godwit_swarm
   SOURCES backup_tool.cc disaster.cc lost_disks.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
-          store_faults.cc workload.cc
+          fleet.cc owners.cc store_faults.cc workload.cc
   DEPS swarm_client allocator)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.

@@ -6,6 +6,7 @@ examples:
   scripts/swarm --fresh 5000         run 5,000 seeds, starting at a random one
   scripts/swarm --seeds 1 200 --without joining,leaving
   scripts/swarm --fresh 3000 --with lost_disks
+  scripts/swarm --fresh 1000 --with owners
   scripts/swarm --shrink 17          find the features and faults that seed 17 needs to fail
 
 To replay one seed, run build/release/tests/sim/swarm/godwit_swarm --seed N.
@@ -26,8 +27,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).parent
-COVERAGE_MARKS = HERE / "coverage_marks.txt"
-JOB_MARKS = HERE / "coverage_marks_lost_disks.txt"
 FIRST_SEEDS = range(1, 1001)
 CRASH, HANG = "the process crashes", "the process hangs"
 PRIMARY_LOST = "the primary is lost for good"
@@ -141,7 +140,8 @@ def check_simulator(simulator, runs):
                 for run in runs[::100] if simulator.run(run.seed).trace != run.trace]
     if len(runs) >= len(FIRST_SEEDS) and not simulator.without:
         taken = {mark for run in runs for mark in run.marks}
-        wanted = (JOB_MARKS if "lost_disks" in runs[0].ingredients else COVERAGE_MARKS).read_text(encoding="utf-8").splitlines()
+        kind = "".join(f"_{name}" for name in ("lost_disks", "owners") if name in runs[0].ingredients)
+        wanted = (HERE / f"coverage_marks{kind}.txt").read_text(encoding="utf-8").splitlines()
         problems += [f"never taken: {mark}" for mark in wanted if mark not in taken]
     return problems
 

@@ -8,6 +8,7 @@
 
 #include "base/integer.h"
 #include "sim/swarm/lost_disks.h"
+#include "sim/swarm/owners.h"
 #include "sim/swarm/run.h"
 
 namespace {
@@ -56,6 +57,13 @@ Result<Plan> parse_arguments(std::span<const std::string_view> words) {
   return plan;
 }
 
+Report run_any(const Plan& plan, Detail detail) {
+  using godwit::swarm::Ingredient;
+  if (plan.drawn.contains(Ingredient::lost_disks)) return run_with_lost_disks(plan, detail);
+  return plan.drawn.contains(Ingredient::owners) ? run_with_owners(plan, detail)
+                                                 : run(plan, detail);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -72,8 +80,7 @@ int main(int argc, char** argv) {
   }
   fmt::print("group: {}\ningredients: {}\n", plan->shape(), to_text(plan->enabled));
   std::fflush(stdout);  // the run may crash
-  const bool has_jobs = plan->drawn.contains(godwit::swarm::Ingredient::lost_disks);
-  const Report report = has_jobs ? run_with_lost_disks(*plan, detail) : run(*plan, detail);
+  const Report report = run_any(*plan, detail);
   for (const auto& [path, times] : report.coverage_marks) fmt::print("mark: {} {}\n", times, path);
   fmt::print("trace: {:016x}\nevents:{}\n", report.trace, report.story);
   for (const auto& [rule, details] : report.violations)

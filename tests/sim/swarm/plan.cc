@@ -93,8 +93,12 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"vendors", 25},
     {"distance", 50},
     {"short_timeouts", 30},
+    {"owners", 0},
+    {"port_refuses", 0},
+    {"port_drops", 0},
+    {"broken_tunnels", 0},
 });
-static_assert(kIngredients.size() == std::to_underlying(Ingredient::short_timeouts) + 1);
+static_assert(kIngredients.size() == std::to_underlying(Ingredient::broken_tunnels) + 1);
 
 bool is_episode(Ingredient ingredient) {
   return ingredient >= Ingredient::switchover && ingredient <= Ingredient::catalog_full;
@@ -208,6 +212,36 @@ Plan draw_jobs(std::uint64_t seed, const Ingredients& required) {
   return plan;
 }
 
+/// Returns a plan for `Ingredient::owners`. The times of an episode count from the moment at which
+/// the shards have settled.
+Plan draw_owners(std::uint64_t seed, const Ingredients& required) {
+  using enum Ingredient;
+  constexpr std::array kModes{Mode::async, Mode::semi_sync, Mode::semi_sync, Mode::sync};
+  constexpr std::array kFaults{stop,         kill,         power_loss,    blackout,
+                               freeze,       freeze,       cut_from_etcd, store_away,
+                               store_stalls, port_refuses, port_drops};
+  constexpr auto kPercents = std::to_array<std::pair<Ingredient, std::size_t>>(
+      {{conditions, 60}, {degrade, 40}, {lost_messages, 15}, {broken_tunnels, 60}});
+  Dice dice(seed, "owners");
+  Plan plan{
+      .seed = seed, .mode = dice.any_of(kModes), .stores = 2 + dice.below(2), .drawn = required};
+  plan.drawn.insert(owners);
+  for (const auto& [ingredient, percent] : kPercents) {
+    if (dice.chance(percent)) plan.drawn.insert(ingredient);
+  }
+  std::vector<Ingredient> faults;
+  std::ranges::copy_if(required, std::back_inserter(faults),
+                       [&](Ingredient each) { return std::ranges::count(kFaults, each) > 0; });
+  while (faults.size() < 3) faults.push_back(dice.any_of(kFaults));
+  for (const Ingredient fault : faults) {
+    const Duration start = dice.between(1s, 3s);
+    plan.episodes.push_back({fault, start, start + dice.between(1s, 16s)});
+    plan.drawn.insert(fault);
+  }
+  plan.enabled = plan.drawn;
+  return plan;
+}
+
 }  // namespace
 
 std::string_view name_of(Ingredient ingredient) {
@@ -238,6 +272,8 @@ Result<Ingredients> parse_ingredients(std::string_view text) {
 
 Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
+  if (required.lower_bound(Ingredient::owners) != required.end())
+    return draw_owners(seed, required);
   Dice dice{seed};
   Plan plan{.seed = seed};
   draw_group(dice, plan);
@@ -277,6 +313,7 @@ std::string Plan::shape() const {
   std::string kind(to_string(topology));
   if (has_primary()) kind = to_string(mode);
   if (topology == Topology::multi_primary) kind += fmt::format(" {}", to_string(mode));
+  if (drawn.contains(Ingredient::owners)) return fmt::format("{}, {} regions", kind, stores);
   return fmt::format("{}, {} {}", kind, stores,
                      has_node_per_store ? "nodes" : "stores on one node");
 }

@@ -83,6 +83,11 @@ enum class Ingredient : std::uint8_t {
   vendors,         ///< each store has the limits of a hosted service
   distance,        ///< nodes are 100 ms apart
   short_timeouts,  ///< see `Cluster::short_timeouts`
+  // Regions of several nodes (owners.h), and the faults that only they have. Never drawn by chance.
+  owners,
+  port_refuses,  ///< a firewall rejects the calls to a node, whose own calls work
+  port_drops,
+  broken_tunnels,  ///< see `Fleet::break_tunnels`
 };
 using Ingredients = std::set<Ingredient>;
 
