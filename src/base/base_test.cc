@@ -192,6 +192,16 @@ TEST(Crc, known_answers_for_any_chunking) {
   }
 }
 
+TEST(Crc, a_long_input_has_the_crc_of_its_single_bytes) {
+  std::string text;
+  Crc32c by_byte;
+  for (std::size_t i = 0; i < 10'000; ++i) {
+    text += static_cast<char>(i * i / 7);
+    by_byte.update(as_bytes(text).last(1));
+    ASSERT_EQ(crc32c(as_bytes(text)), by_byte.value()) << i;
+  }
+}
+
 TEST(Percent, decodes_escapes_and_rejects_invalid_ones) {
   EXPECT_EQ(percent_encode("a/b c+%", "/"), "a/b%20c%2B%25");
   std::string text = "a%20b+c%2b%25";

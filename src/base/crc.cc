@@ -74,6 +74,41 @@ __attribute__((target("sse4.2"))) std::uint32_t run_sse42(std::uint32_t state, B
   }
   return narrow;
 }
+
+constexpr std::size_t kLane = 1024;
+
+/// Returns what `state` becomes after `kLane` zero bytes. The result is linear in `state`.
+std::uint64_t skip_lane(std::uint64_t state) {
+  static const auto tables = [] {
+    const std::array<std::byte, kLane> zeros{};
+    std::array<std::array<std::uint32_t, 256>, 4> made{};
+    for (std::size_t n = 0; n < made.size(); ++n) {
+      for (std::uint32_t byte = 0; byte < 256; ++byte)
+        made[n][byte] = run_sse42(byte << (8 * n), zeros);
+    }
+    return made;
+  }();
+  std::uint64_t skipped = 0;
+  for (std::size_t n = 0; n < tables.size(); ++n) skipped ^= tables[n][state >> (8 * n) & 0xff];
+  return skipped;
+}
+
+/// Interleaves three lanes, because the instruction takes three cycles but can start in each cycle.
+/// Source: Gopal et al., "Fast CRC Computation for iSCSI Polynomial Using CRC32 Instruction".
+__attribute__((target("sse4.2"))) std::uint32_t run_lanes(std::uint32_t state, ByteSpan bytes) {
+  for (; bytes.size() >= 3 * kLane; bytes = bytes.subspan(3 * kLane)) {
+    std::uint64_t first = state;
+    std::uint64_t second = 0;
+    std::uint64_t third = 0;
+    for (const std::byte* at = bytes.data(); at != bytes.data() + kLane; at += kStep) {
+      first = _mm_crc32_u64(first, load(at));
+      second = _mm_crc32_u64(second, load(at + kLane));
+      third = _mm_crc32_u64(third, load(at + 2 * kLane));
+    }
+    state = static_cast<std::uint32_t>(skip_lane(skip_lane(first) ^ second) ^ third);
+  }
+  return run_sse42(state, bytes);
+}
 #endif
 
 }  // namespace
@@ -82,7 +117,7 @@ void Crc32c::update(ByteSpan bytes) {
 #ifdef __x86_64__
   static const bool has_sse42 = __builtin_cpu_supports("sse4.2") != 0;
   if (has_sse42) {
-    state_ = run_sse42(state_, bytes);
+    state_ = run_lanes(state_, bytes);
     return;
   }
 #endif

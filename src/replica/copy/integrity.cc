@@ -85,7 +85,7 @@ std::uint32_t concatenated_crc(std::span<const PartCrc> parts) {
 
 Task<std::size_t> CrcBody::read(MutableByteSpan into) {
   GODWIT_CO_TRY(const std::size_t count, co_await source_.read(into));
-  co_await run_on_io_thread(world_, count, [&] { crc_.update(into.first(count)); });
+  crc_.update(into.first(count));  // costs less than two thread switches
   size_ += count;
   co_return count;
 }

@@ -30,13 +30,12 @@ struct PartCrc {
 /// Passes a body through, and computes its CRC-32C. `source` must outlive this object.
 class CrcBody final : public Body {
  public:
-  CrcBody(World& world, Body& source) : world_(world), source_(source) {}
+  explicit CrcBody(Body& source) : source_(source) {}
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   /// Describes the bytes that have been read.
   [[nodiscard]] PartCrc result() const { return {size_, crc_.value()}; }
 
  private:
-  World& world_;
   Body& source_;
   Crc32c crc_;
   Bytes size_ = 0;

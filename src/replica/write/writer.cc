@@ -116,7 +116,7 @@ Task<PutResult> stream_body(const Context& context, ReplicaCore& core, const Cli
   }
   TeeBody source_and_copy(*body.rest.body, copy);
   const PartCrc begun{body.begun.size(), co_await crc_of(core.world, body.begun)};
-  CrcBody rest(core.world, source_and_copy);
+  CrcBody rest(source_and_copy);
   Body* const source = std::exchange(body.rest.body, &rest);
   Result<PutResult> put =
       co_await transfer::put_body(context, core.store, request.key, body, options);
