@@ -15,10 +15,14 @@ constexpr unsigned kIdBits = 48;
 /// caller gets a definite result.
 constexpr Duration kContextCheckInterval = std::chrono::seconds(1);
 
+/// With fewer unfinished writes than this, a batch never waits for more steps.
+constexpr std::size_t kMinSiblings = 6;
+/// A batch for a local database waits as long as the last fsync took, but at most this long.
+constexpr Duration kMaxCommitDelay = std::chrono::milliseconds(1);
+
 /// Returns true if a batch for a remote database should wait for more steps, because many writes
 /// are about to end. Source: `commit_delay` and `commit_siblings` in PostgreSQL.
 bool should_wait(std::size_t steps, std::size_t pending_writes, std::size_t waited_milliseconds) {
-  constexpr std::size_t kMinSiblings = 6;
   constexpr std::size_t kMaxSiblings = 16;
   const std::size_t siblings = std::min(pending_writes, kMaxSiblings);
   return siblings >= kMinSiblings && steps < siblings * 3 / 2 && waited_milliseconds < siblings / 2;
@@ -100,6 +104,14 @@ struct Catalog::Batch {
   std::set<std::string> changed_records;
   bool is_done = false;
   ConditionVariable done;
+
+  /// Returns true if the batch is still small, and needs an fsync or has no waiting caller.
+  [[nodiscard]] bool gains_from_delay(std::size_t pending_writes) const {
+    const bool syncs = durability == kv::Durability::now || (!reads.empty() && !steps.empty());
+    const bool is_awaited = !reads.empty() || steps.size() > on_commit.size();
+    return pending_writes >= kMinSiblings && steps.size() < pending_writes &&
+           (syncs || !is_awaited);
+  }
 };
 
 Catalog::Catalog(World& world, std::unique_ptr<kv::Database> database)
@@ -363,15 +375,21 @@ Task<void> Catalog::drain(const Context& context) {
 }
 
 asio::awaitable<void> Catalog::work() {
+  Duration commit_delay{};
   while (true) {
     while (next_->steps.empty() && next_->reads.empty() && !is_closing_) co_await wake_.wait();
     if (next_->steps.empty() && next_->reads.empty()) co_return;
     for (std::size_t waited = 0;
          prefetcher_ && should_wait(next_->steps.size(), pending_.size(), waited); ++waited)
       std::ignore = co_await endless_.sleep(std::chrono::milliseconds(1));
+    if (commit_delay > Duration::zero() && next_->gains_from_delay(pending_.size()))
+      std::ignore = co_await endless_.sleep(commit_delay);
+    const MonoTime begun = world_.mono_now();
     const auto batch = std::exchange(next_, std::make_shared<Batch>());
     auto work = [this, batch] { return execute(*batch); };
     batch->result = co_await threads_->run_to_end(Traffic::writes, std::move(work));
+    if (!prefetcher_ && batch->durability == kv::Durability::now)
+      commit_delay = std::min(world_.mono_now() - begun, kMaxCommitDelay);
     if (batch->result) publish(*batch);
     for (OnCommit& callback : batch->on_commit) callback(batch->result);
     batch->is_done = true;
