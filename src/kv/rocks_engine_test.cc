@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/perf_context.h>
@@ -17,6 +18,7 @@
 #include <set>
 #include <thread>
 
+#include "kv/rocks_options.h"
 #include "support/eventually.h"
 #include "support/random_bytes.h"
 
@@ -105,6 +107,24 @@ class RocksFiles : public testing::Test {
   DatabaseOptions options_{.memory = 8 * kMiB};
   RocksEngine engine_;
 };
+
+TEST_F(RocksFiles, the_cache_drops_the_blocks_of_compacted_files) {
+  constexpr int kRows = 256;
+  for (int pass = 0; pass < 2; ++pass) fill(kRows, 4 * kKiB);
+  rocksdb::DB* opened = nullptr;
+  ASSERT_TRUE(rocksdb::DB::Open(rocks_options(options_), directory_, &opened).ok());
+  const std::unique_ptr<rocksdb::DB> db(opened);
+  const auto cached_bytes = [&db] {
+    std::uint64_t bytes = 0;
+    EXPECT_TRUE(db->GetIntProperty(rocksdb::DB::Properties::kBlockCacheUsage, &bytes));
+    return bytes;
+  };
+  std::string found;
+  for (int i = 0; i < kRows; ++i) ASSERT_TRUE(db->Get({}, key(i), &found).ok());
+  EXPECT_GT(cached_bytes(), kMiB);
+  ASSERT_TRUE(db->CompactRange({}, nullptr, nullptr).ok());
+  EXPECT_LT(cached_bytes(), kMiB);
+}
 
 TEST_F(RocksFiles, a_truncated_log_keeps_the_complete_batches) {
   fill(3, 50'000);  // each batch spans several log blocks

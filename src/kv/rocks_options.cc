@@ -2,6 +2,7 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
@@ -9,6 +10,8 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 namespace godwit::kv {
 namespace {
@@ -39,6 +42,22 @@ class NoAutomaticResume final : public rocksdb::EventListener {
   }
 };
 
+/// Empties the block cache when a compaction has replaced most of the database. RocksDB keeps the
+/// blocks of deleted files, so even a tiny database would slowly fill its whole cache.
+class DropStaleBlocks final : public rocksdb::EventListener {
+ public:
+  explicit DropStaleBlocks(std::shared_ptr<rocksdb::Cache> cache) : cache_(std::move(cache)) {}
+
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
+    std::uint64_t live = 0;
+    const bool is_known = db->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &live);
+    if (is_known && 2 * job.stats.total_output_bytes >= live) cache_->EraseUnRefEntries();
+  }
+
+ private:
+  const std::shared_ptr<rocksdb::Cache> cache_;
+};
+
 /// Disables the info log. Errors are reported through Status.
 class NoMessages final : public rocksdb::Logger {
  public:
@@ -55,6 +74,7 @@ rocksdb::CompressionType fast_compression() {
 
 void set_memory(rocksdb::Options& options, Bytes memory) {
   const auto cache = rocksdb::NewLRUCache(memory, kCacheShardBits);
+  options.listeners.push_back(std::make_shared<DropStaleBlocks>(cache));
   // Write buffers count against the block cache's capacity, so `memory` limits both together.
   options.write_buffer_manager =
       std::make_shared<rocksdb::WriteBufferManager>(memory / 2, cache, false);
