@@ -361,7 +361,7 @@ Task<std::string> ServerExchange::read_body(Bytes limit) {
   const std::string too_large = "the body is larger than " + format_bytes(limit);
   if (parser_.length().value_or(0) > limit) co_return fail(Code::limit_exceeded, too_large);
   std::string body;
-  std::string piece(kReadSize, '\0');
+  std::string piece(std::clamp<Bytes>(parser_.length().value_or(kReadSize), 1, kReadSize), '\0');
   const MutableByteSpan space = std::as_writable_bytes(std::span(piece));
   for (;;) {
     GODWIT_CO_TRY(const std::size_t count, co_await read(space));

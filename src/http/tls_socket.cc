@@ -36,6 +36,7 @@ BIO_METHOD* TlsSocket::socket_method() {
   BIO_meth_set_read(method, [](BIO* bio, char* into, int size) {
     auto& self = *static_cast<TlsSocket*>(BIO_get_data(bio));
     const auto count = ::recv(self.descriptor_, into, static_cast<std::size_t>(size), MSG_DONTWAIT);
+    self.is_drained_ = count > 0 && count < size;
     return self.finish_system_call(bio, count, BIO_FLAGS_READ);
   });
   BIO_meth_set_write(method, [](BIO* bio, const char* bytes, int size) {
@@ -114,8 +115,14 @@ asio::awaitable<TlsSocket::ErrorCode> TlsSocket::handshake(int (*role)(SSL*)) {
 
 asio::awaitable<std::size_t> TlsSocket::read(MutableByteSpan into, ErrorCode& error) {
   const std::uint64_t cancellations = cancellations_;
-  // A peer that always has data ready must not keep other tasks from running.
-  co_await asio::post(world_.executor(), asio::use_awaitable);
+  if (!is_busy_ && !read_error_ && is_drained_ && SSL_has_pending(ssl()) == 0) {
+    // An immediate attempt would most likely find nothing. The loop below reports any error.
+    co_await socket_.async_wait(asio::socket_base::wait_read,
+                                asio::redirect_error(asio::use_awaitable, error));
+  } else {
+    // A peer that always has data ready must not keep other tasks from running.
+    co_await asio::post(world_.executor(), asio::use_awaitable);
+  }
   for (error = read_error_; !error;) {
     ErrorCode ignored;
     const std::size_t arrived =

@@ -62,6 +62,7 @@ class TlsSocket {
   const int descriptor_;
   std::unique_ptr<SSL, void (*)(SSL*)> ssl_;
   ErrorCode socket_error_;
+  bool is_drained_ = false;  ///< the last `recv` has emptied the socket
 };
 
 }  // namespace godwit::http

@@ -3,8 +3,8 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <cstddef>
-#include <deque>
 #include <functional>
+#include <list>
 
 #include "world/condition.h"
 #include "world/task.h"
@@ -28,7 +28,7 @@ class Signal {
 
  private:
   asio::any_io_executor executor_;
-  std::deque<std::move_only_function<void()>> waiters_;
+  std::list<std::move_only_function<void()>> waiters_;  ///< an empty deque would allocate
 };
 
 /// Owns concurrent coroutines. Tasks are never detached: `join` must return before the group is

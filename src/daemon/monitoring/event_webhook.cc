@@ -1,5 +1,7 @@
 #include "daemon/monitoring/event_webhook.h"
 
+#include <deque>
+
 #include "http/webhook.h"
 #include "world/receiver_pace.h"
 

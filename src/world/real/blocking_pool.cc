@@ -2,8 +2,11 @@
 
 #include <sched.h>
 
+#include <cerrno>
 #include <system_error>
 #include <utility>
+
+#include "base/assert.h"
 
 namespace godwit {
 namespace {
@@ -24,7 +27,7 @@ BlockingPool::~BlockingPool() {
   {
     const std::lock_guard lock(mutex_);
     ended_ = true;
-    for (const auto& worker : workers_) worker->woken.notify_one();
+    for (const auto& worker : workers_) ::sem_post(&worker->woken);
   }
   for (const auto& worker : workers_) worker->thread.join();
 }
@@ -37,7 +40,7 @@ void BlockingPool::post(Work work) {
     chosen = summon_worker();
   }
   // Notify outside the lock, or the worker would wake only to block on the mutex.
-  if (chosen != nullptr) chosen->woken.notify_one();
+  if (chosen != nullptr) ::sem_post(&chosen->woken);
 }
 
 std::size_t BlockingPool::threads() {
@@ -57,7 +60,6 @@ BlockingPool::Worker* BlockingPool::summon_worker() {
   if (!idle_.empty()) {
     Worker* const chosen = idle_.back();
     idle_.pop_back();
-    chosen->is_idle = false;
     is_worker_coming_ = true;
     return chosen;
   }
@@ -88,16 +90,17 @@ void BlockingPool::run_worker(Worker& worker) {
       queue_.pop_front();
       Worker* const next = summon_worker();
       lock.unlock();
-      if (next != nullptr) next->woken.notify_one();
+      if (next != nullptr) ::sem_post(&next->woken);
       work();
       work = nullptr;
       lock.lock();
     } else if (ended_) {
       return;
     } else {
-      worker.is_idle = true;
       idle_.push_back(&worker);
-      worker.woken.wait(lock, [&] { return !worker.is_idle || ended_; });
+      lock.unlock();
+      while (::sem_wait(&worker.woken) != 0) GODWIT_ASSERT(errno == EINTR);
+      lock.lock();
       is_worker_coming_ = false;
     }
   }

@@ -1,6 +1,7 @@
 #pragma once
 
-#include <condition_variable>
+#include <semaphore.h>
+
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -37,8 +38,11 @@ class BlockingPool {
 
  private:
   struct Worker {
-    std::condition_variable woken;
-    bool is_idle = false;
+    Worker() { ::sem_init(&woken, 0, 0); }
+    Worker(Worker&&) = delete;
+    ~Worker() { ::sem_destroy(&woken); }
+
+    sem_t woken{};  ///< a condition variable would cost a third system call per wake-up
     RealThread thread;
   };
 
