@@ -7,20 +7,18 @@ import re
 from pathlib import Path
 
 from matplotlib.figure import Figure
+from s3_lab import markdown
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 COLORS = ["#0b6e99", "#a0a7ad", "#d5d9dc"]  # godwit first, then its peers
 EARLIER = "internals/earlier-benchmarks.md"
 # The README's chart is transparent, so these colors must contrast with both white and black.
 ACCENT, GRAY = "#1f83c4", "#757d87"
-# The title, the table row and the unit of each panel of that chart.
-PANELS = [
-    ("PUT 4 KiB\nCPU µs", "PUT 4 KiB: CPU", "µs"),
-    ("GET 4 KiB\nCPU µs", "GET 4 KiB: CPU", "µs"),
-    ("List 1,000 keys\nCPU ms", "A page of 1,000 of 10,000 keys, flat: CPU", "ms"),
-    ("HEAD 4 KiB\nCPU µs", "HEAD 4 KiB: CPU", "µs"),
-    ("PUT 4 × 64 MiB\nseconds", "Four concurrent PUTs of 64 MiB: time", "s"),
-]
+CPU_TABLE = "CPU per request"
+# The table rows that this chart shows.
+PANELS = ["PUT 4 KiB", "GET 4 KiB", "HEAD 4 KiB, read before", "DELETE 4 KiB", "List 1,000 keys",
+          "PUT 64 MiB", "GET 64 MiB", "Versioned overwrite", "Two sites: overwrite", "Three nodes: PUT"]
+SERVERS = ["godwit", "MinIO", "Garage", "SeaweedFS"]
 
 
 def read_table(path, first_columns):
@@ -54,26 +52,37 @@ def draw(name, title, table, rows, columns, unit):
     figure.savefig(DOCS / f"images/{name}.png", dpi=100)
 
 
-def draw_peers(table):
-    """Writes benchmark-peers.png, with one panel per workload. Each panel names its winner."""
-    figure = Figure(figsize=(9, 2.4), layout="constrained")
-    figure.suptitle("One node on two cores, without replication (lower is better)", color=GRAY)
-    for axes, (title, row, unit) in zip(figure.subplots(1, len(PANELS), sharey=True), PANELS):
-        values = {server: number_before(unit, text) for server, text in table[row].items()}
-        colors = {server: ACCENT if server == "godwit" else GRAY for server in values}
-        winner = min(values, key=values.get)
-        bars = axes.barh(list(values), values.values(), 0.65, color=list(colors.values()))
-        axes.bar_label(bars, [f"{value:,g}" for value in values.values()], padding=3, color=GRAY)
-        axes.set_title(title, loc="left", color=GRAY, size=10, weight="bold")
-        axes.set_xlabel(f"Best: {winner}", loc="left", color=colors[winner], weight="bold")
-        axes.set(xlim=(0, 1.5 * max(values.values())), xticks=[], frame_on=False)
+def draw_peers():
+    """Writes benchmark-peers.png, with one panel per workload."""
+    table = read_table("benchmarks.md", CPU_TABLE)
+    figure = Figure(figsize=(10.5, 3.8), layout="constrained")
+    figure.suptitle("CPU time of all nodes per request (lower is better)", color=GRAY)
+    panels = figure.subplots(2, len(PANELS) // 2, sharey="row").flat
+    for axes, row in zip(panels, filter(table.get, PANELS)):
+        cells = {server: table[row][server] for server in SERVERS if table[row][server]}
+        values = [number_before("[µm]s", text) for text in cells.values()]
+        bars = axes.barh(list(cells), values, 0.65, color=[ACCENT] + [GRAY] * (len(cells) - 1))
+        axes.bar_label(bars, cells.values(), padding=3, color=GRAY, size=9)
+        axes.set_title(row, loc="left", color=GRAY, size=9, weight="bold")
+        axes.set(xlim=(0, 1.9 * max(values)), xticks=[], frame_on=False)
         axes.tick_params(length=0, colors=GRAY)
         axes.yaxis.set_inverted(True)
     figure.savefig(DOCS / "images/benchmark-peers.png", dpi=200, transparent=True)
 
 
+def publish(head, rows):
+    """Replaces or adds `rows` in the table of benchmarks.md that has the header `head`."""
+    cells = {name: row.values() for name, row in read_table("benchmarks.md", head[0]).items()}
+    cells.update({row[0]: row[1:] for row in rows})
+    text = markdown(head, [[name, *row] for name, row in cells.items()])
+    page = DOCS / "benchmarks.md"
+    page.write_text(re.sub(rf"(?m)^\| {head[0]} (\|.*\n)+", text, page.read_text("utf-8")), "utf-8")
+    if head[0] == CPU_TABLE:
+        draw_peers()
+
+
 def main():
-    draw_peers(read_table("benchmarks.md", "Workload | godwit | MinIO"))
+    draw_peers()
     copies = read_table(EARLIER, "Workload | godwit | rclone defaults")
     draw("benchmark-copy", "Client CPU seconds, RGW to RGW (lower is better)", copies,
          list(copies)[:3], ["godwit", "rclone defaults", "rclone tuned"], "CPU-s")

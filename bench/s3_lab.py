@@ -142,14 +142,16 @@ class Signer:
         request = (f"{method}\n{path}\n{query}\nhost:{self.host}\nx-amz-content-sha256:{body_hash}\n"
                    f"x-amz-date:{self.now}\n\n{names}\n{body_hash}")
         text = f"AWS4-HMAC-SHA256\n{self.now}\n{self.scope}\n{hashlib.sha256(request.encode()).hexdigest()}"
-        length = f"Content-Length: {size}\r\n" if method == "PUT" else ""
+        length = f"Content-Length: {size}\r\n" if method in ("PUT", "POST") else ""
         return (f"{method} {target} HTTP/1.1\r\nHost: {self.host}\r\nx-amz-content-sha256: {body_hash}\r\n"
                 f"x-amz-date: {self.now}\r\n{length}Authorization: AWS4-HMAC-SHA256 "
                 f"Credential={self.access_key}/{self.scope}, SignedHeaders={names}, "
                 f"Signature={hmac.digest(self.key, text.encode(), 'sha256').hex()}\r\n\r\n").encode()
 
 
+def markdown(head, rows):
+    return "".join(f"| {' | '.join(row)} |\n" for row in (head, ["---"] * len(head), *rows))
+
+
 def table(head, rows):
-    for row in head, ["---"] * len(head), *rows:
-        print("| " + " | ".join(row) + " |")
-    print(flush=True)
+    print(markdown(head, rows), flush=True)

@@ -4,8 +4,8 @@
 //
 // Standard input holds the request heads, each ending in an empty line. They are sent in order
 // until none remains or SECONDS have passed. The body of request N is SENT bytes from offset N *
-// SENT of the file BODIES, wrapping around. Any response other than 200 with RECEIVED bytes causes
-// exit status 1. Prints the number of responses, the elapsed seconds, the median and 99th
+// SENT of the file BODIES, wrapping around. Any response other than 200 or 204 with RECEIVED bytes
+// causes exit status 1. Prints the number of responses, the elapsed seconds, the median and 99th
 // percentile latency in seconds, and the body bytes sent. All requests must have the same method.
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -168,6 +168,7 @@ class Load {
   [[nodiscard]] std::size_t size_of(const std::string& answer) const {
     const std::size_t end = answer.find(kEndOfHead);
     if (end == std::string::npos) return 0;
+    if (answer.starts_with("HTTP/1.1 204") && work_.received == 0) return end + kEndOfHead.size();
     const char* const length = ::strcasestr(answer.c_str(), std::string(kLength).c_str());
     if (!answer.starts_with("HTTP/1.1 200") || length == nullptr ||
         std::strtoul(length + kLength.size(), nullptr, 10) != work_.received) {
