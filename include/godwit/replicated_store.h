@@ -173,7 +173,7 @@ class ReplicatedStore {
   /// Outcome::unknown, once it can no longer start. `close` leaves pending copies to the daemons.
   ///
   /// Errors: invalid_argument for a bad URL or an unknown group; permission_denied for a wrong
-  /// token; unavailable or timed_out if no daemon responds; unsupported for a sharded group.
+  /// token; unavailable or timed_out if no daemon responds.
   [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> connect(
       const ConnectConfig& config);
 

@@ -68,6 +68,31 @@ Result<void> check_suits(const Layout& layout, const std::string& name, const St
                     "add catalog = \"postgres://HOST/DATABASE\"");
 }
 
+bool has_shared_store(const Layout& layout, const GroupConfig& group) {
+  return std::ranges::any_of(group.stores, [&](const StoreConfig& store) {
+    return layout.shared_stores.contains(store.name);
+  });
+}
+
+/// Takes the settings with which the nodes find and call owners from a group with a shared store.
+Result<void> adopt_coordination(const GroupConfig& group, Layout& layout) {
+  if (group.etcd.endpoints.empty() || group.nodes.token.empty())
+    return unsuitable("a region of several nodes needs etcd and a token",
+                      "set `etcd` and `nodes_token`");
+  const auto settings = [](const NodeLink& link, const EtcdConfig& etcd) {
+    return std::tie(link.token, link.certificate_file, link.client_ca_file, etcd.endpoints,
+                    etcd.prefix, etcd.user);
+  };
+  if (!layout.etcd.endpoints.empty() &&
+      settings(layout.link, layout.etcd) != settings(group.nodes, group.etcd)) {
+    return unsuitable("the groups of a region of several nodes differ in etcd or nodes_token",
+                      "give all these groups the same etcd and nodes_* keys");
+  }
+  layout.link = group.nodes;
+  layout.etcd = group.etcd;
+  return {};
+}
+
 /// Reads one file. Every error names the file, the line and the key.
 class Reader : private TableReader {
  public:
@@ -134,7 +159,13 @@ Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
 
 Result<std::map<std::string, NodeEntry>> Reader::read_nodes(const toml::table& root) {
   if (const toml::table* const groups = root["groups"].as_table()) {
-    for (const auto& [name, group] : *groups) all_groups_.emplace(name.str());
+    std::map<toml::source_position, std::string> in_file_order;
+    for (const auto& [name, group] : *groups) {
+      all_groups_.emplace(name.str());
+      in_file_order[group.source().begin] = name.str();
+    }
+    // All nodes must agree on this name, also while a rolling restart adds a group.
+    if (!in_file_order.empty()) config_.layout.service = in_file_order.begin()->second;
   }
   GODWIT_CHECK(read_named(root.get("nodes"), "nodes", &Reader::read_node));
   // A reload must ignore the overrides of other nodes, and sees those of this node in their effect.
@@ -288,7 +319,7 @@ Result<void> Reader::read_node_link(const toml::table& table, GroupDraft& draft)
   for (const StoreConfig& store : group.stores) {
     if (group.region.empty() && !store.url.empty()) group.region = store.region;
   }
-  if (group.remote_stores().empty() && config_.layout.shared_stores.empty()) return {};
+  if (group.remote_stores().empty() && !has_shared_store(config_.layout, group)) return {};
   const NodeEntry& own = nodes_.at(config_.node.name);
   const auto listen = peer_listen_address(own);
   if (!listen) return error_at_key(table, listen.error());
@@ -345,33 +376,32 @@ Result<void> Reader::read_layout(GroupDraft& draft) {
   if (draft.shards < 1 || draft.shards > Shard::kMaxCount)
     return fail(
         Error(Code::invalid_argument, "'shards' must be from 1 to 64").with_setting("shards"));
-  layout.shards = std::max(layout.shards, draft.shards);
+  if (!config_.groups.empty() && draft.shards != layout.shards)
+    return unsuitable("the groups differ in their number of shards",
+                      "give all groups the same `shards`, or run this group in another daemon");
+  layout.shards = draft.shards;
+  if (layout.link.listen.empty()) layout.link = group.nodes;
   if (layout.is_plain()) return {};
-  if (!config_.groups.empty() || group.topology != Topology::primary_replica) {
-    return fail(Error(Code::invalid_argument,
-                      "shards and regions of several nodes need a config with one group, which "
-                      "has a primary")
-                    .with_setting("shards")
-                    .with_hint("run other groups in a daemon of their own"));
-  }
-  for (const auto& [name, spec] : draft.detect.places) {
+  const bool is_shared = has_shared_store(layout, group);
+  if ((is_shared || layout.shards > 1) && group.topology != Topology::primary_replica)
+    return unsuitable("shards and regions of several nodes need a group with a primary",
+                      "run this group in another daemon");
+  std::map<std::string, StoreSpec> own = draft.detect.places;
+  for (const auto& [name, other] : config_.detect)
+    own.insert(other.places.begin(), other.places.end());
+  for (const auto& [name, spec] : own) {
     if (shared_stores_.contains(name)) layout.region = config_.regions.at(name);
   }
-  for (const auto& [name, spec] : draft.detect.places) {
+  for (const auto& [name, spec] : own)
     GODWIT_CHECK(check_suits(layout, name, spec, config_.catalogs.at(name)));
-  }
-  if (!layout.shared_stores.empty() && (group.etcd.endpoints.empty() || group.nodes.token.empty()))
-    return unsuitable("a region of several nodes needs etcd and a token",
-                      "set `etcd` and `nodes_token`");
   while (group.etcd.prefix.ends_with('/')) group.etcd.prefix.pop_back();
+  if (is_shared) GODWIT_CHECK(adopt_coordination(group, layout));
   for (const auto& [name, node] : nodes_) {
     layout.nodes[name] = node.url;
     for (const std::string& store : layout.shared_stores) {
       if (config_.regions.at(store) == node.region) layout.sharing_nodes[name] = node.region;
     }
   }
-  layout.link = group.nodes;
-  layout.etcd = group.etcd;
   if (!layout.region.empty() && group.remote_stores().empty()) {
     group.nodes.listen.clear();
     group.etcd.endpoints.clear();
@@ -455,6 +485,7 @@ Result<void> Reader::read_s3(const toml::table& root) {
 Result<void> Reader::read_locations(const toml::node& node) {
   objects::Config& s3 = config_.s3->gateway;
   GODWIT_CHECK(check_group(s3.new_buckets_in, node));
+  config_.layout.service = s3.new_buckets_in;
   for (const std::string& name : s3.locations) {
     if (name == s3.region)
       return error_at(node, fmt::format("the location '{}' is also the default region", name),

@@ -51,14 +51,16 @@ struct DetectConfig {
   [[nodiscard]] bool any() const { return webhook || scan || inotify; }
 };
 
-/// How the only group of a config is spread over event loops and nodes (decision 69).
+/// How the groups are spread over event loops and nodes (decisions 69 and 80). All groups have the
+/// same number of shards, and the shards with the same index have the same owner.
 struct Layout {
   std::uint32_t shards = 1;
   std::set<std::string> shared_stores;       ///< those that any node of their region can serve
   std::string region;                        ///< set if this node's stores are among those
   std::map<std::string, std::string> nodes;  ///< the URLs in [nodes]
   std::map<std::string, std::string> sharing_nodes;  ///< the region of each node of a shared store
-  // The group's own config lacks these two settings if all its stores are in this region.
+  std::string service;  ///< the group that gives its name to the owners' keys in etcd
+  // A group's own config lacks these two settings if all its stores are in this region.
   NodeLink link;
   EtcdConfig etcd;
 

@@ -84,7 +84,7 @@ TEST_F(SharedConfig, errors_name_the_line_and_the_key) {
                "f.toml:17: [stores.x] has no 'node'");
   expect_error(kSharedConfig + "etcd = [\"e\"]\n", "etcd: ");
   expect_error(kSharedConfig + "shards = 65\n", "'shards' must be");
-  expect_error(kSharedConfig + "shards = 2\n[groups.h]\nprimary = \"two\"\n", "with one group");
+  expect_error(kSharedConfig + "shards = 2\n[groups.h]\nprimary = \"two\"\n", "number of shards");
 }
 
 TEST_F(SharedConfig, the_nodes_of_a_region_share_only_a_service_with_a_shared_catalog) {

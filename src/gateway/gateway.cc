@@ -120,6 +120,9 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
 
 Result<void> Gateway::join_shards(Shard own, http::Transport& transport,
                                   const http::ServerFactory& make_server) {
+  const std::string& needed = OtherShards::needed_group(registry_.config());
+  if (!registry_.groups().contains(needed))
+    return fail(Code::unavailable, fmt::format("the group '{}' is not served", needed));
   shards_ = std::make_unique<OtherShards>(own, transport, registry_,
                                           std::bind_front(&Gateway::open_source_for, this));
   GODWIT_TRY(shard_server_,
@@ -288,7 +291,7 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
                             http::Headers& headers) {
   S3Result<void> admitted = co_await identify(exchange, visitor);
   const Request& request = visitor.request;
-  if (admitted && shards_ && !request.bucket.empty() && !shards_->own().holds(request.bucket))
+  if (admitted && shards_ && !request.bucket.empty() && !shards_->is_own(request.bucket))
     co_return refuse(kUnavailable, "the request has reached the wrong shard: check its host name");
   const auto settings = co_await registry_.buckets().settings(request.bucket);
   visitor.settings = settings.value_or(nullptr);

@@ -35,7 +35,7 @@ CallClient client_for(World& world, const Destination& destination) {
   } else {
     path = fmt::format("/api/v1/groups/{}/calls/", config.name);
   }
-  return {world, std::move(options), std::move(path), destination.token};
+  return {world, std::move(options), std::move(path), destination.token, destination.shard};
 }
 
 /// Returns true if the error suggests that a daemon is cut off from the rest of its group.
@@ -91,6 +91,26 @@ Task<std::optional<std::string>> Attachment::forward(Context context, EncodedCal
     }
     const bool may_repeat = has_lost_server && error.outcome() == Outcome::not_applied;
     if (!may_repeat || !context.check() || !streams.restart()) co_return fail(std::move(error));
+  }
+}
+
+Task<std::string> Attachment::forward_to(Context context, std::uint32_t shard, EncodedCall call,
+                                         const CallStreams& streams) {
+  Attachment& attachment = shard == 0 ? *this : *other_shards_.at(shard - 1);
+  GODWIT_CO_TRY(auto answer, co_await attachment.forward(context, std::move(call), streams));
+  GODWIT_ASSERT(answer.has_value());
+  co_return *std::move(answer);
+}
+
+void Attachment::attach_other_shards(std::uint32_t count) {
+  while (shard_count() < count) {
+    Destination destination = destination_;
+    destination.shard = shard_count();
+    Attachment& other =
+        *other_shards_.emplace_back(std::make_unique<Attachment>(engine_, std::move(destination)));
+    other.first_shard_ = this;
+    other.next_daemon_ = next_daemon_ - 1;
+    other.attaching_.spawn(other.stay_attached());
   }
 }
 
@@ -168,6 +188,10 @@ Task<void> Attachment::greet(const Context& context, http::Endpoint endpoint) {
   Link link{std::move(endpoint)};
   const Context limited = context.with_timeout(silence_limit());
   GODWIT_CO_TRY(const auto greeting, co_await client_.ask<node::calls::greet>(limited, link));
+  if (!link_ && destination_.shard == 0 && greeting.shards <= Shard::kMaxCount)
+    attach_other_shards(greeting.shards);
+  if (greeting.shards != first_shard_->shard_count())
+    co_return fail(Code::precondition_failed, "the daemon's group has another number of shards");
   const bool is_new = !link_ || link_->clock.reading.process != greeting.clock.process;
   // A data_dir has a new owner only after the previous one has ended.
   if (is_new && link_ && !uses_daemons()) link_->ended.cancel();
@@ -195,7 +219,10 @@ asio::awaitable<void> Attachment::poll(const Context& context, std::shared_ptr<L
   link->clock = {greeting->clock, context.world().mono_now()};
   const auto events = co_await client_.ask<node::calls::events>(limited, *link, last_event_);
   if (events) {
-    for (const Event& event : *events) handlers_.push(event);
+    for (const Event& event : *events) {
+      if (first_shard_->events_.is_news(destination_.shard, event))
+        first_shard_->handlers_.push(event);
+    }
     if (!events->empty()) last_event_ = events->back().number;
   } else if (events.error().retry() == Retry::never && context.check()) {
     log().write(LogLevel::warning, "cannot read the group's events",
@@ -229,8 +256,14 @@ Task<CloseReport> Attachment::close(std::optional<Duration> limit, std::stop_tok
     closed_.cancel();
     GODWIT_CO_CHECK(co_await engine_.wait_until_idle(unlimited));
   }
+  for (const auto& other : other_shards_) {
+    other->detached_.cancel();
+    co_await other->attaching_.join();
+    other->handlers_.stop();
+  }
   until_owner_closes_ = {};
   handlers_.stop();
+  for (const auto& other : other_shards_) GODWIT_CO_CHECK(co_await other->client_.close());
   GODWIT_CO_CHECK(co_await client_.close());
   co_return left;
 }

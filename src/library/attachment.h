@@ -7,6 +7,7 @@
 
 #include "library/call_client.h"
 #include "library/owner.h"
+#include "library/sharded_calls.h"
 #include "node/stop_scope.h"
 #include "world/admission_queue.h"
 
@@ -18,11 +19,13 @@ struct Destination {
   GroupConfig config;
   std::vector<http::Endpoint> daemons = {};
   std::string token = {};
+  std::uint32_t shard = 0;
 };
 
 /// Keeps a ReplicatedStore attached to its group, and runs each call where the group is: in this
 /// process, at the owner of the data_dir, or at one of several daemons. A client whose server ends
 /// becomes the owner or finds the next server, and calls wait meanwhile. An owner stays the owner.
+/// If the daemons' group has shards, the attachment of shard 0 owns one for each further shard.
 ///
 /// Thread safety: engine thread only, except for the constructor, `is_owner` and `handlers`.
 class Attachment {
@@ -40,6 +43,14 @@ class Attachment {
   [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
     if (!owner_) {
       const node::StopScope scope(context_, streams.stop);
+      // The first greeting has the number of shards.
+      if (uses_daemons() && !link_)
+        GODWIT_CO_CHECK(co_await until_attached(scope.context(), streams.timeout));
+      if (!other_shards_.empty()) {
+        const ShardedCall sharded(engine_.world(), shard_count(), streams,
+                                  std::bind_front(&Attachment::forward_to, this, scope.context()));
+        co_return co_await sharded.run<function>(args...);
+      }
       GODWIT_CO_TRY(const auto answer,
                     co_await forward(scope.context(), encode_call<function>(args...), streams));
       if (answer) co_return node::codec::decode<node::ValueOf<function>>(*answer);
@@ -66,6 +77,12 @@ class Attachment {
   /// Returns the encoded result of a call, or nullopt if this process has become the owner.
   [[nodiscard]] Task<std::optional<std::string>> forward(Context context, EncodedCall call,
                                                          const CallStreams& streams);
+  [[nodiscard]] Task<std::string> forward_to(Context context, std::uint32_t shard, EncodedCall call,
+                                             const CallStreams& streams);
+  [[nodiscard]] std::uint32_t shard_count() const {
+    return static_cast<std::uint32_t>(other_shards_.size()) + 1;
+  }
+  void attach_other_shards(std::uint32_t count);
   [[nodiscard]] Task<void> until_attached(Context context, Duration timeout);
   [[nodiscard]] asio::awaitable<void> stay_attached();
   [[nodiscard]] Task<void> attach_to_data_dir(const Context& context);
@@ -96,6 +113,9 @@ class Attachment {
   ConditionVariable changed_;
   CancelSource detached_;  ///< ends `stay_attached`
   TaskGroup attaching_{engine_.world().executor()};
+  Attachment* first_shard_ = this;  ///< has the application's event handlers
+  std::vector<std::unique_ptr<Attachment>> other_shards_;
+  node::EventMerger events_;
   node::EventPump handlers_{log()};  ///< declared last, so that its thread is joined first
 };
 

@@ -76,10 +76,11 @@ CallClient::Attempt unanswered(Error error) {
 }  // namespace
 
 CallClient::CallClient(World& world, http::ClientOptions options, std::string path,
-                       std::string token)
+                       std::string token, std::uint32_t shard)
     : proxying_(options.socket.empty() ? http::Proxying::as_environment : http::Proxying::never),
       http_(http::make_client(world, std::move(options))),
       path_(std::move(path)),
+      query_(shard == 0 ? "" : fmt::format("?shard={}", shard)),
       token_(std::move(token)) {}
 
 asio::awaitable<CallClient::Attempt> CallClient::attempt(const Context& context, Link& link,
@@ -125,7 +126,7 @@ asio::awaitable<CallClient::Attempt> CallClient::exchange(const Context& context
   http::Request request{
       .method = "POST",
       .endpoint = link.endpoint,
-      .target = path_ + std::string(call.info.name),
+      .target = path_ + std::string(call.info.name) + query_,
       .body = &body,
       .body_size = is_sized ? arguments.size() + streams.upload_size : http::kUnknownSize,
       .expect = http::Expect::continue_100,  // a declined call must not consume a stream

@@ -49,8 +49,9 @@ class CallClient {
     MonoTime fenced_at = {};
   };
 
-  /// `path` precedes the name of each call. `token` may be empty.
-  CallClient(World& world, http::ClientOptions options, std::string path, std::string token);
+  /// `path` precedes the name of each call. `token` may be empty. The calls go to `shard`.
+  CallClient(World& world, http::ClientOptions options, std::string path, std::string token,
+             std::uint32_t shard = 0);
 
   [[nodiscard]] asio::awaitable<Attempt> attempt(const Context& context, Link& link,
                                                  const EncodedCall& call,
@@ -77,6 +78,7 @@ class CallClient {
   const http::Proxying proxying_;
   const std::unique_ptr<http::Client> http_;
   const std::string path_;
+  const std::string query_;
   const std::string token_;
 };
 

@@ -156,7 +156,8 @@ Greeting greet(Call& call) {
   World& world = call.session.world();
   return {.clock = {call.server.id(), world.mono_now().time_since_epoch()},
           .now = world.wall_now(),
-          .settings = call.server.settings};
+          .settings = call.server.settings,
+          .shards = call.session.hosting().shard.count};
 }
 
 Duration extend(Call& call, std::uint64_t id, Duration deadline) {

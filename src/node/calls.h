@@ -46,6 +46,7 @@ struct Greeting {
   ClockReading clock;
   WallTime now{};
   std::map<std::string, std::string> settings;  ///< see `CallServer::settings`
+  std::uint32_t shards = 1;                     ///< of the group; each has a server of its own
 };
 
 /// Identifies a job of `ReplicationManager::replicate`, and lets another server begin it again.

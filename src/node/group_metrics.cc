@@ -12,7 +12,7 @@ using TargetMetric = Metric<TargetStatus>;
 struct Subjects {
   explicit Subjects(const std::vector<GroupSample>& inputs) {
     for (const GroupSample& group : inputs) {
-      const std::string group_label = label("group", group.status.name);
+      const std::string group_label = label("group", group.status.name) + group.labels;
       groups.emplace_back(group_label, &group);
       for (const TargetStatus& target : group.status.targets) {
         targets.emplace_back(fmt::format("{},{},{}", group_label, label("target", target.name),

@@ -12,6 +12,7 @@ namespace godwit::prometheus {
 struct GroupSample {
   const GroupStatus& status;
   const ReplicationMetrics& metrics;
+  std::string labels = {};  ///< further labels, each after a comma
 };
 
 /// Writes the metrics of groups and their targets, which the daemon and the libraries share.

@@ -158,7 +158,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
   call.record.source = fmt::format("{}/{}", name.bucket, name.key);
-  if (call.shards != nullptr && !call.shards->own().holds(name.bucket))
+  if (call.shards != nullptr && !call.shards->is_own(name.bucket))
     co_return co_await call.shards->open_source(call, name.bucket, range);
   const Action action = iam("GetObject").on_version(name.version_id.value_or(""));
   GODWIT_CO_CHECK(co_await call.authorize(action, name.bucket, name.key));

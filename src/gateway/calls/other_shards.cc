@@ -64,9 +64,8 @@ OtherShards::OtherShards(Shard own, http::Transport& transport, Registry& regist
     : own_(own),
       transport_(transport),
       registry_(registry),
-      group_(registry.groups().begin()->second),
+      group_(registry.groups().at(needed_group(registry.config()))),
       open_(std::move(open)) {
-  GODWIT_ASSERT(registry.groups().size() == 1);
   if (own_.index != 0) registry_.keys().follow(std::bind_front(&OtherShards::key_changes, this));
 }
 
@@ -144,9 +143,10 @@ Task<void> OtherShards::add_buckets(std::vector<BucketInfo>& buckets) const {
   for (const auto& [shard, response] : responses) {
     if (!response) co_return fail(response.error());
     std::map<std::string, std::uint64_t> created;
-    if (!unpack(*response, created)) co_return malformed_call();
+    std::map<std::string, std::string> groups;
+    if (!unpack(*response, created, groups)) co_return malformed_call();
     for (const auto& [name, ticks] : created) {
-      buckets.push_back({.name = name});
+      buckets.push_back({.name = name, .location = {groups[name]}});
       buckets.back().settings.created = WallTime(WallTime::duration(ticks));
     }
   }
@@ -158,10 +158,13 @@ Task<std::string> OtherShards::answer_buckets() {
   const std::string request_id = "shards";
   GODWIT_CO_TRY(const auto buckets, to_result(co_await registry_.buckets().all(request_id)));
   std::map<std::string, std::uint64_t> created;
-  for (const BucketInfo& bucket : buckets)
+  std::map<std::string, std::string> groups;
+  for (const BucketInfo& bucket : buckets) {
+    groups[bucket.name] = bucket.location.group;
     created[bucket.name] =
         static_cast<std::uint64_t>(bucket.settings.created.time_since_epoch().count());
-  co_return pack(created);
+  }
+  co_return pack(created, groups);
 }
 
 // Copies.
@@ -174,7 +177,7 @@ S3Task<OpenSource> OtherShards::open_source(const Call& call, const std::string&
   const http::Envelope request{.head = call.exchange.head(), .route = call.id};
   const ByteRange bytes = range.value_or(ByteRange());
   const std::string arguments = pack(request.encode(), range.has_value(), bytes.offset, bytes.size);
-  const http::RpcClient shard = client_of(transport_, own_.index_of(bucket));
+  const http::RpcClient shard = client_of(transport_, shard_of(bucket));
   GODWIT_CO_TRY(http::Response response, co_await shard.begin(group_.context, "source", arguments));
   const auto packed = from_base64(response.headers.find(kSourceHeader).value_or(""));
   if (!packed) co_return malformed_call();

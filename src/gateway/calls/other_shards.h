@@ -16,11 +16,19 @@ class OtherShards {
   using OpenSourceFor = std::function<S3Task<OpenSource>(
       http::EnvelopeExchange& exchange, std::optional<ByteRange> range, http::Headers& headers)>;
 
+  /// Returns the name of the group without which the shards cannot work together.
+  [[nodiscard]] static const std::string& needed_group(const objects::Config& config) {
+    return config.keys_in.empty() ? config.new_buckets_in : config.keys_in;
+  }
+
   /// `transport` takes the port of a request as the index of a shard. The references must outlive
-  /// this object. REQUIRES: `registry` has exactly one group.
+  /// this object. REQUIRES: `needed_group` is open.
   OtherShards(Shard own, http::Transport& transport, Registry& registry, OpenSourceFor open);
 
-  [[nodiscard]] const Shard& own() const { return own_; }
+  /// Returns true if `bucket` belongs to this gateway's shard.
+  [[nodiscard]] bool is_own(const std::string& bucket) const {
+    return shard_of(bucket) == own_.index;
+  }
   /// Adds the names and creation times of the other shards' buckets, and sorts all by name.
   [[nodiscard]] Task<void> add_buckets(std::vector<BucketInfo>& buckets) const;
   /// Executes `open_copy_source` at the shard of `bucket`, which checks the signature again.
@@ -30,6 +38,9 @@ class OtherShards {
   [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
 
  private:
+  [[nodiscard]] std::uint32_t shard_of(const std::string& bucket) const {
+    return registry_.config().shard_of(bucket, own_.count);
+  }
   [[nodiscard]] Task<std::string> ask(Context context, std::uint32_t shard, std::string call,
                                       std::string arguments) const;
   [[nodiscard]] Task<group::RecordChanges> key_changes(const Context& context,

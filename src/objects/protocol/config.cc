@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "store/s3/s3_buckets.h"
+#include "store/shard.h"
 
 namespace godwit::objects {
 namespace {
@@ -123,6 +124,10 @@ BucketLocation Config::location_of(const std::string& bucket) const {
   const auto configured = buckets.find(bucket);
   return configured == buckets.end() ? BucketLocation{new_buckets_in, bucket + "/"}
                                      : configured->second;
+}
+
+std::uint32_t Config::shard_of(const std::string& bucket, std::uint32_t shards) const {
+  return Shard{.count = shards}.index_of(location_of(bucket).prefix);
 }
 
 std::string Config::bucket_of(const std::string& group, std::string_view key) const {

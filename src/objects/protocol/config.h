@@ -99,6 +99,9 @@ struct Config {
   /// Returns where a bucket's record is or would be; see also Buckets::location_of. The group is
   /// empty if the bucket cannot exist.
   [[nodiscard]] BucketLocation location_of(const std::string& bucket) const;
+  /// Places a bucket: finds its folder in its group, and returns which of `shards` shards holds
+  /// that folder. A location has the same folder, so a bucket and its name are always in one shard.
+  [[nodiscard]] std::uint32_t shard_of(const std::string& bucket, std::uint32_t shards) const;
   /// Returns the name of the innermost bucket that would contain a group's key, or "".
   [[nodiscard]] std::string bucket_of(const std::string& group, std::string_view key) const;
 };
