@@ -17,24 +17,23 @@ godwit_add_library(daemon
           monitoring/metrics_text.cc monitoring/node_state.cc monitoring/problem_tracker.cc
           monitoring/problems.cc
           resources/groups.cc resources/jobs.cc resources/node_monitor.cc resources/reload.cc
-          resources/s3_endpoint.cc resources/shared_port.cc
+          resources/s3_endpoint.cc resources/served_shard.cc
           service/api.cc service/forwarding.cc service/schemas.cc service/service.cc
+          service/group_view.cc service/router.cc service/scopes.cc service/shard_calls.cc
           service/shapes.cc service/sign_on.cc
           api/buckets.cc api/console.cc api/doctor.cc api/groups.cc api/hooks.cc api/jobs.cc
           api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc
-          front/front.cc front/group_api.cc front/local_shards.cc front/merge.cc
-          front/router.cc
           daemon.cc setup.cc surroundings.cc
-  DEPS base world http store store_coding repair identity gateway node config daemon_common
+  DEPS base world http store store_coding repair peers identity gateway node config daemon_common
   LINK nlohmann_json::nlohmann_json
   TESTS changes/change_detector_test.cc changes/s3_events_test.cc
         monitoring/attention_test.cc monitoring/doctor_test.cc monitoring/drill_test.cc
         monitoring/event_webhook_test.cc monitoring/history_test.cc monitoring/node_state_test.cc
         monitoring/problems_test.cc
         service/api_test.cc service/event_record_test.cc service/rate_limit_test.cc
+        service/group_view_test.cc
         service/request_test.cc service/routes_test.cc service/service_test.cc
-        api/console_test.cc api/objects_test.cc api/review_test.cc api/versions_test.cc
-        front/merge_test.cc)
+        api/console_test.cc api/objects_test.cc api/review_test.cc api/versions_test.cc)
 if(GODWIT_TESTS)
   target_compile_definitions(daemon_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 endif()

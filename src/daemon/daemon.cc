@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "daemon/front/front.h"
 #include "daemon/service/service.h"
 
 namespace godwit::daemon {
@@ -31,10 +30,6 @@ DaemonEnd run_daemon(const DaemonOptions& options, std::ostream& log) {
   if (!config) {
     log << "godwit: " << config.error().to_string() << "\n";
     return DaemonEnd::bad_config;
-  }
-  if (!config->layout.is_plain()) {
-    Front front(world, *std::move(config), read, log);
-    return run_service(world, front, options.on_ready);
   }
   Service service(world, *std::move(config), read, log);
   return run_service(world, service, options.on_ready);

@@ -106,6 +106,11 @@ auto matched(auto rule, auto... keys) {
   }};
 }
 
+/// Applies rules to the fields of a small struct that has no `combine`.
+auto fieldwise(auto... fields) {
+  return Rule{[=](auto& all, const auto& part) { by_rules(all, part, fields...); }};
+}
+
 /// Joins maps, and applies `rule` to the values of equal keys.
 auto per_key(auto rule) {
   return Rule{[=](auto& all, const auto& part) {

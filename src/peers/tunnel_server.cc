@@ -42,8 +42,6 @@ asio::awaitable<void> TunnelServer::answer(http::Exchange& link, std::string tok
   if (request->door >= Door::permits) co_return co_await answer_for_node(link, *request);
   if (!request->is_read() && request->permit.id == 0)
     co_return co_await http::refuse_call(link, 400);
-  if (request->door == Door::api)
-    request->head.headers.set("Authorization", "Bearer " + addresses_.loopback.token);
   co_await answer_for_shard(link, *request);
 }
 

@@ -3,8 +3,10 @@
 
 #include "base/text.h"
 #include "daemon/service/api.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
+#include "daemon/service/shard_calls.h"
 #include "gateway/adoption/bucket_importer.h"
 #include "gateway/protocol/presign.h"
 #include "http/url.h"
@@ -28,37 +30,30 @@ constexpr std::array kDocumentSettings{objects::kAclSetting, objects::kCorsSetti
 /// A route handler that runs on the gateway's thread. It must not use `call.service`.
 using RegistryHandler = Task<Reply> (*)(Registry&, const Call&);
 
-Result<S3Endpoint*> find_endpoint(const Call& call) {
-  if (S3Endpoint* const endpoint = call.service.s3()) return endpoint;
-  if (call.service.config().s3) return fail(Code::unavailable, "the S3 endpoint is not open yet");
-  return fail(Error(Code::precondition_failed, "this daemon has no S3 endpoint")
-                  .with_hint("add [s3] to the config, or use godwit serve"));
-}
-
-/// Runs `handler` on the gateway's thread, and logs a successful change without its secret.
-template <RegistryHandler handler>
-Task<Reply> on_registry(Call& call) {
-  GODWIT_CO_TRY(S3Endpoint* const endpoint, find_endpoint(call));
-  GODWIT_CO_TRY(Reply reply, co_await endpoint->call(handler, call));
+/// Logs a successful change without its secret.
+void log_change(const Call& call, Json state) {
   const http::RequestHead& head = call.exchange.head();
-  if (head.method == "GET") co_return reply;
-  Json state = reply.body;
   if (state.is_object()) state.erase("secret");
   call.service.log().record(LogLevel::info, "an operator changed a bucket or an access key", {},
                             {{"method", head.method},
                              {"target", head.target},
                              {"result", dump(state)},
                              {"request_id", call.id}});
+}
+
+/// Runs `handler` on the gateway's thread.
+template <RegistryHandler handler>
+Task<Reply> on_registry(Call& call) {
+  GODWIT_CO_TRY(S3Endpoint* const endpoint, call.shard->find_s3());
+  GODWIT_CO_TRY(Reply reply, co_await endpoint->call(handler, call));
+  if (call.exchange.head().method != "GET") log_change(call, reply.body);
   co_return reply;
 }
 
-Task<Reply> list_buckets(Registry& registry, const Call& call) {
-  GODWIT_CO_TRY(auto buckets, to_result(co_await registry.buckets().all(call.id)));
-  for (objects::BucketInfo& bucket : buckets) {
-    // The usage stays unknown if the bucket's group is unavailable.
-    if (auto info = co_await registry.buckets().info(bucket.name, call.id)) bucket = *info;
-  }
-  co_return Reply{.body = {{"buckets", JsonValue(buckets).json}}};
+Task<Reply> list_buckets(Call& call) {
+  GODWIT_CO_TRY(const Entries buckets,
+                co_await ShardCalls(call.service).gather<shard_calls::buckets>(call.id));
+  co_return Reply{.body = {{"buckets", buckets.json()}}};
 }
 
 Task<Reply> bucket_reply(Registry& registry, const Call& call, std::string name) {
@@ -219,7 +214,7 @@ Task<Reply> revoke_key(Registry& registry, const Call& call) {
 
 Task<Reply> create_link(Call& call) {
   GODWIT_CO_CHECK(find_group(call));
-  GODWIT_CO_TRY(S3Endpoint* const endpoint, find_endpoint(call));
+  GODWIT_CO_TRY(S3Endpoint* const endpoint, call.shard->find_s3());
   GODWIT_CO_TRY(const auto lifetime, duration_argument("expires", field(call, "expires")));
   gateway::LinkRequest request{.group = call.path["group"],
                                .key = field(call, "key"),
@@ -235,28 +230,24 @@ Task<Reply> create_link(Call& call) {
   co_return Reply{.body = {{"url", url}}};
 }
 
-Task<Reply> reencrypt_records(Registry& registry, const Call& call) {
-  const bool discards = call.body.contains("discard") && call.body["discard"] == true;
-  const auto lost = discards ? objects::LostAcls::discard : objects::LostAcls::keep;
-  GODWIT_CO_TRY(const std::uint64_t changed, co_await registry.reencrypt(lost, call.id));
-  const objects::SecretUse use = registry.secret_use();
-  co_return Reply{
-      .body = {{"changed", changed}, {"outdated", use.outdated}, {"unreadable", use.unreadable}}};
-}
-
-/// Refuses while another node could not read the result.
+/// Begins with shard 0, whose access keys the other shards then find up to date.
 Task<Reply> reencrypt(Call& call) {
-  NodeMonitor& monitor = call.service.monitor();
-  co_await monitor.check_secret(call.service.s3());
-  for (const auto& [group, stores] : monitor.state().other_secrets) {
-    if (stores.empty()) continue;
-    co_return fail(Error(Code::precondition_failed,
-                         fmt::format("the node of '{}' has another cluster_secret", stores.front()))
-                       .with_hint("give all nodes the same cluster_secret, and reload them"));
+  const Reencryption request{call.body.value("discard", false), call.id};
+  const ShardCalls shards(call.service);
+  Reencrypted all;
+  for (std::uint32_t index = 0; index < shards.count(); ++index) {
+    GODWIT_CO_TRY(const Reencrypted part,
+                  co_await shards.ask<shard_calls::reencrypt>(index, request));
+    combine(all, part);
   }
-  co_return co_await on_registry<reencrypt_records>(call);
+  Reply reply{.body = {{"changed", all.changed},
+                       {"outdated", all.outdated},
+                       {"unreadable", all.unreadable}}};
+  log_change(call, reply.body);
+  co_return reply;
 }
 
+template <Scope scope = in_shard_of_bucket>
 Route change_route(std::string method, const std::string& path, Handler handler,
                    std::string summary, std::string response = "",
                    std::vector<Argument> fields = {}) {
@@ -264,10 +255,22 @@ Route change_route(std::string method, const std::string& path, Handler handler,
           .path = "/api/v1" + path,
           .access = Access::operate,
           .handler = handler,
+          .scope = scope,
           .summary = std::move(summary),
           .response = std::move(response),
           .input = fields.empty() ? Input::nothing : Input::json,
           .fields = std::move(fields)};
+}
+
+Route link_route() {
+  const std::vector<Argument> link = {
+      {.name = "key", .required = true, .help = "the object's key in the group"},
+      {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
+      {.name = "access_key", .help = "the signing key (default: the first that may read)"},
+      {.name = "endpoint", .help = "the S3 endpoint's public URL (default: see /node)"}};
+  return change_route<in_shard_of_key>("POST", "/groups/{group}/links", create_link,
+                                       "Returns a presigned S3 URL that downloads an object",
+                                       "Link", link);
 }
 
 }  // namespace
@@ -289,29 +292,27 @@ std::vector<Route> bucket_routes() {
   const Argument abandon{.name = "abandon",
                          .type = Type::boolean,
                          .help = "true: end an import whose service is lost, and close the bucket"};
-  const std::vector<Argument> link = {
-      {.name = "key", .required = true, .help = "the object's key in the group"},
-      {.name = "expires", .help = "validity period, up to 7d (default: 1h)"},
-      {.name = "access_key", .help = "the signing key (default: the first that may read)"},
-      {.name = "endpoint", .help = "the S3 endpoint's public URL (default: see /node)"}};
   return {{.method = "GET",
            .path = "/api/v1/buckets",
-           .handler = on_registry<list_buckets>,
+           .handler = list_buckets,
            .summary = "Lists the S3 buckets with their usage",
            .response = "Buckets"},
           {.method = "GET",
            .path = "/api/v1/buckets/{bucket}",
            .handler = on_registry<get_bucket>,
+           .scope = in_shard_of_bucket,
            .summary = "Returns the usage and the quota of a bucket",
            .response = "Bucket"},
           {.method = "GET",
            .path = "/api/v1/buckets/{bucket}/settings",
            .handler = on_registry<get_settings>,
+           .scope = in_shard_of_bucket,
            .summary = "Returns the S3 settings of a bucket",
            .response = "BucketSettings"},
           {.method = "GET",
            .path = "/api/v1/buckets/{bucket}/object-tags",
            .handler = on_registry<get_object_tags>,
+           .scope = in_shard_of_bucket,
            .summary = "Returns the tags of an object",
            .response = "ObjectTags",
            .query = {key}},
@@ -336,8 +337,7 @@ std::vector<Route> bucket_routes() {
                        "Bucket", {accept, abandon}),
           change_route("DELETE", "/buckets/{bucket}", on_registry<delete_bucket>,
                        "Deletes an empty bucket"),
-          change_route("POST", "/groups/{group}/links", create_link,
-                       "Returns a presigned S3 URL that downloads an object", "Link", link)};
+          link_route()};
 }
 
 std::vector<Route> key_routes() {
@@ -353,23 +353,27 @@ std::vector<Route> key_routes() {
       .name = "discard",
       .type = Type::boolean,
       .help = "true: give up the object ACLs and SSE-S3 objects of a lost secret"};
-  return {
-      {.method = "GET",
-       .path = "/api/v1/keys",
-       .handler = on_registry<list_keys>,
-       .summary = "Lists the S3 access keys, without their secrets",
-       .response = "AccessKeys"},
-      change_route("POST", "/keys", on_registry<create_key>,
-                   "Creates or imports an access key, without rights", "AccessKey", credentials),
-      change_route("POST", "/keys/{access_key}/allow", on_registry<edit_rights<&AccessKeys::allow>>,
-                   "Adds rights to an access key", "AccessKey", grant),
-      change_route("POST", "/keys/{access_key}/deny", on_registry<edit_rights<&AccessKeys::deny>>,
-                   "Removes rights from an access key", "AccessKey", grant),
-      change_route("DELETE", "/keys/{access_key}", on_registry<revoke_key>,
-                   "Revokes an access key"),
-      change_route("POST", "/reencrypt", reencrypt,
-                   "Protects all access keys, policies and ACLs with the first cluster secret",
-                   "Reencrypted", {discard})};
+  return {{.method = "GET",
+           .path = "/api/v1/keys",
+           .handler = on_registry<list_keys>,
+           .scope = in_first_shard,
+           .summary = "Lists the S3 access keys, without their secrets",
+           .response = "AccessKeys"},
+          change_route<in_first_shard>("POST", "/keys", on_registry<create_key>,
+                                       "Creates or imports an access key, without rights",
+                                       "AccessKey", credentials),
+          change_route<in_first_shard>("POST", "/keys/{access_key}/allow",
+                                       on_registry<edit_rights<&AccessKeys::allow>>,
+                                       "Adds rights to an access key", "AccessKey", grant),
+          change_route<in_first_shard>("POST", "/keys/{access_key}/deny",
+                                       on_registry<edit_rights<&AccessKeys::deny>>,
+                                       "Removes rights from an access key", "AccessKey", grant),
+          change_route<in_first_shard>("DELETE", "/keys/{access_key}", on_registry<revoke_key>,
+                                       "Revokes an access key"),
+          change_route<nullptr>(
+              "POST", "/reencrypt", reencrypt,
+              "Protects all access keys, policies and ACLs with the first cluster secret",
+              "Reencrypted", {discard})};
 }
 
 }  // namespace godwit::daemon

@@ -5,6 +5,7 @@
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
+#include "daemon/service/shard_calls.h"
 #include "node/admin.h"
 #include "node/witness_opener.h"
 
@@ -13,18 +14,27 @@ namespace {
 
 enum class Probing : std::uint8_t { no, yes };
 
-Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group,
-                             const NodeState& node, Probing probing) {
-  GODWIT_CO_TRY(Observation seen, co_await group.observe(node));
+Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group, Service& service,
+                             Probing probing) {
+  const std::string name = group.config->name;
+  GODWIT_CO_TRY(GroupView seen, co_await observe_group(service, name));
   GroupFacts facts{.config = *group.config,
                    .detects = group.detect.any(),
                    .problems = std::move(seen.problems),
                    .open = seen.status.has_value()};
   if (!seen.status) co_return facts;
   facts.status = *std::move(seen.status);
-  facts.last_drill = group.drills->last();
+  facts.last_drill = std::move(seen.last_drill);
   if (probing == Probing::no) co_return facts;
-  GODWIT_CO_TRY(facts.probes, co_await group.host->call(node::probe));
+  // The shards of one node probe the same stores.
+  std::set<std::string> nodes;
+  for (std::uint32_t index = 0; index < seen.shards.size(); ++index) {
+    if (!seen.shards[index] || !seen.shards[index]->status) continue;
+    if (!nodes.insert(service.router().addresses().owner_of(index).node).second) continue;
+    GODWIT_CO_TRY(const auto probes,
+                  co_await ShardCalls(service).ask<shard_calls::probe>(index, name));
+    combine(facts.probes, probes);
+  }
   if (facts.config.coordinator.url.empty()) co_return facts;
   facts.witness = co_await node::probe_witness(context, facts.config);
   co_return facts;
@@ -35,8 +45,7 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
   const std::string only = call.via_group.empty() ? call.argument("group") : call.via_group;
   if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
   const Context context = Context(service.world()).with_cancel(call.exchange.stopping());
-  Facts facts{.node = service.outermost().node_facts(), .groups = {}};
-  const NodeState node = co_await service.node_state();
+  Facts facts{.node = service.node_facts(), .groups = {}};
   auto measure = [&disk = service.world().disk(), data_dir = service.config().node.data_dir] {
     return disk.space(data_dir);
   };
@@ -44,7 +53,8 @@ Task<Reply> diagnosis_reply(Call& call, Probing probing) {
     facts.node.space = *space;
   for (const auto& [name, group] : service.groups().all()) {
     if (!only.empty() && only != name) continue;
-    GODWIT_CO_TRY(facts.groups.emplace_back(), co_await group_facts(context, group, node, probing));
+    GODWIT_CO_TRY(facts.groups.emplace_back(),
+                  co_await group_facts(context, group, service, probing));
   }
   facts.exposure = find_open_ports(service.config());
   if (probing == Probing::yes) {

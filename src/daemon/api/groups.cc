@@ -8,88 +8,100 @@
 #include "daemon/resources/s3_endpoint.h"
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
+#include "daemon/service/shard_calls.h"
 #include "godwit/replication_manager.h"
 #include "node/admin.h"
 
 namespace godwit::daemon {
 namespace {
 
-/// Runs `work` on the group named in the path and returns its result as JSON.
-template <class F>
-Task<Reply> json_reply(Call& call, F work) {
-  GODWIT_CO_TRY(const auto result, co_await call_group(call, std::move(work)));
-  co_return Reply{.body = shape_of(result).json()};
+Json json_of(Service& service, const std::string& name, const GroupView& view) {
+  if (!view.status) return shape_of_unopened(name, view.problems).json();
+  const GroupConfig& config = *service.groups().all().at(name).config;
+  Json json = shape_of(*view.status, config, view.problems, view.last_drill).json();
+  if (service.config().layout.is_plain()) return json;
+  for (std::uint32_t index = 0; const Result<Observation>& shard : view.shards) {
+    const bool is_open = shard && shard->status;
+    json["shards"].push_back({{"owner", service.router().addresses().owner_of(index++).node},
+                              {"primary", is_open ? shard->status->primary : ""},
+                              {"epoch", is_open ? shard->status->epoch : 0}});
+  }
+  if (view.is_complete) return json;
+  for (Json& target : json["targets"]) target["note"] = "unknown while a shard is not served";
+  return json;
 }
 
-Task<Json> json_of(const ServedGroup& group, const NodeState& node) {
-  GODWIT_CO_TRY(const Observation seen, co_await group.observe(node));
-  if (!seen.status) co_return shape_of_unopened(group.config->name, seen.problems).json();
-  co_return shape_of(*seen.status, *group.config, seen.problems, group.drills->last()).json();
+/// Returns the combined value of `function` for the group that the path names.
+template <auto function>
+Task<node::ValueOf<function>> of_all_shards(const Call& call) {
+  co_return co_await ShardCalls(call.service).gather<function>(call.path.at("group"));
 }
 
 Task<Reply> list_groups(Call& call) {
-  const NodeState node = co_await call.service.node_state();
   Reply reply;
   reply.body["groups"] = Json::array();
   for (const auto& [name, group] : call.service.groups().all()) {
-    GODWIT_CO_TRY(Json json, co_await json_of(group, node));
-    reply.body["groups"].push_back(std::move(json));
+    GODWIT_CO_TRY(const GroupView view, co_await observe_group(call.service, name));
+    reply.body["groups"].push_back(json_of(call.service, name, view));
   }
   co_return reply;
 }
 
 Task<Reply> group_status(Call& call) {
-  const NodeState node = co_await call.service.node_state();
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  GODWIT_CO_TRY(Json body, co_await json_of(*group, node));
-  co_return Reply{.body = std::move(body)};
+  GODWIT_CO_CHECK(find_group(call));
+  GODWIT_CO_TRY(const GroupView view, co_await observe_group(call.service, call.path["group"]));
+  if (!view.status) co_return fail(Code::unavailable, view.problems.at(0).message);
+  co_return Reply{.body = json_of(call.service, call.path["group"], view)};
 }
 
 Task<Reply> group_history(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_CHECK(find_group(call));
   World& world = call.service.world();
-  co_return Reply{.body = group->history.to_json(count_argument(call, "after", 0), world.wall_now(),
-                                                 world.mono_now())};
+  const History& history = call.service.history(call.path["group"]);
+  co_return Reply{.body = history.to_json(count_argument(call, "after", 0), world.wall_now(),
+                                          world.mono_now())};
 }
 
 Task<Reply> group_metrics(Call& call) {
-  return json_reply(call, [](node::Session& session) { return session.group().metrics(); });
+  GODWIT_CO_TRY(const auto counts, co_await of_all_shards<shard_calls::metrics>(call));
+  co_return Reply{.body = shape_of(counts).json()};
+}
+
+/// Returns the report that `derive` makes from the group's status and metrics.
+template <class Derive>
+Task<Reply> derived_reply(Call& call, Derive derive) {
+  GODWIT_CO_TRY(const auto status, co_await of_all_shards<shard_calls::status>(call));
+  GODWIT_CO_TRY(const auto counts, co_await of_all_shards<shard_calls::metrics>(call));
+  co_return Reply{.body = shape_of(derive(status, counts)).json()};
 }
 
 Task<Reply> group_replication(Call& call) {
-  auto reply = co_await json_reply(call, [](node::Session& session) {
-    return make_replication_status(session.status(), session.group().metrics());
-  });
+  auto reply = co_await derived_reply(call, make_replication_status);
   const bool is_closed = !reply && reply.error().code() == Code::precondition_failed;
   co_return is_closed ? Reply{.body = shape_of(ReplicationStatus()).json()} : std::move(reply);
 }
 
 Task<Reply> group_kpis(Call& call) {
-  return json_reply(call, [](node::Session& session) {
-    return make_kpis(session.status(), session.group().metrics(), {});
-  });
+  return derived_reply(call,
+                       [](auto& status, auto& counts) { return make_kpis(status, counts, {}); });
 }
 
 Task<Reply> group_events(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  std::vector<Json> all = group->record->all();
-  if (call.argument("writes") != "false") {
-    GODWIT_CO_TRY(const std::vector<Event> events, co_await group->host->recent_events());
-    for (const Event& event : events) {
-      if (event.type == EventType::write_replicated) all.push_back(shape_of(event).json());
-    }
-    std::ranges::sort(all, {},
-                      [](const Json& event) { return event["number"].get<std::uint64_t>(); });
-  }
+  const ShardCalls shards(call.service);
   const std::uint64_t after = count_argument(call, "after", 0);
-  Reply reply;
-  reply.body["events"] = Json::array();
-  for (const Json& event : all) {
-    if (event["number"] > after) reply.body["events"].push_back(event);
+  if (after > 0 && shards.count() > 1)
+    co_return fail(Code::invalid_argument,
+                   "'after' does not apply: each shard has its own numbers");
+  const Writes writes = call.argument("writes") == "false" ? Writes::none : Writes::all;
+  auto parts = co_await shards.each<shard_calls::events>(call.path["group"], after, writes);
+  std::vector<std::vector<Event>> by_shard;
+  for (auto& part : parts) {
+    GODWIT_CO_TRY(by_shard.emplace_back(), std::move(part));
   }
-  co_return reply;
+  co_return Reply{.body = {{"events", JsonValue(node::EventMerger().merge(by_shard)).json}}};
 }
 
 /// Merges the events of all reachable nodes by time.
@@ -131,7 +143,17 @@ Task<Reply> move_primary_to(Call& call, MoveKind kind, std::string to) {
     call.service.log().record(LogLevel::warning, "primary change requested", group->config->name,
                               {{"to", options.to}, {"request_id", call.id}});
   }
-  GODWIT_CO_TRY(const MoveReport report, co_await group->host->call(node::move_primary, options));
+  const ShardCalls calls(call.service);
+  const std::string& name = call.path["group"];
+  const node::MovableShards shards{
+      .count = calls.count(),
+      .status = [&](std::uint32_t index) { return calls.ask<shard_calls::status>(index, name); },
+      .move =
+          [&](std::uint32_t index, const MoveOptions& how) {
+            return calls.ask<shard_calls::move_primary>(index, name, how);
+          }};
+  GODWIT_CO_TRY(const MoveReport report,
+                co_await node::move_primaries(call.service.world(), shards, options));
   co_return Reply{.body = shape_of(report, options).json()};
 }
 
@@ -155,10 +177,15 @@ Task<Reply> resume_failover(Call& call) {
   co_return Reply{.status = 204};
 }
 
-/// Health check for load balancers, which read only the status code.
+/// Health check for load balancers, which read only the status code. Succeeds if any shard does.
 Task<Reply> store_role(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
+  const auto statuses = co_await ShardCalls(call.service)
+                            .within(kHealthTimeout)
+                            .each<shard_calls::status>(call.path["group"]);
+  const auto rank = [&call](const Result<GroupStatus>& each) {
+    return std::pair(each.has_value(), each && role_of(*each, call.path["target"]) == "primary");
+  };
+  GODWIT_CO_TRY(const GroupStatus status, std::ranges::max(statuses, {}, rank));
   const std::string role = role_of(status, call.path["target"]);
   if (role.empty()) {
     co_return fail(Code::not_found,
@@ -216,11 +243,13 @@ std::vector<Route> primary_routes(const std::string& base) {
        .path = base + "/failover/pause",
        .access = Access::operate,
        .handler = pause_failover,
+       .scope = in_every_shard,
        .summary = "Pauses automatic failover"},
       {.method = "POST",
        .path = base + "/failover/resume",
        .access = Access::operate,
        .handler = resume_failover,
+       .scope = in_every_shard,
        .summary = "Resumes automatic failover, if enabled in the config"},
       {.method = "GET",
        .path = "/primary/{group}/{target}",
@@ -291,6 +320,7 @@ std::vector<Route> group_routes() {
        .path = base + "/replicate",
        .access = Access::operate,
        .handler = replicate,
+       .scope = in_shard_of_key,
        .placement = at_primary,
        .summary = "Replicates an object from the primary to all targets, including external writes",
        .response = "Requested",

@@ -5,6 +5,7 @@
 #include "daemon/changes/s3_events.h"
 #include "daemon/service/api.h"
 #include "daemon/service/service.h"
+#include "daemon/service/shard_calls.h"
 
 namespace godwit::daemon {
 namespace {
@@ -55,8 +56,9 @@ Change change_of(const S3Event& event, const std::string& key) {
   return change;
 }
 
-/// Classifies `event` as a change or as ignored. `primary` is empty if all stores accept writes.
-Result<void> classify(const config::DetectConfig& detect, const std::string& primary,
+/// Classifies `event` as a change or as ignored. `primaries` has the primary of each shard,
+/// which is empty if all stores accept writes.
+Result<void> classify(const config::DetectConfig& detect, const std::vector<std::string>& primaries,
                       const S3Event& event, ClassifiedEvents& classified) {
   bool has_bucket = false;
   const auto holders = holders_of(detect, event, has_bucket);
@@ -71,7 +73,9 @@ Result<void> classify(const config::DetectConfig& detect, const std::string& pri
   }
   std::string why = "the key is outside the prefix of every store";
   bool is_queued = false;
+  const Shard shards{.count = static_cast<std::uint32_t>(primaries.size())};
   for (const Holder& holder : holders) {
+    const std::string& primary = primaries[shards.index_of(holder.key)];
     if (holder.key.starts_with(".godwit/")) {
       why = "the object is internal to godwit";
     } else if (!primary.empty() && holder.name != primary && holder.name != detect.primary) {
@@ -103,23 +107,28 @@ Reply subscription(Call& call, const S3Notification& notification) {
 
 Task<Reply> s3_hook(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  if (!group->detector || !group->detect.webhook) {
+  if (!group->detect.webhook) {
     co_return fail(Error(Code::precondition_failed, "webhooks are not enabled for this group")
                        .with_hint("add detect_changes = \"webhook\" to the group"));
   }
   GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxNotificationBytes));
   GODWIT_CO_TRY(const S3Notification notification, parse_s3_notification(body));
   if (notification.kind == S3Message::subscription) co_return subscription(call, notification);
-  GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
+  const ShardCalls shards(call.service);
+  const std::string& name = call.path["group"];
+  std::vector<std::string> primaries;
+  for (const auto statuses = co_await shards.each<shard_calls::status>(name);
+       const auto& status : statuses) {
+    if (!status) co_return fail(status.error());
+    primaries.push_back(status->primary);
+  }
   ClassifiedEvents classified;
   // Queue all events or none, because a sender resends the whole message after an error.
   for (const S3Event& event : notification.events) {
-    GODWIT_CO_CHECK(classify(group->detect, status.primary, event, classified));
+    GODWIT_CO_CHECK(classify(group->detect, primaries, event, classified));
   }
-  std::erase_if(classified.changes,
-                [&](const Change& change) { return !call.service.shard().holds(change.key); });
   const std::size_t queued = classified.changes.size();
-  GODWIT_CO_CHECK(group->detector->offer(std::move(classified.changes)));
+  GODWIT_CO_CHECK(co_await shards.gather<shard_calls::offer>(name, classified.changes));
   co_return Reply{.body = {{"queued", queued}, {"ignored", std::move(classified.ignored)}}};
 }
 

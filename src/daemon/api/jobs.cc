@@ -9,13 +9,13 @@
 #include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
+#include "daemon/service/shard_calls.h"
 
 namespace godwit::daemon {
 namespace {
 
 Result<JobRequest> job_request_of(const Call& call) {
   JobRequest request{.target = field(call, "target"), .prefix = field(call, "prefix")};
-  request.number = call.body.value("number", 0U);
   GODWIT_TRY(request.kind, enum_field(call, "kind", JobKind::verify));
   GODWIT_TRY(request.level, enum_field(call, "level", VerifyLevel::checksum));
   GODWIT_TRY(request.extra, enum_field(call, "extra", Extra::keep));
@@ -40,7 +40,8 @@ Result<JobRequest> job_request_of(const Call& call) {
 }
 
 /// Rejects an unknown target immediately, instead of starting a job that will fail.
-Task<void> check_target(const ServedGroup& group, const JobRequest& request) {
+Task<void> check_target(const ShardCalls& shards, const ServedGroup& group,
+                        const JobRequest& request) {
   const std::string& target = request.target;
   const bool is_per_node = request.kind == JobKind::sync && !group.config->remote_stores().empty();
   if (target.empty() && is_per_node) {
@@ -49,7 +50,8 @@ Task<void> check_target(const ServedGroup& group, const JobRequest& request) {
             .with_hint("with several nodes, start one sync per store, the primary first"));
   }
   if (target.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  GODWIT_CO_TRY(const GroupStatus status,
+                co_await shards.gather<shard_calls::status>(request.group));
   if (is_per_node && target == status.primary) co_return Result<void>();
   std::vector<std::string> names;
   for (const TargetStatus& other : status.targets) names.push_back(other.name);
@@ -59,24 +61,55 @@ Task<void> check_target(const ServedGroup& group, const JobRequest& request) {
                                                          : suggest(target, names)));
 }
 
-/// Returns a job. Each node numbers its own jobs, so a forwarded call also learns the job's node.
-Result<Json> visible_job(const Call& call, Result<Json> job) {
-  if (!job || call.via_group.empty()) return job;
-  if (job->value("group", "") != call.via_group)
-    return fail(Code::not_found, "there is no such job");
-  (*job)["at"] = NodeRef{call.via_group, own_store(call.service, call.via_group)}.text();
-  return job;
+/// Corrects the advice of a repair that has exceeded one shard's share of `max_delete`.
+void explain_shares(RepairReport& report, std::uint32_t shares) {
+  if (shares == 1 || !report.error || report.error->code() != Code::limit_exceeded) return;
+  report.error =
+      Error(*report.error)
+          .with_context("in one shard")
+          .with_hint(fmt::format(
+              "each of {} shards gets an equal share of the limit, so pass --max-delete {}", shares,
+              report.found.extra * shares));
 }
 
+/// Returns a job. Each node numbers its own jobs, so a forwarded call also learns the job's node.
+Result<Json> visible_job(const Call& call, Result<JobView> found) {
+  GODWIT_TRY(JobView job, std::move(found));
+  if (!call.via_group.empty() && job.request.group != call.via_group)
+    return fail(Code::not_found, "there is no such job");
+  // A shard forgets its jobs when it moves, and the other shards' results then prove nothing.
+  const bool is_partial = job.shards != call.service.config().layout.shards;
+  if (is_partial) {
+    job.phase = JobPhase::failed;
+    job.report = {};
+    job.error = "a shard has moved to another node, or has refused the job: run the job again";
+  }
+  if (job.report.repair)
+    explain_shares(*job.report.repair, ShardCalls(call.service).below(job.request.prefix).count());
+  Json json = shape_of(job).json();
+  if (is_partial) json["all_well"] = false;
+  if (!call.via_group.empty())
+    json["at"] = NodeRef{call.via_group, own_store(call.service, call.via_group)}.text();
+  return Result<Json>(std::in_place, std::move(json));
+}
+
+/// Starts a job with the same number in all shards, each with its share of `max_delete`.
 Task<Reply> start_job(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(JobRequest request, job_request_of(call));
-  GODWIT_CO_CHECK(co_await check_target(*group, request));
   request.group = group->config->name;
-  GODWIT_CO_TRY(const std::uint64_t number, call.service.jobs().start(*group, request));
+  const ShardCalls shards(call.service);
+  GODWIT_CO_CHECK(co_await check_target(shards, *group, request));
+  for (const auto numbers = co_await shards.each<shard_calls::last_job>();
+       const auto& last : numbers) {
+    if (!last) co_return fail(last.error());
+    request.number = std::max(request.number, *last + 1);
+  }
+  if (request.max_delete) *request.max_delete /= shards.below(request.prefix).count();
   Reply reply{.status = 202};
-  GODWIT_CO_TRY(reply.body, visible_job(call, call.service.jobs().find(number)));
-  reply.headers.set("Location", fmt::format("/api/v1/jobs/{}", number));
+  GODWIT_CO_TRY(reply.body,
+                visible_job(call, co_await shards.gather<shard_calls::start_job>(request)));
+  reply.headers.set("Location", fmt::format("/api/v1/jobs/{}", request.number));
   co_return reply;
 }
 
@@ -92,8 +125,9 @@ Task<Reply> at_job_target(Call& call, Handler handler) {
 Task<Reply> list_jobs(Call& call) {
   Reply reply;
   Json& jobs = reply.body["jobs"] = Json::array();
-  for (const Json& job : call.service.jobs().list()) {
-    auto visible = visible_job(call, Result<Json>(std::in_place, job));
+  GODWIT_CO_TRY(const auto all, co_await ShardCalls(call.service).gather<shard_calls::jobs>());
+  for (const JobView& job : all) {
+    auto visible = visible_job(call, job);
     if (visible) jobs.push_back(*std::move(visible));
   }
   co_return reply;
@@ -118,18 +152,34 @@ Result<std::uint64_t> number_of(const Call& call) {
                   .with_hint("use a job number, as listed by godwit jobs"));
 }
 
+/// Removes the errors with `code`, unless all results are such errors.
+template <class T>
+void drop_if_others_remain(std::vector<Result<T>>& results, Code code) {
+  const auto has_code = [code](const Result<T>& each) {
+    return !each && each.error().code() == code;
+  };
+  if (!std::ranges::all_of(results, has_code)) std::erase_if(results, has_code);
+}
+
 Task<Reply> get_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
-  GODWIT_CO_TRY(Json body, visible_job(call, call.service.jobs().find(number)));
+  auto parts = co_await ShardCalls(call.service).each<shard_calls::job>(number);
+  drop_if_others_remain(parts, Code::not_found);
+  GODWIT_CO_TRY(Json body, visible_job(call, node::combined(std::move(parts))));
   co_return Reply{.body = std::move(body)};
 }
 
+/// Succeeds if any shard was still running the job.
 Task<Reply> cancel_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
-  GODWIT_CO_CHECK(visible_job(call, call.service.jobs().find(number)));
-  GODWIT_CO_CHECK(call.service.jobs().cancel(number));
-  GODWIT_CO_TRY(Json body, visible_job(call, call.service.jobs().find(number)));
-  co_return Reply{.status = 202, .body = std::move(body)};
+  GODWIT_CO_CHECK(co_await get_job(call));
+  auto results = co_await ShardCalls(call.service).each<shard_calls::cancel_job>(number);
+  drop_if_others_remain(results, Code::not_found);
+  drop_if_others_remain(results, Code::precondition_failed);
+  GODWIT_CO_CHECK(node::combined(std::move(results)));
+  GODWIT_CO_TRY(Reply reply, co_await get_job(call));
+  reply.status = 202;
+  co_return reply;
 }
 
 }  // namespace
@@ -148,9 +198,6 @@ std::vector<Route> job_routes() {
                   {.name = "target",
                    .help = "target name; optional for a sync on a single node (default: all)"},
                   {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
-                  {.name = "number",
-                   .type = Type::count,
-                   .help = "the job's number (default: the next)"},
                   {.name = "level", .help = "listing, checksum or content"},
                   {.name = "extra", .help = "how a repair handles extra objects: keep or remove"},
                   {.name = "max_delete",

@@ -8,8 +8,10 @@
 #include "base/text.h"
 #include "daemon/common/serve.h"
 #include "daemon/service/api.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
+#include "daemon/service/shard_calls.h"
 #include "gateway/admission/download.h"
 #include "gateway/protocol/payload.h"
 #include "node/call_codec.h"
@@ -120,17 +122,8 @@ http::Headers headers_of(const Head& head) {
   return headers;
 }
 
-/// Returns all of a group's keys as one bucket. Runs on the group's thread.
-objects::Bucket whole_group(node::Session& session, ReadOptions reads) {
-  if (reads.region.empty()) reads.region = session.region();
-  return {.group = &session.group(),
-          .context = session.streaming_context({}, reads.request_id),
-          .timeout = reads.timeout == Duration::zero() ? session.call_timeout() : reads.timeout,
-          .reads = reads};
-}
-
 objects::DataKeys* data_keys_of(const Call& call) {
-  const S3Endpoint* const s3 = call.service.s3();
+  const S3Endpoint* const s3 = call.shard->s3();
   return s3 == nullptr ? nullptr : s3->data_keys(call.path.at("group"));
 }
 
@@ -157,7 +150,7 @@ struct WriteAddress {
   explicit WriteAddress(const Call& call)
       : group(call.path.at("group")),
         key(call.path.at("key")),
-        s3(call.service.s3()),
+        s3(call.shard->s3()),
         permit(call.exchange.permit()) {
     if (s3 != nullptr) bucket = call.service.config().s3->gateway.bucket_of(group, key);
   }
@@ -432,16 +425,8 @@ Task<Reply> remove_object(Call& call) {
   co_return write_reply(call, written, receipt);
 }
 
-Task<objects::ListPage> list_group_page(node::Session& session, const Call& call,
-                                        const objects::PageQuery& query,
-                                        const ReadOptions& options) {
-  objects::Bucket keys = whole_group(session, options);
-  keys.data_keys = data_keys_of(call);
-  co_return co_await keys.list(query);
-}
-
 Task<Reply> list_objects(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  GODWIT_CO_CHECK(find_group(call));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   const std::uint64_t limit =
       std::clamp<std::uint64_t>(count_argument(call, "limit", kMaxListed), 1, kMaxListed);
@@ -449,15 +434,18 @@ Task<Reply> list_objects(Call& call) {
                                  .delimiter = call.argument("delimiter"),
                                  .after = call.argument("start_after"),
                                  .max_entries = limit};
-  GODWIT_CO_TRY(const objects::ListPage page,
-                co_await group->host->call(list_group_page, call, query, options));
-  co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", page.is_truncated}}};
+  const ShardCalls shards = ShardCalls(call.service).below(query.prefix);
+  GODWIT_CO_TRY(ObjectPage page,
+                co_await shards.gather<shard_calls::list>(call.path["group"], query, options));
+  const bool has_more = page.end || page.entries.size() > limit;
+  page.entries.resize(std::min<std::size_t>(page.entries.size(), limit));
+  co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", has_more}}};
 }
 
 /// Applies the rules of the S3 endpoint to an object of a library's call. Runs on the group's
 /// thread.
 Task<void> apply_s3_rules(const Call& call, objects::Object& object, node::CallKind kind) {
-  S3Endpoint* const s3 = call.service.s3();
+  S3Endpoint* const s3 = call.shard->s3();
   object.bucket.data_keys = data_keys_of(call);
   if (s3 == nullptr || kind != node::CallKind::write) co_return Result<void>();
   const std::string& group = call.path.at("group");
@@ -538,43 +526,48 @@ Task<Reply> serve_library_call(Call& call) {
   auto admitted = co_await call.service.admission().for_put({call.caller, call.exchange}, body);
   GODWIT_CO_TRY(const auto share, objects::to_result(std::move(admitted)));
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  LibraryExchange exchange(call);
+  LibraryExchange checked(call);
+  // Behind a tunnel, `in_shard_of_library` has applied the rules at the client's node.
+  http::Exchange& exchange = call.service.has_fixed_shards() ? checked : call.exchange;
   GODWIT_CO_CHECK(co_await group->host->library_calls().serve(
       call.service.world(), exchange, call.path.at("call"),
       std::bind_front(apply_s3_rules, std::cref(call))));
   co_return Reply{.sent = true};
 }
 
-Task<Reply> usage_reply(node::Session& session, const Call& call) {
-  objects::Bucket keys = whole_group(session, {.request_id = call.id});
-  keys.prefix = call.argument("prefix");
-  GODWIT_CO_TRY(const group::Usage usage, co_await keys.usage());
+/// A library greets each shard, and chooses the shard of each call itself.
+Task<Reply> in_shard_of_library(Call& call, const Route& route) {
+  const std::uint64_t index = count_argument(call, "shard", 0);
+  if (index >= call.service.config().layout.shards)
+    co_return fail(Code::not_found, fmt::format("there is no shard {}", index));
+  LibraryExchange checked(call);
+  http::Exchange& exchange = call.service.has_fixed_shards() ? call.exchange : checked;
+  const Call passed{{.exchange = exchange, .id = call.id, .path = call.path, .caller = call.caller},
+                    call.service};
+  co_return co_await in_shard(passed, route, static_cast<std::uint32_t>(index));
+}
+
+Task<Reply> count_objects(Call& call) {
+  const std::string prefix = call.argument("prefix");
+  const ShardCalls shards = ShardCalls(call.service).below(prefix);
+  GODWIT_CO_TRY(const auto usage,
+                co_await shards.gather<shard_calls::usage>(call.path["group"], prefix, call.id));
   co_return Reply{.body = {{"objects", usage.objects}, {"bytes", usage.bytes}}};
 }
 
-Task<Reply> count_objects(Call& call) { return call_group(call, usage_reply, call); }
-
-/// Runs on the group's thread.
-Task<Reply> list_open_uploads(const objects::Bucket& keys, const Call& call) {
-  const objects::UploadTable table(keys);
-  GODWIT_CO_TRY(const auto records,
-                co_await table.read_below(std::string(replica::kUploadRecords)));
+Task<Reply> list_open_uploads(Call& call) {
   const std::string prefix = call.argument("prefix");
-  const WallTime now = keys.context.world().wall_now();
-  Json uploads = Json::array();
-  for (const auto& [key, text] : records) {
-    GODWIT_CO_TRY(const auto record, replica::decode_upload(text));
-    if (!record.is_open() || !record.key.starts_with(prefix)) continue;
-    const auto age = std::chrono::floor<std::chrono::milliseconds>(now - record.changed);
-    uploads.push_back({{"id", replica::upload_id_in(key)},
-                       {"key", record.key},
-                       {"age_ms", std::max<std::int64_t>(age.count(), 0)}});
-  }
-  co_return Reply{.body = {{"uploads", std::move(uploads)}}};
+  const ShardCalls shards = ShardCalls(call.service).below(prefix);
+  GODWIT_CO_TRY(const auto uploads,
+                co_await shards.gather<shard_calls::uploads>(call.path["group"], prefix, call.id));
+  co_return Reply{.body = {{"uploads", uploads.json()}}};
 }
 
 /// Runs on the group's thread.
-Task<Reply> abort_open_upload(const objects::Bucket& keys, const Call& call) {
+Task<Reply> abort_open_upload(node::Session& session, const Call& call) {
+  objects::Bucket keys = whole_group(session, {.request_id = call.id});
+  keys.has_primary = session.with_primary().has_value();
+  keys.context = keys.context.with_permit(call.exchange.permit());
   const objects::UploadTable table(keys);
   const std::string& id = call.path.at("upload");
   GODWIT_CO_TRY(const auto record, co_await table.find(id));
@@ -586,21 +579,15 @@ Task<Reply> abort_open_upload(const objects::Bucket& keys, const Call& call) {
   co_return Reply{.status = 204};
 }
 
-using UploadHandler = Task<Reply> (*)(const objects::Bucket&, const Call&);
+Task<Reply> abort_upload(Call& call) { return call_group(call, abort_open_upload, call); }
 
-template <UploadHandler handler>
-Task<Reply> upload_reply(node::Session& session, const Call& call, const Topology& topology) {
-  objects::Bucket keys = whole_group(session, {.request_id = call.id});
-  keys.has_primary = topology == Topology::primary_replica;
-  co_return co_await handler(keys, call);
-}
-
-/// Runs `handler` on the group's thread, with all of the group's keys as one bucket.
-template <UploadHandler handler>
-Task<Reply> on_uploads(Call& call) {
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  const Topology topology = group->config->topology;
-  co_return co_await group->host->call(upload_reply<handler>, call, topology);
+Route usage_route() {
+  return {.method = "GET",
+          .path = "/api/v1/groups/{group}/usage",
+          .handler = count_objects,
+          .summary = "Counts objects and bytes in this node's catalog",
+          .response = "Usage",
+          .query = {{.name = "prefix", .help = "count only the keys with this prefix"}}};
 }
 
 }  // namespace
@@ -642,27 +629,25 @@ std::vector<Route> object_routes() {
            .summary = "Lists objects in key order",
            .response = "Objects",
            .query = lists},
-          {.method = "GET",
-           .path = "/api/v1/groups/{group}/usage",
-           .handler = count_objects,
-           .summary = "Counts objects and bytes in this node's catalog",
-           .response = "Usage",
-           .query = {{.name = "prefix", .help = "count only the keys with this prefix"}}},
+          usage_route(),
           {.method = "GET",
            .path = object,
            .handler = get_object,
+           .scope = in_shard_of_key,
            .summary = "Reads an object, or one byte range given in the Range header",
            .response = "*/*",
            .query = gets},
           {.method = "HEAD",
            .path = object,
            .handler = head_object_route,
+           .scope = in_shard_of_key,
            .summary = "Returns the metadata of an object",
            .query = reads},
           {.method = "PUT",
            .path = object,
            .access = Access::operate,
            .handler = put_object,
+           .scope = in_shard_of_key,
            .summary = "Writes an object, with metadata from the X-Godwit-Meta-NAME headers",
            .response = "Receipt",
            .query = puts,
@@ -671,6 +656,7 @@ std::vector<Route> object_routes() {
            .path = object,
            .access = Access::operate,
            .handler = remove_object,
+           .scope = in_shard_of_key,
            .summary = "Removes an object from all stores",
            .response = "Receipt",
            .query = writes}};
@@ -681,22 +667,25 @@ std::vector<Route> library_routes() {
            .path = "/api/v1/groups/{group}/calls/{call}",
            .access = Access::operate,
            .handler = serve_library_call,
+           .scope = in_shard_of_library,
            .summary = "Executes a call of a connected godwit library; the format is private",
            .response = "*/*",
+           .query = {{.name = "shard", .type = Type::count, .help = "default: 0"}},
            .input = Input::bytes}};
 }
 
 std::vector<Route> upload_routes() {
   return {{.method = "GET",
            .path = "/api/v1/groups/{group}/uploads",
-           .handler = on_uploads<list_open_uploads>,
+           .handler = list_open_uploads,
            .summary = "Lists the unfinished multipart uploads of S3 clients",
            .response = "Uploads",
            .query = {{.name = "prefix", .help = "only uploads of keys with this prefix"}}},
           {.method = "DELETE",
            .path = "/api/v1/groups/{group}/uploads/{upload}",
            .access = Access::operate,
-           .handler = on_uploads<abort_open_upload>,
+           .handler = abort_upload,
+           .scope = in_every_shard,
            .summary = "Aborts a multipart upload, unless the upload has already ended"}};
 }
 

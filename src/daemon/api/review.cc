@@ -3,8 +3,10 @@
 #include "daemon/api/versions.h"
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
+#include "daemon/service/shard_calls.h"
 #include "node/admin.h"
 #include "repair/review.h"
 
@@ -25,7 +27,10 @@ Task<Reply> list_review(Call& call) {
   if (const std::string kind = call.argument("kind"); !kind.empty()) {
     GODWIT_CO_TRY(query.kind, parse_review_kind(kind));
   }
-  GODWIT_CO_TRY(const ReviewPage page, co_await call_group(call, node::review, query));
+  const ShardCalls shards = ShardCalls(call.service).below(query.prefix);
+  GODWIT_CO_TRY(ReviewPage page,
+                co_await shards.gather<shard_calls::review>(call.path["group"], query));
+  page.items.resize(std::min(page.items.size(), query.most));
   co_return Reply{.body = shape_of(page).json()};
 }
 
@@ -114,6 +119,7 @@ std::vector<Route> review_routes() {
        .path = path + "/resolve",
        .access = Access::operate,
        .handler = resolve_item,
+       .scope = wherever_found,
        .placement = at_item,
        .summary = "Resolves one review item",
        .input = Input::json,

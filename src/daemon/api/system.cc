@@ -7,41 +7,66 @@
 #include "daemon/monitoring/metrics_text.h"
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
+#include "daemon/service/shard_calls.h"
+#include "http/url.h"
+#include "node/combine_rules.h"
 
 namespace godwit::daemon {
 namespace {
 
 Task<Reply> healthz(Call&) { co_return alive_reply(); }
 
-/// Returns true if the service is open, and its S3 endpoint, if any, can look up buckets and keys.
-asio::awaitable<bool> has_started(Service& service) {
-  if (!service.is_ready()) co_return false;
-  if (service.s3() == nullptr) co_return true;
-  const Result<bool> is_loaded = co_await service.s3()->is_loaded();
-  co_return is_loaded && *is_loaded;
+/// Returns a group's word in /readyz, given those of its shards. Any open shard suffices, because
+/// a load balancer would otherwise drop all nodes for one shard.
+std::string readiness_word(Service& service, const std::set<std::string>& of_shards) {
+  if (service.router().addresses().owners.is_cut_off()) return "cut_off";
+  const bool is_starting = service.has_fixed_shards() && of_shards.contains("starting");
+  if (!is_starting && !of_shards.contains("open")) return *of_shards.begin();
+  if (!service.is_ready()) return "opening";
+  if (is_starting) return "starting";
+  return of_shards.size() == 1 ? "open" : "some_shards";
 }
 
 Task<Reply> readyz(Call& call) {
   Service& service = call.service;
-  const bool is_open = service.is_ready();
-  const bool is_started = co_await has_started(service);
-  bool ready = is_started;
+  const auto shards =
+      co_await ShardCalls(service).within(kHealthTimeout).each<shard_calls::readiness>();
+  bool ready = service.is_ready();
   Json groups = Json::object();
   for (const auto& [name, group] : service.groups().all()) {
-    groups[name] = group.failure ? "not_served" : "opening";
-    if (!group.host) continue;
-    const Result<GroupStatus> status = co_await group.host->status();
-    std::string_view readiness = status ? readiness_of(*status, *group.config) : "no_store";
-    if (readiness == "open" && !is_started) readiness = "starting";
-    groups[name] = readiness == "starting" && !is_open ? "opening" : readiness;
-    ready = ready && readiness == "open";
+    std::set<std::string> words;
+    for (const auto& shard : shards)
+      words.insert(shard && shard->contains(name) ? shard->at(name) : "opening");
+    const std::string word = readiness_word(service, words);
+    ready = ready && (word == "open" || word == "some_shards" || group.failure);
+    groups[name] = word;
   }
   Json body{{"ready", ready}, {"groups", std::move(groups)}};
   co_return Reply{.status = ready ? 200U : 503U, .body = std::move(body)};
 }
 
-Task<Reply> role(Call& call) { co_return role_reply(call.service, call.service.config(), call); }
+Task<Reply> role(Call& call) {
+  const auto access = granted_access(call.service, call.exchange.head());
+  const auto& s3 = call.service.config().s3;
+  const std::string new_buckets_in = s3 ? s3->gateway.new_buckets_in : "";
+  co_return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"},
+                           {"s3", s3.has_value()},
+                           {"new_buckets_in", new_buckets_in}}};
+}
+
+/// Adds the requests that a shard's gateway has served to `all`.
+Task<void> add_s3_metrics(ServedShard& shard, gateway::RequestMetrics& all) {
+  using namespace combining;
+  using T = gateway::RequestMetrics;
+  if (!shard.is_open() || shard.s3() == nullptr) co_return Result<void>();
+  GODWIT_CO_TRY(const T part, co_await shard.s3()->metrics());
+  by_rules(all, part, per_key(kSum)(&T::requests, &T::durations, &T::expired),
+           per_key(fieldwise(kSum(&T::Traffic::received, &T::Traffic::sent)))(&T::traffic),
+           per_key(fieldwise(kSum(&T::Events::waiting, &T::Events::dropped)))(&T::events));
+  co_return Result<void>();
+}
 
 Json s3_traffic_json(const http::Endpoint& address, const gateway::RequestMetrics& counts) {
   std::uint64_t requests = 0;
@@ -66,40 +91,72 @@ Json s3_traffic_json(const http::Endpoint& address, const gateway::RequestMetric
 Task<Reply> describe_node(Call& call) {
   Service& service = call.service;
   Json body{{"disks", Json::array()}};
-  for (const DiskUse& disk : service.monitor().state().disks) {
+  for (const NodeState node = service.node_state(); const DiskUse& disk : node.disks) {
     body["disks"].push_back({{"group", disk.group},
                              {"store", disk.store},
                              {"free_bytes", disk.space.free},
                              {"total_bytes", disk.space.total}});
   }
-  if (S3Endpoint* const s3 = service.s3(); s3 != nullptr && service.is_ready()) {
-    GODWIT_CO_TRY(const gateway::RequestMetrics counts, co_await s3->metrics());
-    body["s3"] = s3_traffic_json(s3->address(), counts);
+  if (const auto& s3 = service.config().s3; s3 && service.is_ready()) {
+    gateway::RequestMetrics counts;
+    for (const auto shards = service.shards(); const auto& shard : shards)
+      GODWIT_CO_CHECK(co_await add_s3_metrics(*shard, counts));
+    const auto routed = service.router().ports().s3;
+    body["s3"] = s3_traffic_json(
+        routed ? client_address(*s3, *routed) : service.shard(0)->s3()->address(), counts);
   }
   co_return Reply{.body = std::move(body)};
+}
+
+/// Returns the labels of a shard's series. Shards that move between nodes keep series of their own,
+/// because a total would fall when one leaves, and Prometheus would take that for a restart.
+std::string labels_of(const Service& service, const ServedShard& shard) {
+  return service.has_fixed_shards() ? "" : fmt::format(",shard=\"{}\"", shard.shard().index);
+}
+
+/// Adds the series of this node's shards, so that a sum over all nodes counts each shard once.
+Task<void> add_series(Service& service, const GroupView& view,
+                      std::vector<GroupMetricsInput>& groups) {
+  std::map<std::string, GroupMetricsInput> by_labels;
+  for (const auto shards = service.shards(); const auto& shard : shards) {
+    const Result<Observation>& seen = view.shards[shard->shard().index];
+    if (!seen || !seen->status) continue;
+    const auto counts = co_await shard_calls::metrics(*shard, seen->status->name);
+    if (!counts && !shard->is_open()) continue;
+    if (!counts) co_return fail(counts.error());
+    const std::string labels = labels_of(service, *shard);
+    const auto [entry, is_new] = by_labels.try_emplace(
+        labels, GroupMetricsInput{labels.empty() ? *view.status : *seen->status, *counts,
+                                  view.last_drill, labels});
+    if (!is_new) combine(entry->second.metrics, *counts);
+  }
+  for (auto& [labels, group] : by_labels) groups.push_back(std::move(group));
+  co_return Result<void>();
 }
 
 Task<Reply> metrics(Call& call) {
   Service& service = call.service;
   service.record_scrape();
-  std::vector<GroupMetricsInput> groups;
-  const bool is_started = co_await has_started(service);
-  ProcessMetricsInput process{.ready = is_started && service.groups().all_open(),
+  GODWIT_CO_TRY(const Reply readiness, co_await readyz(call));
+  ProcessMetricsInput process{.ready = readiness.status == 200,
                               .connections = service.connections(),
-                              .jobs_running = service.jobs().running()};
-  process.node = co_await service.node_state();
-  for (const auto& [name, group] : service.groups().all()) {
-    GODWIT_CO_TRY(Observation seen, co_await group.observe(process.node));
-    std::ranges::move(seen.problems, std::back_inserter(process.problems));
-    if (!seen.status) continue;
-    GODWIT_CO_TRY(ReplicationMetrics counts, co_await group.host->metrics());
-    process.ready = process.ready && readiness_of(*seen.status, *group.config) == "open";
-    groups.push_back({.status = *std::move(seen.status),
-                      .metrics = std::move(counts),
-                      .last_drill = group.drills->last()});
+                              .node = service.node_state()};
+  process.open_shards.resize(service.config().layout.shards);
+  for (const auto shards = service.shards(); const auto& shard : shards) {
+    process.open_shards[shard->shard().index] = shard->is_open();
+    process.ready = process.ready && shard->groups().all_open();
+    process.jobs_running = std::max(process.jobs_running, shard->jobs().running());
+    NodeState state = co_await shard->state();
+    process.node.unreadable_records += state.unreadable_records;
+    process.node.other_secrets.merge(state.other_secrets);
+    GODWIT_CO_CHECK(co_await add_s3_metrics(*shard, process.s3[labels_of(service, *shard)]));
   }
-  if (service.is_ready() && service.s3() != nullptr) {
-    GODWIT_CO_TRY(process.s3, co_await service.s3()->metrics());
+  if (service.config().layout.is_plain()) process.open_shards.clear();
+  std::vector<GroupMetricsInput> groups;
+  for (const auto& [name, group] : service.groups().all()) {
+    GODWIT_CO_TRY(const GroupView view, co_await observe_group(service, name));
+    std::ranges::copy(view.problems, std::back_inserter(process.problems));
+    GODWIT_CO_CHECK(co_await add_series(service, view, groups));
   }
   std::string text = metrics_text(groups, process, service.config().api.metrics_alias);
   co_return co_await send_text(call, kMetricsMediaType, std::move(text));
@@ -107,41 +164,69 @@ Task<Reply> metrics(Call& call) {
 
 Task<Reply> send_openapi(Call& call) { return send_text(call, "application/json", openapi()); }
 
+/// Passes a group's new events to `subscription`, whichever nodes own its shards.
+asio::awaitable<void> poll_events(Service& service, Context context, std::string group,
+                                  Subscription& subscription) {
+  const auto start = static_cast<std::uint64_t>(context.world().wall_now().time_since_epoch() /
+                                                std::chrono::microseconds(1));
+  std::vector<std::uint64_t> last(service.config().layout.shards,
+                                  start);  // numbers follow the time
+  node::EventMerger merger;
+  while (co_await context.sleep(std::chrono::milliseconds(500))) {
+    const ShardCalls shards = ShardCalls(service).within(kStatusTimeout, context.cancel());
+    const auto ask = [&](std::uint32_t index) {
+      return shards.ask<shard_calls::recent_events>(index, group, last[index]);
+    };
+    const auto parts =
+        co_await node::ask_each<std::vector<Event>>(context.world(), shards.count(), ask);
+    std::vector<std::vector<Event>> by_shard(parts.size());
+    for (std::size_t index = 0; index < parts.size(); ++index) {
+      if (!parts[index] || parts[index]->empty()) continue;  // the status reports a silent shard
+      by_shard[index] = *parts[index];
+      last[index] = by_shard[index].back().number;
+    }
+    for (const Event& event : merger.merge(by_shard)) subscription.push(group, event);
+  }
+}
+
 /// Serves live events as server-sent events.
 Task<Reply> follow_events(Call& call) {
   const std::string group = call.argument("group");
   if (!group.empty()) GODWIT_CO_CHECK(call.service.groups().find(group));
   const bool writes = call.argument("writes") != "false";
   const EventFilter filter{.group = group, .writes = writes ? Writes::all : Writes::none};
-  co_return co_await stream_events(call.service, call, filter);
+  Service& service = call.service;
+  if (service.has_fixed_shards()) co_return co_await stream_events(service, call, filter);
+  Subscription subscription(filter);
+  CancelSource ended;
+  const Context context = Context(service.world()).with_cancel(ended.token());
+  TaskGroup polls(service.world().executor());
+  for (const auto& [name, served] : service.groups().all()) {
+    if (group.empty() || group == name)
+      polls.spawn(poll_events(service, context, name, subscription));
+  }
+  Result<Reply> reply = co_await stream_subscription(service.world(), call, subscription);
+  ended.cancel();
+  co_await polls.join();
+  co_return reply;
 }
 
-Task<Reply> reload(Call& call) { return reload_reply(call.service, call); }
-
-/// Reloads this node, and then the other nodes that its config lists both before and afterwards.
-/// Their keys are reported as "STORE: KEY".
-Task<Reply> reload_all(Call& call, Handler handler) {
-  std::vector<NodeRef> nodes = other_nodes(call);
-  GODWIT_CO_TRY(Reply merged, co_await handler(call));
-  const std::vector<NodeRef> kept = other_nodes(call);
-  std::erase_if(nodes, [&](const NodeRef& node) { return std::ranges::count(kept, node) == 0; });
-  for (const NodeRef& node : nodes)
-    add_reload_of(node.store, co_await forward_to(call, node), merged);
-  co_return merged;
+Task<Reply> reload(Call& call) {
+  if (const std::string at = call.argument("at");
+      !call.service.has_fixed_shards() && !at.empty() && at != "all")
+    co_return fail(Code::invalid_argument,
+                   "'at' names a store with several nodes: use 'all', or one node's own API");
+  co_return co_await reload_reply(call.service, call);
 }
 
-}  // namespace
-
-Reply role_reply(const ApiService& service, const config::Config& config,
-                 const ApiRequest& request) {
-  const auto access = granted_access(service, request.exchange.head());
-  const auto& s3 = config.s3;
-  const std::string new_buckets_in = s3 ? s3->gateway.new_buckets_in : "";
-  return Reply{.body = {{"role", access == Access::operate ? "operate" : "read"},
-                        {"s3", s3.has_value()},
-                        {"new_buckets_in", new_buckets_in}}};
+/// Only an open shard has links to the node that `at` names.
+Task<Reply> where_reloaded(Call& call, const Route& route) {
+  const std::string at = call.argument("at");
+  const bool needs_owner = !at.empty() && at != "all" && call.service.shards().empty();
+  return needs_owner ? in_first_shard(call, route) : in_this_process(call, route);
 }
 
+/// Adds the response of `node` to a reload to `merged`, with each key as "NODE: KEY".
 void add_reload_of(const std::string& node, Reply reply, Reply& merged) {
   if (reply.body.contains("error")) {
     const std::string why = reply.body["error"].value("message", "");
@@ -156,6 +241,38 @@ void add_reload_of(const std::string& node, Reply reply, Reply& merged) {
     merged.body["refused"].push_back(std::move(refused));
   }
 }
+
+/// Reloads the other nodes by their names in [nodes], because a standby node has no group's link.
+asio::awaitable<void> reload_by_name(Call& call, Reply& merged) {
+  Router& router = call.service.router();
+  const peers::Tunnelled request{peers::Door::node, 0, {"POST", target_of(call)}, 0};
+  for (const auto nodes = call.service.config().layout.nodes; const auto& [name, url] : nodes) {
+    if (name == router.addresses().node) continue;
+    http::Node node = router.addresses().credentials();
+    node.endpoint = http::parse_url(url).value_or(http::Url()).endpoint;
+    const Context limited = Context(call.service.world()).with_timeout(peers::kOwnerPatience);
+    auto reply = co_await read_reply(router.tunnels().open_at(limited, node, request, nullptr));
+    add_reload_of(name, reply_of(std::move(reply), call.id), merged);
+  }
+}
+
+/// Reloads this node, and then the other nodes that its config lists both before and afterwards.
+/// Their keys are reported as "STORE: KEY".
+Task<Reply> reload_all(Call& call, Handler handler) {
+  std::vector<NodeRef> nodes = other_nodes(call);
+  GODWIT_CO_TRY(Reply merged, co_await handler(call));
+  if (!call.service.config().layout.shared_stores.empty()) {
+    co_await reload_by_name(call, merged);
+    co_return merged;
+  }
+  const std::vector<NodeRef> kept = other_nodes(call);
+  std::erase_if(nodes, [&](const NodeRef& node) { return std::ranges::count(kept, node) == 0; });
+  for (const NodeRef& node : nodes)
+    add_reload_of(node.store, co_await forward_to(call, node), merged);
+  co_return merged;
+}
+
+}  // namespace
 
 std::vector<Route> system_routes() {
   const Argument group{.name = "group", .help = "only events of this group"};
@@ -210,6 +327,7 @@ std::vector<Route> system_routes() {
            .path = "/api/v1/reload",
            .access = Access::operate,
            .handler = reload,
+           .scope = where_reloaded,
            .placement = at_this_node,
            .at_all = reload_all,
            .summary = "Reloads the config and reports which changes were applied or refused",

@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "base/text.h"
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
 #include "node/admin.h"
@@ -116,7 +118,7 @@ Task<Reply> add_target(Call& call) {
   GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk, field(call, "store")));
   const auto entry = entry_of(on_disk, group->config->name, store.to_url());
   const StoreConfig target = entry.value_or(at_store({}, on_disk, field(call, "store"), store));
-  GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, with_fields_of(call, target)));
+  GODWIT_CO_CHECK(co_await groups_of(call).add_target(*group, with_fields_of(call, target)));
   std::string note = "initial sync started; godwit status shows the progress";
   if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
   co_return Reply{.status = 201, .body = {{"note", std::move(note)}}};
@@ -148,7 +150,7 @@ Task<std::string> replace_with_other(Call& call, ServedGroup& group, bool is_dry
   };
   GODWIT_CO_CHECK(co_await group.host->call(check));
   if (!is_dry_run) {
-    GODWIT_CO_CHECK(co_await call.service.groups().add_target(group, added));
+    GODWIT_CO_CHECK(co_await groups_of(call).add_target(group, added));
     GODWIT_CO_CHECK(co_await Groups::retire_target(group, old));
   }
   co_return fmt::format(
@@ -171,9 +173,10 @@ Task<std::string> replace_in_place(Call& call, ServedGroup& group, bool is_dry_r
       "The store at the URL of {} counts as new, and is filled while writes continue.\n"
       "A new disk must be mounted first, or the disk under the mount point is filled.",
       target);
-  if (abandoned > 0) {
+  if (const Shard& shard = call.shard->shard(); abandoned > 0) {
     note +=
-        fmt::format("\nNo other available store holds {} of the old store's writes.", abandoned);
+        fmt::format("\nNo other available store holds {} of the old store's writes{}.", abandoned,
+                    shard.is_whole() ? "" : fmt::format(" in shard {}", shard.index));
   }
   co_return note;
 }
@@ -193,6 +196,21 @@ Task<Reply> replace_target(Call& call) {
   co_return Reply{.body = {{"dry_run", is_dry_run}, {"note", note}}};
 }
 
+/// Like `in_every_shard`, but keeps each distinct line of the shards' notes.
+Task<Reply> with_all_notes(Call& call, const Route& route) {
+  std::vector<Reply> replies = co_await replies_of_all_shards(call, route);
+  std::vector<std::string> lines;
+  for (const Reply& reply : replies) {
+    if (reply.status != 200) co_return reply;
+    for (const std::string note = reply.body.value("note", "");
+         const auto line : split(note, '\n')) {
+      if (std::ranges::count(lines, line) == 0) lines.emplace_back(line);
+    }
+  }
+  replies.front().body["note"] = fmt::to_string(fmt::join(lines, "\n"));
+  co_return replies.front();
+}
+
 }  // namespace
 
 std::vector<Route> target_routes() {
@@ -204,6 +222,7 @@ std::vector<Route> target_routes() {
        .path = all,
        .access = operate,
        .handler = add_target,
+       .scope = in_every_shard,
        .summary = "Adds a target and starts its initial sync; omitted fields come from the config",
        .response = "Added",
        .input = Input::json,
@@ -217,11 +236,13 @@ std::vector<Route> target_routes() {
        .path = target,
        .access = operate,
        .handler = remove_target,
+       .scope = in_every_shard,
        .summary = "Removes a target and discards its queue; the store keeps its objects"},
       {.method = "POST",
        .path = target + "/replace",
        .access = operate,
        .handler = replace_target,
+       .scope = with_all_notes,
        .placement = at_target,
        .summary = "Replaces a target's store with a new one, and fills it while writes continue",
        .response = "Replaced",
@@ -235,18 +256,21 @@ std::vector<Route> target_routes() {
        .path = target + "/pause",
        .access = operate,
        .handler = pause,
+       .scope = in_every_shard,
        .placement = pause_here_or_at_target,
        .summary = "Pauses replication to a target, also across restarts; writes are queued"},
       {.method = "POST",
        .path = target + "/resume",
        .access = operate,
        .handler = resume,
+       .scope = in_every_shard,
        .placement = resume_here_and_at_target,
        .summary = "Resumes replication to a target"},
       {.method = "PUT",
        .path = target + "/workers",
        .access = operate,
        .handler = set_workers,
+       .scope = in_every_shard,
        .placement = at_target,
        .summary = "Sets the maximum number of concurrent copies, until the next restart",
        .input = Input::json,

@@ -5,6 +5,7 @@
 #include "daemon/common/request.h"
 #include "daemon/service/api.h"
 #include "daemon/service/forwarding.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
 #include "node/admin.h"
@@ -135,6 +136,7 @@ Route deleted_route(const std::string& group) {
   return {.method = "GET",
           .path = group + "/deleted",
           .handler = list_deleted_keys,
+          .scope = shard_by_shard,
           .placement = at_primary,
           .summary = "Lists the deleted objects that can be restored; repeat until `next` is empty",
           .response = "Deleted",
@@ -151,6 +153,7 @@ Route undelete_route(const std::string& group) {
           .path = group + "/undelete",
           .access = Access::operate,
           .handler = undelete_keys,
+          .scope = shard_by_shard,
           .placement = at_primary,
           .summary = "Restores deleted objects and overwrites none; repeat until `next` is empty",
           .response = "Restored",
@@ -171,6 +174,7 @@ Route purge_route(const std::string& group) {
       .path = group + "/purge",
       .access = Access::operate,
       .handler = purge_versions,
+      .scope = shard_by_shard,
       .placement = at_primary,
       .summary = "Permanently deletes older versions; repeat until `next` is empty",
       .response = "Purged",
@@ -188,7 +192,7 @@ Route purge_route(const std::string& group) {
 }  // namespace
 
 objects::FindBucket bucket_finder(const Call& call) {
-  S3Endpoint* const s3 = call.service.s3();
+  S3Endpoint* const s3 = call.shard->s3();
   if (s3 == nullptr) return {};
   return [s3, &call](const std::string& key) { return s3->call(find_restored_bucket, call, key); };
 }
@@ -199,6 +203,7 @@ std::vector<Route> version_routes() {
       {.method = "GET",
        .path = group + "/versions",
        .handler = list_versions,
+       .scope = in_shard_of_key,
        .placement = at_primary,
        .summary = "Lists the current version of a key and the older versions under keep_versions",
        .response = "Versions",
@@ -207,6 +212,7 @@ std::vector<Route> version_routes() {
        .path = group + "/restore",
        .access = Access::operate,
        .handler = restore_versions,
+       .scope = shard_by_shard,
        .placement = at_primary,
        .summary = "Restores older versions as new writes; repeat until `next` is empty",
        .response = "Restored",
@@ -232,6 +238,7 @@ std::vector<Route> version_routes() {
       {.method = "GET",
        .path = group + "/locations",
        .handler = list_locations,
+       .scope = in_shard_of_key,
        .summary = "Asks every store whether it holds the current version of a key",
        .response = "Locations",
        .query = {{.name = "key", .required = true, .help = "the object's key"}}},

@@ -7,6 +7,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "base/enum_names.h"
 #include "base/result.h"
 #include "world/condition.h"
 
@@ -18,6 +19,7 @@ enum class Absence : std::uint8_t {
   removed_on_last_check,  ///< both a write and a deletion were reported; deleted if still missing
   never_removal           ///< only writes were reported, and they may not be visible yet
 };
+BOOST_DESCRIBE_ENUM(Absence, is_removal, removed_on_last_check, never_removal)
 
 /// A key that was reported as changed externally.
 struct Change {

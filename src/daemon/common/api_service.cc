@@ -29,7 +29,7 @@ Task<void> ApiService::open_access_log() {
 
 std::string ApiService::new_request_id() { return fmt::format("{:016x}", world_.random()); }
 
-Result<void> ApiService::listen(const http::ServerFactory& make_server) {
+Result<void> ApiService::listen() {
   const config::ApiConfig& api = config().api;
   GODWIT_CHECK(config::check_listen_security(api));
   GODWIT_TRY(const config::ListenAt at, config::parse_listen(api.listen));
@@ -54,7 +54,7 @@ Result<void> ApiService::listen(const http::ServerFactory& make_server) {
     response.headers.set("Content-Type", "application/json");
     return response;
   };
-  GODWIT_TRY(server_, make_server(world_, std::move(options), [this](http::Exchange& exchange) {
+  GODWIT_TRY(server_, http::listen(world_, std::move(options), [this](http::Exchange& exchange) {
                return serve(*this, exchange);
              }));
   return {};

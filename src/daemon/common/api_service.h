@@ -68,7 +68,7 @@ class ApiService {
   /// Fails if the access log is not writable.
   [[nodiscard]] Task<void> open_access_log();
   /// Errors: port in use, or a public address without a token.
-  [[nodiscard]] Result<void> listen(const http::ServerFactory& make_server = http::listen);
+  [[nodiscard]] Result<void> listen();
   /// Writes the access log and the log's summaries every second, and a last time when `drained` is
   /// cancelled.
   [[nodiscard]] asio::awaitable<void> access_log_loop(CancelToken drained);

@@ -171,14 +171,7 @@ asio::awaitable<Reply> reply_to(ApiService& service, http::Exchange& exchange,
   request.caller = record.person.empty() ? record.key : record.person;
   // An identity provider returns to the console with a query that only the page reads.
   if (route.path == "/" && request.query.contains("state")) request.query.clear();
-  Result<Reply> reply = co_await run_route(service, *found->index, std::move(request));
-  if (reply) co_return *std::move(reply);
-  Reply failed = error_reply(reply.error(), id);
-  // Non-retryable limit_exceeded means that the body is too large, so return 413 instead of 429.
-  if (reply.error().code() == Code::limit_exceeded && reply.error().retry() == Retry::never) {
-    failed.status = 413;
-  }
-  co_return failed;
+  co_return reply_of(co_await run_route(service, *found->index, std::move(request)), id);
 }
 
 /// A completed request, for logging.
@@ -256,6 +249,23 @@ std::optional<Access> granted_access(const ApiService& service, const http::Requ
   return user ? std::optional(user->access) : std::nullopt;
 }
 
+Reply reply_of(Result<Reply> result, const std::string& id) {
+  if (result) return *std::move(result);
+  const Error& error = result.error();
+  // Non-retryable limit_exceeded means that the body is too large, so return 413 instead of 429.
+  const bool is_too_large = error.code() == Code::limit_exceeded && error.retry() == Retry::never;
+  return is_too_large ? error_with_status(413, error, id) : error_reply(error, id);
+}
+
+asio::awaitable<void> send_reply(http::Exchange& exchange, Reply& reply, const std::string& id) {
+  if (reply.sent || exchange.has_responded()) co_return;
+  http::ServerResponse response{.status = reply.status, .headers = std::move(reply.headers)};
+  response.headers.set("X-Request-Id", id);
+  response.headers.set("Content-Type", "application/json");
+  if (reply.status != 204) response.body = dump(reply.body) + "\n";
+  std::ignore = co_await exchange.respond(std::move(response));  // nobody is left to notify
+}
+
 asio::awaitable<void> serve(ApiService& service, http::Exchange& exchange) {
   const MonoTime began = service.world().mono_now();
   const http::RequestHead& head = exchange.head();
@@ -263,13 +273,7 @@ asio::awaitable<void> serve(ApiService& service, http::Exchange& exchange) {
   gateway::AccessRecord record{
       .time = service.world().wall_now(), .request_id = id, .address = head.peer};
   Reply reply = co_await reply_to(service, exchange, record);
-  if (!reply.sent && !exchange.has_responded()) {
-    http::ServerResponse response{.status = reply.status, .headers = std::move(reply.headers)};
-    response.headers.set("X-Request-Id", id);
-    response.headers.set("Content-Type", "application/json");
-    if (reply.status != 204) response.body = dump(reply.body) + "\n";
-    (void)co_await exchange.respond(std::move(response));
-  }
+  co_await send_reply(exchange, reply, id);
   record.duration = service.world().mono_now() - began;
   log_request(service, {.id = id, .reply = reply, .head = head, .took = record.duration});
   if (record.operation.empty()) co_return;  // an unknown path, or a path that needs no token
@@ -305,13 +309,17 @@ Task<Reply> reload_reply(ApiService& service, const ApiRequest& request) {
 
 Task<Reply> stream_events(ApiService& service, ApiRequest& request, EventFilter filter) {
   const auto subscription = service.events().subscribe(std::move(filter));
+  co_return co_await stream_subscription(service.world(), request, *subscription);
+}
+
+Task<Reply> stream_subscription(World& world, ApiRequest& request, Subscription& subscription) {
   http::ServerResponse response;
   response.headers.set("Content-Type", "text/event-stream");
   response.headers.set("Cache-Control", "no-cache");
   response.headers.set("X-Request-Id", request.id);
   GODWIT_CO_CHECK(co_await request.exchange.begin(std::move(response), {}));
   // A client disconnect is the normal end of the stream.
-  (void)co_await send_events(service.world(), request, *subscription);
+  (void)co_await send_events(world, request, subscription);
   co_return Reply{.sent = true, .follows = true};
 }
 

@@ -18,6 +18,11 @@ namespace godwit::daemon {
                                                    const http::RequestHead& head);
 /// Validates the query, and reads a JSON body into `request.body`. Errors: invalid_argument.
 [[nodiscard]] Task<void> read_arguments(ApiRequest& request, const RouteInfo& route);
+/// Returns the response for the result of a handler.
+[[nodiscard]] Reply reply_of(Result<Reply> result, const std::string& id);
+/// Sends `reply`, unless the handler has responded. Takes its headers.
+[[nodiscard]] asio::awaitable<void> send_reply(http::Exchange& exchange, Reply& reply,
+                                               const std::string& id);
 
 // The responses of the routes that all daemons have.
 [[nodiscard]] Reply alive_reply();
@@ -25,5 +30,8 @@ namespace godwit::daemon {
 /// Sends the events that pass `filter` as server-sent events, until the client or the server stops.
 [[nodiscard]] Task<Reply> stream_events(ApiService& service, ApiRequest& request,
                                         EventFilter filter);
+/// Like `stream_events`, for events that the caller collects.
+[[nodiscard]] Task<Reply> stream_subscription(World& world, ApiRequest& request,
+                                              Subscription& subscription);
 
 }  // namespace godwit::daemon

@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/timestamp.h"
 #include "daemon/monitoring/attention.h"
+#include "node/combine_rules.h"
 #include "node/objects.h"
 #include "world/disk.h"
 
@@ -333,6 +334,21 @@ Proof DrillReport::proof() const {
   Proof worst = Proof::proven;
   for (const StoreDrill& store : stores) worst = std::max(worst, store.proof);
   return worst;
+}
+
+void combine(StoreDrill& all, const StoreDrill& part) {
+  using namespace combining;
+  using T = StoreDrill;
+  by_rules(all, part, kFirst(&T::store, &T::region, &T::role, &T::takes_write), kMax(&T::proof),
+           if_all_have(kMax)(&T::written, &T::removed), kEvery(&T::verified),
+           kFirstText(&T::why, &T::hint));
+}
+
+void combine(DrillReport& all, const DrillReport& part) {
+  using namespace combining;
+  using T = DrillReport;
+  by_rules(all, part, kFirst(&T::key, &T::size), kMin(&T::began), kMax(&T::took),
+           kEvery(&T::cleaned), matched(kNested, &StoreDrill::store)(&T::stores));
 }
 
 Shape shape_of(const StoreDrill& store) {

@@ -28,7 +28,7 @@ BOOST_DESCRIBE_ENUM(Proof, proven, not_proven, failed)
 struct StoreDrill {
   std::string store;
   std::string region;
-  std::string_view role;     ///< "primary", "target", or "replica" if there is no primary
+  std::string role;          ///< "primary", "target", or "replica" if there is no primary
   bool takes_write = false;  ///< the drill wrote to this store directly
   Proof proof = Proof::not_proven;
   /// Write latency if `takes_write`; otherwise how long after the write this store had the copy.
@@ -51,6 +51,8 @@ struct DrillReport {
   [[nodiscard]] Proof proof() const;
 };
 
+void combine(StoreDrill& all, const StoreDrill& part);
+void combine(DrillReport& all, const DrillReport& part);
 [[nodiscard]] Shape shape_of(const StoreDrill& store);
 [[nodiscard]] Shape shape_of(const DrillReport& report);
 

@@ -32,37 +32,48 @@ const std::vector<GroupMetric>& drill_metrics() {
   return metrics;
 }
 
-void add_s3_requests(MetricsWriter& out, const gateway::RequestMetrics& s3) {
+void add_s3_requests(MetricsWriter& out,
+                     const std::map<std::string, gateway::RequestMetrics>& all) {
+  using S3 = gateway::RequestMetrics;
+  const auto for_each = [&all](auto table, auto write) {
+    for (const auto& [labels, s3] : all) {
+      for (const auto& [key, value] : s3.*table) write(key, value, labels);
+    }
+  };
   out.begin("godwit_s3_requests_total", Kind::counter,
             "Requests to the S3 endpoint. A label is empty if its value is unknown.");
-  for (const auto& [series, count] : s3.requests) {
+  for_each(&S3::requests, [&](auto& series, auto count, auto& more) {
     const auto& [operation, bucket, status] = series;
-    out.value(fmt::format("{},{},status=\"{}\"", label("operation", operation),
-                          label("bucket", bucket), status),
+    out.value(fmt::format("{},{},status=\"{}\"{}", label("operation", operation),
+                          label("bucket", bucket), status, more),
               double(count));
-  }
+  });
   out.begin("godwit_s3_request_seconds", Kind::histogram,
             "Time from the head of an S3 request to the end of its response.");
-  for (const auto& [operation, times] : s3.durations)
-    out.value(label("operation", operation), times);
+  for_each(&S3::durations, [&](auto& operation, auto& times, auto& more) {
+    out.value(label("operation", operation) + more, times);
+  });
   out.begin("godwit_s3_bytes_total", Kind::counter,
             "Bytes in the bodies of S3 requests and responses.");
-  for (const auto& [bucket, traffic] : s3.traffic) {
-    out.value(label("bucket", bucket) + ",direction=\"received\"", double(traffic.received));
-    out.value(label("bucket", bucket) + ",direction=\"sent\"", double(traffic.sent));
-  }
+  for_each(&S3::traffic, [&](auto& bucket, auto& traffic, auto& more) {
+    out.value(label("bucket", bucket) + ",direction=\"received\"" + more, double(traffic.received));
+    out.value(label("bucket", bucket) + ",direction=\"sent\"" + more, double(traffic.sent));
+  });
   out.begin("godwit_s3_events_waiting", Kind::gauge, "Events that this node has yet to deliver.");
-  for (const auto& [webhook, events] : s3.events)
-    out.value(label("webhook", webhook), double(events.waiting));
+  for_each(&S3::events, [&](auto& webhook, auto& events, auto& more) {
+    out.value(label("webhook", webhook) + more, double(events.waiting));
+  });
   out.begin("godwit_s3_events_dropped_total", Kind::counter,
             "Events that were lost because the backlog or a store was full.");
-  for (const auto& [webhook, events] : s3.events)
-    out.value(label("webhook", webhook), double(events.dropped));
+  for_each(&S3::events, [&](auto& webhook, auto& events, auto& more) {
+    out.value(label("webhook", webhook) + more, double(events.dropped));
+  });
   out.begin("godwit_s3_expired_total", Kind::counter,
             "Versions, delete markers and uploads that lifecycle rules expired on this node.");
-  for (const auto& [series, count] : s3.expired) {
-    out.value(label("bucket", series.first) + "," + label("kind", series.second), double(count));
-  }
+  for_each(&S3::expired, [&](auto& series, auto count, auto& more) {
+    out.value(label("bucket", series.first) + "," + label("kind", series.second) + more,
+              double(count));
+  });
 }
 
 void add_node_state(MetricsWriter& out, const NodeState& node) {
@@ -96,8 +107,8 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   std::vector<prometheus::GroupSample> samples;
   prometheus::Labeled<GroupMetricsInput> labeled;
   for (const GroupMetricsInput& group : groups) {
-    samples.push_back({group.status, group.metrics});
-    labeled.emplace_back(label("group", group.status.name), &group);
+    samples.push_back({group.status, group.metrics, group.labels});
+    labeled.emplace_back(label("group", group.status.name) + group.labels, &group);
   }
   MetricsWriter out;
   add_process(out, "godwit_", {.is_ready = process.ready, .connections = process.connections});
@@ -108,6 +119,10 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   for (const GroupMetric& metric : drill_metrics()) out.add(metric, labeled);
   add_s3_requests(out, process.s3);
   add_node_state(out, process.node);
+  if (!process.open_shards.empty())
+    out.begin("godwit_shard_open", Kind::gauge, "1 if this node serves the shard, otherwise 0.");
+  for (std::size_t shard = 0; shard < process.open_shards.size(); ++shard)
+    out.value(label("shard", std::to_string(shard)), process.open_shards[shard] ? 1 : 0);
   return out.take();
 }
 

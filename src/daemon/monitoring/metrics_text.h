@@ -14,7 +14,8 @@ namespace godwit::daemon {
 struct GroupMetricsInput {
   GroupStatus status;
   ReplicationMetrics metrics;
-  Json last_drill;  ///< from `DrillRecord::last`
+  Json last_drill;          ///< from `DrillRecord::last`
+  std::string labels = {};  ///< further labels, each after a comma
 };
 
 /// The data from which the process-wide Prometheus metrics are rendered.
@@ -22,7 +23,8 @@ struct ProcessMetricsInput {
   bool ready = false;
   std::size_t connections = 0;
   std::size_t jobs_running = 0;
-  gateway::RequestMetrics s3 = {};
+  std::map<std::string, gateway::RequestMetrics> s3 = {};  ///< by their further labels
+  std::vector<bool> open_shards = {};  ///< empty without shards and standby nodes
   NodeState node = {};
   std::vector<Attention> problems = {};  ///< of all groups, open or not
 };

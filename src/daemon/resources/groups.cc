@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "base/suggest.h"
@@ -48,6 +49,14 @@ void match_remote(std::vector<StoreConfig>& stores, const std::vector<StoreConfi
   }
 }
 
+/// Returns the URL of a witness's folder for `shard`.
+std::string witness_of_shard(const std::string& url, const Shard& shard) {
+  Result<StoreSpec> spec = parse_store_url(url, "/");
+  if (url.empty() || !spec || shard.is_whole()) return url;
+  spec->prefix += shard.path().substr(1) + "/";
+  return spec->to_url();
+}
+
 void warn_if_failed(LogSink& log, std::string_view message, const Result<void>& result) {
   if (!result) log.write(LogLevel::warning, message, {{"error", result.error().to_string()}});
 }
@@ -80,6 +89,7 @@ Task<Observation> ServedGroup::observe(const NodeState& node) const {
   std::ranges::move(attention_of(node, status), std::back_inserter(seen.problems));
   std::ranges::stable_sort(seen.problems, std::greater(), &Attention::severity);
   seen.status = std::move(status);
+  seen.last_drill = dump(drills->last());
   co_return seen;
 }
 
@@ -95,18 +105,24 @@ void log_event(LineLog& log, const std::string& group, const Event& event) {
   log.line(level, to_string(event.type), group, fields);
 }
 
-asio::awaitable<void> Groups::open_group(ServedGroup& group) {
+asio::awaitable<void> Groups::open_group(ServedGroup& group, http::ServerFactory listen) {
   const std::shared_ptr<const GroupConfig> config = group.config;
   LogSink& log = *config->log;
   warn_if_failed(log, "cannot load earlier events",
                  co_await run_blocking(world_, [&group] { return group.record->load(); }));
   node::Hosting hosting = hosting_;
-  hosting.listen = port_.factory_of(config->name, hosting_.listen);
+  hosting.listen = std::move(listen);
   auto host = std::make_unique<node::Host>(*config, std::move(hosting));
   Result<void> opened;
   auto find_shards = [&] { return world_.disk().stat(config->data_dir + "/shards"); };
   if (co_await run_blocking(world_, find_shards))  // the setting has been removed
     opened = co_await node::check_sharding(Context(world_), *config, 1);
+  auto make_parents = [&]() -> Result<void> {  // GROUP and GROUP/shards, whatever the umask
+    const std::filesystem::path parent = std::filesystem::path(config->data_dir).parent_path();
+    GODWIT_CHECK(world_.disk().make_directory(parent.parent_path(), godwit::Access::owner_only));
+    return world_.disk().make_directory(parent, godwit::Access::owner_only);
+  };
+  if (opened && !hosting_.shard.is_whole()) opened = co_await run_blocking(world_, make_parents);
   if (opened) opened = co_await host->open(*config);
   warn_if_failed(log, "cannot load the last drill report", co_await group.drills->load());
   if (!opened) {
@@ -127,9 +143,9 @@ asio::awaitable<void> Groups::open_group(ServedGroup& group) {
 /// Sends the group's events to the subscribers, the event file and the log. The handler has its
 /// own thread, so a slow disk or log delays no event loop.
 asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup& group) {
-  auto publish = [&lines = log_, events = events_, name = group.config->name,
+  auto publish = [&lines = log_, announce = publish_, name = group.config->name,
                   log = group.config->log, record = group.record](const Event& event) {
-    events->publish(name, event);
+    announce(name, event);
     warn_if_failed(*log, "cannot persist an event", record->append(event));
     log_event(lines, name, event);
   };
@@ -145,6 +161,22 @@ asio::awaitable<void> Groups::publish_events(node::Host& host, const ServedGroup
                  co_await run_blocking(world_, persist));
 }
 
+GroupConfig Groups::in_shard(GroupConfig whole, const config::Layout& layout) const {
+  const Shard& shard = hosting_.shard;
+  if (shard.is_whole() && hosting_.owners == nullptr) return whole;
+  whole.data_dir += shard.path();
+  whole.etcd.prefix += shard.path();
+  whole.coordinator.url = witness_of_shard(whole.coordinator.url, shard);
+  for (StoreConfig& store : whole.stores) {
+    if (store.node.empty()) continue;
+    if (layout.shared_stores.contains(store.name))
+      store.node = "http://" + OwnerDirectory::host_of(store.region, shard.index);
+    if (store.node.ends_with('/')) store.node.pop_back();
+    store.node += shard.path();
+  }
+  return whole;
+}
+
 /// Creates the group objects and assigns them round-robin to shared event loops, since most groups
 /// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
 Result<void> Groups::prepare(const config::Config& config) {
@@ -156,17 +188,17 @@ Result<void> Groups::prepare(const config::Config& config) {
   for (const GroupConfig& configured : config.groups) {
     const bool has_buckets = config.s3 && config.s3->gateway.uses(configured.name);
     std::shared_ptr<EventLoop>& loop = loops[has_buckets ? 0 : turn++ % max_loops];
-    if (!loop) loop = make_event_loop();
+    if (!loop && !is_blueprint_) loop = make_event_loop();
     ServedGroup& group = groups_[configured.name];
-    auto prepared = std::make_shared<GroupConfig>(configured);
+    auto prepared = std::make_shared<GroupConfig>(in_shard(configured, config.layout));
     prepared->log = std::make_shared<GroupLog>(log_, configured.name);
     prepared->event_loop = loop;
     group.config = std::move(prepared);
     if (const auto found = config.detect.find(configured.name); found != config.detect.end()) {
       group.detect = found->second;
     }
-    group.drills = std::make_unique<DrillRecord>(world_, configured.data_dir);
-    group.record = std::make_shared<EventRecord>(world_, configured.data_dir);
+    group.drills = std::make_unique<DrillRecord>(world_, group.config->data_dir);
+    group.record = std::make_shared<EventRecord>(world_, group.config->data_dir);
   }
   return {};
 }
@@ -183,7 +215,7 @@ asio::awaitable<void> make_data_dir_private(World& world, const config::Config& 
   (void)co_await run_blocking(world, std::move(protect));
 }
 
-Task<void> Groups::open(const config::Config& config) {
+Task<void> Groups::open(const config::Config& config, ListenerOf listener_of) {
   for (const GroupConfig& group : config.groups) {
     for (const std::string& key : config::ineffective_keys(config, group)) {
       log_.line(LogLevel::warning,
@@ -191,14 +223,14 @@ Task<void> Groups::open(const config::Config& config) {
                 {{"key", key}});
     }
   }
-  GODWIT_CO_CHECK(port_.open(world_, config.groups, log_));
   co_await make_data_dir_private(world_, config);
   TaskGroup openings(world_.executor());
-  for (auto& [name, group] : groups_) openings.spawn(open_group(group));
+  for (auto& [name, group] : groups_) openings.spawn(open_group(group, listener_of(name)));
   co_await openings.join();
   const auto failed = [](const auto& entry) { return entry.second.failure.has_value(); };
-  if (!groups_.empty() && std::ranges::all_of(groups_, failed)) {
-    const auto& [name, group] = *groups_.begin();
+  const auto first = std::ranges::find_if(groups_, failed);
+  if (first != groups_.end() && (hosting_.tenure || std::ranges::all_of(groups_, failed))) {
+    const auto& [name, group] = *first;
     co_return fail(Error(*group.failure).with_context("group " + name));
   }
   for (const auto& [name, group] : groups_) {
@@ -219,7 +251,6 @@ asio::awaitable<std::vector<GroupClosing>> Groups::close(Duration drain) {
     tasks.spawn(close_group(group, drain, closings.back()));
   }
   co_await tasks.join();
-  co_await port_.close();
   co_return closings;
 }
 
@@ -234,7 +265,7 @@ asio::awaitable<void> Groups::emit(std::string name, Event event) {
   Events unsaved(world_);  // assigns the number and the time
   unsaved.emit(std::move(event));
   event = unsaved.recent().front();
-  events_->publish(name, event);
+  publish_(name, event);
   log_event(log_, name, event);
 }
 
@@ -250,7 +281,7 @@ Result<void> Groups::check_location(const ServedGroup& group, const StoreConfig&
 Task<void> Groups::add_target(ServedGroup& group, StoreConfig target) {
   GODWIT_CO_CHECK(check_location(group, target));
   GODWIT_CO_TRY(StoreSpec spec, parse_store_url(target.url, "/"));
-  GODWIT_CO_CHECK(co_await group.host->call(node::add_target, target));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::add_target, target));
   if (group.detector) group.detector->add_store(target.name, spec);
   group.detect.places[target.name] = std::move(spec);
   group.config = std::make_shared<GroupConfig>(with_store(*group.config, std::move(target)));
@@ -258,25 +289,25 @@ Task<void> Groups::add_target(ServedGroup& group, StoreConfig target) {
 }
 
 Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) {
-  GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::remove_target, target));
   group.forget_store(target);
   co_return Result<void>();
 }
 
 Task<void> Groups::retire_target(ServedGroup& group, const std::string& target) {
-  GODWIT_CO_CHECK(co_await group.host->call(node::retire_target, target));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::retire_target, target));
   group.forget_store(target);
   co_return Result<void>();
 }
 
 Task<void> Groups::set_role(ServedGroup& group, StoreConfig store) {
-  GODWIT_CO_CHECK(co_await group.host->call(node::set_role, store));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::set_role, store));
   group.config = std::make_shared<GroupConfig>(with_store(*group.config, std::move(store)));
   co_return Result<void>();
 }
 
 Task<void> Groups::set_workers(ServedGroup& group, const std::string& target, std::size_t workers) {
-  GODWIT_CO_CHECK(co_await group.host->call(node::set_workers, target, workers));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::set_workers, target, workers));
   auto config = std::make_shared<GroupConfig>(*group.config);
   for (StoreConfig& store : config->stores) {
     if (store.name == target) store.workers = workers;
@@ -293,13 +324,13 @@ Task<void> Groups::set_remote_stores(ServedGroup& group, const GroupConfig& want
   const auto change = [&config](node::Session& session) {
     return session.membership().change_to(*config);
   };
-  GODWIT_CO_CHECK(co_await group.host->call(change));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(change));
   group.config = std::move(config);
   co_return Result<void>();
 }
 
 Task<void> Groups::renew_nodes(ServedGroup& group, const NodeLink& link) {
-  if (!link.listen.empty()) GODWIT_CO_CHECK(port_.renew(link));
+  if (!group.host) co_return Result<void>();
   co_return co_await group.host->call(node::renew_nodes, link);
 }
 
@@ -320,7 +351,7 @@ Result<ServedGroup*> Groups::find(const std::string& name) {
                     .with(Retry::never)
                     .with_hint("fix this error, then restart the daemon"));
   }
-  if (found->second.host) return &found->second;
+  if (found->second.host || is_blueprint_) return &found->second;
   return fail(Error(Code::unavailable, fmt::format("group '{}' is not open yet", name))
                   .with(Retry::later)
                   .with_retry_after(std::chrono::seconds(1)));

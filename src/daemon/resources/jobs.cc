@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/pfr/core.hpp>
 #include <utility>
 
 #include "daemon/monitoring/drill.h"
 #include "daemon/resources/groups.h"
+#include "node/combine.h"
+#include "node/combine_rules.h"
 #include "node/json_shapes.h"
 #include "node/stop_scope.h"
 #include "repair/sync.h"
@@ -14,12 +17,6 @@
 
 namespace godwit::daemon {
 namespace {
-
-/// A job's report as JSON, and whether the report shows no remaining problems.
-struct JobOutcome {
-  Json report;
-  bool complete = false;
-};
 
 /// The inputs of a running job. Its callbacks run on the group's thread.
 struct JobInputs {
@@ -30,7 +27,7 @@ struct JobInputs {
   ProgressSink progress = {};
 };
 
-Task<JobOutcome> verify_job(node::Session& session, const JobInputs& job) {
+Task<JobReport> verify_job(node::Session& session, const JobInputs& job) {
   const JobRequest& request = job.request;
   const node::StopScope scope(session.context(request.timeout, job.name), job.stop);
   const VerifyOptions options{
@@ -38,10 +35,10 @@ Task<JobOutcome> verify_job(node::Session& session, const JobInputs& job) {
   GODWIT_CO_TRY(const RepairReport report,
                 co_await repair::verify(scope.context(), session.stores(), request.target, options,
                                         job.sink));
-  co_return JobOutcome{shape_of(report.found).json(), report.found.is_consistent()};
+  co_return JobReport{.verify = report.found};
 }
 
-Task<JobOutcome> repair_job(node::Session& session, const JobInputs& job) {
+Task<JobReport> repair_job(node::Session& session, const JobInputs& job) {
   const JobRequest& request = job.request;
   const node::StopScope scope(session.context(request.timeout, job.name), job.stop);
   const RepairOptions options{.level = request.level,
@@ -52,28 +49,28 @@ Task<JobOutcome> repair_job(node::Session& session, const JobInputs& job) {
   GODWIT_CO_TRY(const RepairReport report,
                 co_await repair::repair(scope.context(), session.stores(), request.target, options,
                                         job.sink));
-  co_return JobOutcome{shape_of(report).json(), report.is_complete()};
+  co_return JobReport{.repair = report};
 }
 
-Task<JobOutcome> sync_job(node::Session& session, const JobInputs& job) {
+Task<JobReport> sync_job(node::Session& session, const JobInputs& job) {
   const node::StopScope scope(session.context(job.request.timeout, "sync"), job.stop);
   GODWIT_CO_TRY(
       const SyncAllReport report,
       co_await repair::sync(scope.context(), session.stores(), job.request.target, job.progress));
-  co_return JobOutcome{shape_of(report).json(), report.is_complete()};
+  co_return JobReport{.sync = report};
 }
 
-Task<JobOutcome> drill_job(node::Session& session, const JobInputs& job) {
+Task<JobReport> drill_job(node::Session& session, const JobInputs& job) {
   const node::StopScope scope(session.streaming_context({}, job.name), job.stop);
   const DrillOptions options{.timeout = job.request.timeout, .progress = job.progress};
   GODWIT_CO_TRY(const DrillReport report, co_await run_drill(scope.context(), session, options));
   const bool proven = report.proof() == Proof::proven;
   session.log().write(proven ? LogLevel::info : LogLevel::warning, "drill finished",
                       {{"result", std::string(enum_name(report.proof()))}});
-  co_return JobOutcome{shape_of(report).json(), proven};
+  co_return JobReport{.drill = report};
 }
 
-Task<JobOutcome> perform_job(node::Session& session, const JobInputs& job) {
+Task<JobReport> perform_job(node::Session& session, const JobInputs& job) {
   switch (job.request.kind) {
     case JobKind::sync: return sync_job(session, job);
     case JobKind::verify: return verify_job(session, job);
@@ -91,7 +88,7 @@ std::unexpected<Error> no_such_job(std::uint64_t number) {
 
 Result<void> Jobs::check_start(const JobRequest& request) const {
   for (const auto& [number, job] : jobs_) {
-    if (job.state != State::running) continue;
+    if (job.phase != JobPhase::running) continue;
     if (request.kind != JobKind::drill || job.request.kind != JobKind::drill) continue;
     if (request.group != job.request.group) continue;
     return fail(Error(Code::precondition_failed,
@@ -104,10 +101,10 @@ Result<void> Jobs::check_start(const JobRequest& request) const {
                   .with(Retry::later));
 }
 
-Result<std::uint64_t> Jobs::start(ServedGroup& group, const JobRequest& request) {
+Result<void> Jobs::start(ServedGroup& group, const JobRequest& request) {
   GODWIT_CHECK(check_start(request));
   erase_old_jobs();
-  const std::uint64_t number = request.number == 0 ? last_number_ + 1 : request.number;
+  const std::uint64_t number = request.number;
   if (number <= last_number_)
     return fail(Code::precondition_failed, fmt::format("the job number {} is taken", number));
   last_number_ = number;
@@ -115,13 +112,13 @@ Result<std::uint64_t> Jobs::start(ServedGroup& group, const JobRequest& request)
   job.request = request;
   job.began = world_.wall_now();
   tasks_.spawn(run(group, number));
-  return number;
+  return {};
 }
 
 Result<void> Jobs::cancel(std::uint64_t number) {
   const auto found = jobs_.find(number);
   if (found == jobs_.end()) return no_such_job(number);
-  if (found->second.state != State::running) {
+  if (found->second.phase != JobPhase::running) {
     return fail(Code::precondition_failed, fmt::format("job {} has ended", number));
   }
   found->second.stop.request_stop();
@@ -148,83 +145,125 @@ asio::awaitable<void> Jobs::run(ServedGroup& group, std::uint64_t number) {
     const std::lock_guard lock(job.mutex);
     job.progress = progress;
   };
-  Result<JobOutcome> outcome = co_await group.host->call(perform_job, inputs);
-  if (outcome && job.request.kind == JobKind::drill) {
-    if (const auto saved = co_await group.drills->save(outcome->report); !saved) {
+  Result<JobReport> outcome = co_await group.host->call(perform_job, inputs);
+  if (outcome && outcome->drill) {
+    if (const auto saved = co_await group.drills->save(shape_of(*outcome->drill).json()); !saved) {
       group.config->log->write(LogLevel::error, "cannot save the drill report",
                                {{"error", saved.error().to_string()}});
     }
   }
   job.ended = world_.wall_now();
-  job.state = outcome ? State::completed : State::failed;
+  job.phase = outcome ? JobPhase::completed : JobPhase::failed;
   if (outcome) {
-    job.report = std::move(outcome->report);
-    job.complete = outcome->complete;
+    job.report = *std::move(outcome);
   } else {
     job.error = outcome.error().to_string();
   }
   // A job that finished its work before noticing the cancellation still counts as completed.
-  if (job.stop.stop_requested() && !job.complete) job.state = State::cancelled;
+  if (job.stop.stop_requested() && !job.report.is_all_well()) job.phase = JobPhase::cancelled;
 }
 
 /// Erases the oldest finished jobs beyond the limit.
 void Jobs::erase_old_jobs() {
   std::size_t ended = jobs_.size() - running();
   for (auto job = jobs_.begin(); job != jobs_.end() && ended >= kMaxRetained;) {
-    const bool has_ended = job->second.state != State::running;
+    const bool has_ended = job->second.phase != JobPhase::running;
     job = has_ended ? jobs_.erase(job) : std::next(job);
     if (has_ended) --ended;
   }
 }
 
-Shape Jobs::shape(std::uint64_t number, const Job& job, WallTime now, Findings findings) {
-  const std::lock_guard lock(job.mutex);
-  const bool is_running = job.state == State::running;
+bool JobReport::is_all_well() const {
+  return (verify && verify->is_consistent()) || (repair && repair->is_complete()) ||
+         (sync && sync->is_complete()) || (drill && drill->proof() == Proof::proven);
+}
+
+void combine(JobReport& all, const JobReport& part) {
+  using namespace combining;
+  using T = JobReport;
+  by_rules(all, part, if_all_have(kNested)(&T::verify, &T::repair, &T::sync, &T::drill));
+}
+
+void combine(JobView& all, const JobView& part) {
+  using namespace combining;
+  using T = JobView;
+  by_rules(all, part, kFirst(&T::request),
+           worst_of(JobPhase::running, JobPhase::failed, JobPhase::cancelled)(&T::phase),
+           kMin(&T::began), kMax(&T::elapsed), kAny(&T::is_cancelling),
+           if_any_has(kNested)(&T::progress), kSum(&T::finding_count, &T::shards),
+           if_any_has(kAppend)(&T::findings), kNested(&T::report), kFirstText(&T::error));
+  if (!all.findings) return;
+  std::ranges::sort(*all.findings, {}, &Finding::key);
+  all.findings->resize(std::min(all.findings->size(), Jobs::kMaxFindings));
+}
+
+void combine(std::vector<JobView>& all, const std::vector<JobView>& part) {
+  const auto number = [](const JobView& job) { return job.request.number; };
+  combining::matched(combining::kNested, number).merge(all, part);
+  std::ranges::sort(all, std::greater(), number);
+}
+
+Shape shape_of(const JobView& job) {
   const WorkProgress progress = job.progress.value_or(WorkProgress());
-  const JsonValue report(job.report, "VerifyReport|RepairReport|SyncReport|Drill");
+  JsonValue report(Json(), "VerifyReport|RepairReport|SyncReport|Drill");
+  boost::pfr::for_each_field(job.report, [&report](const auto& each) {
+    if (each) report.json = shape_of(*each).json();
+  });
   return {"Job",
-          {{"id", number},
+          {{"id", job.request.number},
            {"at", if_any(std::string()), "for another node's job: the `at` parameter for its URL"},
            {"kind", job.request.kind},
            {"group", job.request.group},
            {"target", job.request.target, "\"\" for all targets"},
-           {"state", job.state},
+           {"state", job.phase},
            {"began", job.began},
-           {"elapsed_ms", (is_running ? now : job.ended) - job.began},
+           {"elapsed_ms", job.elapsed},
            {"findings_count", job.finding_count},
            {"prefix", if_any(job.request.prefix)},
            {"done", only_if(job.progress.has_value(), progress.done)},
            {"total", progress.total},
            {"total_is_estimate", only_if(progress.total_is_estimate, true)},
            {"percent", progress.percent()},
-           {"cancelling", only_if(is_running && job.stop.stop_requested(), true)},
-           {"all_well", only_if(job.state == State::completed, job.complete),
+           {"cancelling", only_if(job.is_cancelling, true)},
+           {"all_well", only_if(job.phase == JobPhase::completed, job.report.is_all_well()),
             "present when the job has completed"},
-           {"report", only_if(!job.report.is_null(), report)},
+           {"report", only_if(!report.json.is_null(), report)},
            {"error", if_any(job.error)},
-           {"findings", findings == Findings::include ? std::optional(job.findings) : std::nullopt,
-            "the first 1000; omitted from job lists"}}};
+           {"findings", job.findings, "the first 1000; omitted from job lists"}}};
 }
 
-Shape Jobs::shape() { return shape(0, Job(), WallTime(), Findings::omit); }
+JobView Jobs::view_of(const Job& job) const {
+  const std::lock_guard lock(job.mutex);
+  const bool is_running = job.phase == JobPhase::running;
+  return {.request = job.request,
+          .phase = job.phase,
+          .began = job.began,
+          .elapsed = (is_running ? world_.wall_now() : job.ended) - job.began,
+          .is_cancelling = is_running && job.stop.stop_requested(),
+          .progress = job.progress,
+          .finding_count = job.finding_count,
+          .report = job.report,
+          .error = job.error};
+}
 
-Result<Json> Jobs::find(std::uint64_t number) const {
+Result<JobView> Jobs::find(std::uint64_t number) const {
   const auto found = jobs_.find(number);
   if (found == jobs_.end()) return no_such_job(number);
-  return shape(number, found->second, world_.wall_now(), Findings::include).json();
+  JobView view = view_of(found->second);
+  const std::lock_guard lock(found->second.mutex);
+  view.findings = found->second.findings;
+  return view;
 }
 
-Json Jobs::list() const {
-  Json all = Json::array();
-  for (auto job = jobs_.rbegin(); job != jobs_.rend(); ++job) {
-    all.push_back(shape(job->first, job->second, world_.wall_now(), Findings::omit).json());
-  }
+std::vector<JobView> Jobs::list() const {
+  std::vector<JobView> all;
+  for (auto job = jobs_.rbegin(); job != jobs_.rend(); ++job) all.push_back(view_of(job->second));
   return all;
 }
 
 std::size_t Jobs::running() const {
   return static_cast<std::size_t>(std::ranges::count_if(
-      jobs_, [](const auto& job) { return job.second.state == State::running; }));
+      jobs_, [](const auto& job) { return job.second.phase == JobPhase::running; }));
 }
 
 }  // namespace godwit::daemon

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "daemon/resources/groups.h"
-#include "daemon/resources/s3_endpoint.h"
 #include "world/disk.h"
 #include "world/test_hooks.h"
 
@@ -64,29 +63,13 @@ std::vector<CertificateFile> certificate_files(const config::Config& config, con
   return files;
 }
 
-/// Publishes the IDs of this node's secrets. Returns a store of each node whose secrets differ.
-std::vector<std::string> exchange_secret_ids(node::Session& session,
-                                             const std::vector<std::string>& ids) {
-  session.links().set_secret_ids(ids);
-  std::vector<std::string> stores;
-  for (const peers::NodeInfo& other : session.links().descriptions()) {
-    if (other.secret_ids.empty() || objects::accept_each_other(ids, other.secret_ids)) continue;
-    if (std::ranges::count(stores, other.store) == 0) stores.push_back(other.store);
-  }
-  return stores;
-}
-
 }  // namespace
 
-asio::awaitable<void> NodeMonitor::run(Context context, S3Endpoint* s3) {
+asio::awaitable<void> NodeMonitor::run(Context context) {
   if (const std::optional<std::string> text = read_test_hook(world_, TestHook::ample_space))
     state_.ample_space = parse_bytes(*text).value_or(state_.ample_space);
   MonoTime certificates_due = world_.mono_now() + kCertificateCheckInterval;
   do {
-    co_await check_secret(s3);
-    if (s3 != nullptr) {
-      if (auto imports = co_await s3->imports()) state_.imports = *std::move(imports);
-    }
     co_await check_disks(context);
     if (world_.mono_now() >= certificates_due) {
       certificates_due = world_.mono_now() + kCertificateCheckInterval;
@@ -121,21 +104,6 @@ asio::awaitable<void> NodeMonitor::check_certificates(std::vector<std::string> r
     const WallTime expires =
         file.is_ca ? http::expiry_of_cas(found, presented) : http::expiry_of_chain(found);
     state_.certificates.push_back({file.group, file.setting, file.path, expires});
-  }
-}
-
-// The calls fail only if their thread is overloaded or stopping. The last results then stay.
-asio::awaitable<void> NodeMonitor::check_secret(S3Endpoint* s3) {
-  if (s3 == nullptr) co_return;
-  const auto count = [](objects::Registry& registry) -> Task<objects::SecretUse> {
-    co_return registry.secret_use();
-  };
-  if (const auto use = co_await s3->call(count)) state_.unreadable_records = use->unreadable;
-  const std::vector<std::string> ids = objects::secret_ids(config_.node.cluster_secret);
-  for (const auto& [name, group] : groups_.all()) {
-    if (!group.host || !config_.s3->gateway.uses(name)) continue;
-    auto stores = co_await group.host->call(exchange_secret_ids, ids);
-    if (stores) state_.other_secrets[name] = *std::move(stores);
   }
 }
 

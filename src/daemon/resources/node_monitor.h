@@ -12,9 +12,8 @@
 namespace godwit::daemon {
 
 class Groups;
-class S3Endpoint;
 
-/// Measures the `NodeState`. Use only on the main event loop.
+/// Measures the certificates and disks of the `NodeState`. Use only on the main event loop.
 class NodeMonitor {
  public:
   /// All arguments must outlive this object. `config` is the running config.
@@ -24,13 +23,11 @@ class NodeMonitor {
   /// Returns the last measurements. Does no I/O, so a hung disk cannot delay the status.
   [[nodiscard]] const NodeState& state() const { return state_; }
 
-  /// Repeats all checks until `context` ends. `s3` is null without [s3].
-  [[nodiscard]] asio::awaitable<void> run(Context context, S3Endpoint* s3);
+  /// Repeats all checks until `context` ends.
+  [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Reads the certificates. A server keeps its certificate until a reload, so that file is read
   /// again only if `reloaded` has its config key.
   [[nodiscard]] asio::awaitable<void> check_certificates(std::vector<std::string> reloaded = {});
-  /// Compares the cluster secret with the stored records and with the other nodes' secrets.
-  [[nodiscard]] asio::awaitable<void> check_secret(S3Endpoint* s3);
   /// Waits for the calls that a hung disk still blocks. Await this before destruction.
   [[nodiscard]] asio::awaitable<void> join() const { return threads_.join(); }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/admin.h"
+#include "node/combine_rules.h"
 
 namespace godwit::daemon {
 namespace {
@@ -64,7 +65,42 @@ std::string why_primary_needs_restart(const ServedGroup& group, const GroupConfi
   return "";
 }
 
+/// Returns `wanted`, but with the running primary and stores wherever `report` refuses a change.
+GroupConfig without_refused(GroupConfig wanted, const GroupConfig& running,
+                            const ReloadReport& report) {
+  const auto is_refused = [&report](const std::string& key) {
+    return std::ranges::count(report.refused, key, &ReloadReport::Refused::key) > 0;
+  };
+  const auto stays = [&](const StoreConfig& store) {
+    return is_refused(path_of(running.name, store.name) + "store");
+  };
+  if (is_refused(path_of(running.name) + "primary"))
+    wanted.configured_primary = running.configured_primary;
+  std::erase_if(wanted.stores, stays);
+  std::ranges::copy_if(running.stores, std::back_inserter(wanted.stores), stays);
+  return wanted;
+}
+
+/// A key is applied only if no shard has refused it.
+void combine_reloads(ReloadReport& all, const ReloadReport& part) {
+  using namespace combining;
+  using T = ReloadReport;
+  by_rules(all, part, matched(kFirst, std::identity())(&T::applied, &T::notes),
+           matched(kFirst, &T::Refused::key)(&T::refused));
+  for (const T::Refused& change : all.refused) std::erase(all.applied, change.key);
+}
+
 }  // namespace
+
+template <class T>
+Task<void> Reload::at_gateways(Task<void> (S3Endpoint::*change)(const T&), T value) const {
+  Result<void> all;
+  for (S3Endpoint* const gateway : running_.gateways) {
+    Result<void> changed = co_await perform((gateway->*change)(value));
+    if (all) all = std::move(changed);
+  }
+  co_return all;
+}
 
 Reload::Reload(const Components& running, const config::Config& new_config, ReloadMode mode)
     : CommonReload(running.config, new_config, running.api, mode),
@@ -86,6 +122,7 @@ asio::awaitable<ReloadReport> Reload::run() {
   for (const GroupConfig& group : new_config_.groups) {
     co_await apply_group(group);
   }
+  apply_layout();
   // Groups that still use a deleted store are unaffected.
   std::erase_if(running_.config.stores,
                 [this](const auto& store) { return !new_config_.stores.contains(store.first); });
@@ -93,11 +130,12 @@ asio::awaitable<ReloadReport> Reload::run() {
 }
 
 asio::awaitable<void> Reload::apply_s3() {
-  if (running_.s3 == nullptr) co_return;
+  if (!running_.config.s3) co_return;
   if (!new_config_.s3) {
     // The port stays open until a restart, but accepts no key.
     running_.config.s3->gateway.keys.clear();
-    const auto revoked = co_await perform(running_.s3->set_keys(running_.config.s3->gateway.keys));
+    const auto revoked =
+        co_await at_gateways(&S3Endpoint::set_keys, running_.config.s3->gateway.keys);
     co_return mark_result("s3.keys.", revoked);
   }
   // Permissions name buckets, so new permissions must not apply to the old buckets.
@@ -105,7 +143,7 @@ asio::awaitable<void> Reload::apply_s3() {
   std::vector<objects::AccessKey>& current = running_.config.s3->gateway.keys;
   std::vector<objects::AccessKey> keys = new_config_.s3->gateway.keys;
   if (have_buckets_changed) keys = objects::without_new_rights(current, keys);
-  const auto taken = co_await perform(running_.s3->set_keys(keys));
+  const auto taken = co_await at_gateways(&S3Endpoint::set_keys, keys);
   if (taken) current = std::move(keys);
   if (taken && have_buckets_changed) {
     mark_for_restart("s3.keys.",
@@ -116,7 +154,8 @@ asio::awaitable<void> Reload::apply_s3() {
   const http::TlsOptions wanted{.certificate_file = new_config_.s3->certificate_file,
                                 .key_file = new_config_.s3->key_file};
   if (running_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
-  const auto renewed = co_await perform(running_.s3->renew_certificate(wanted));
+  auto renewed = co_await at_gateways(&S3Endpoint::renew_certificate, wanted);
+  if (renewed && !is_dry_run_) renewed = running_.renew_s3_port(wanted);
   if (renewed) running_.config.s3->certificate_file = wanted.certificate_file;
   // Always reload the certificate: the file's content may have changed even if its name has not.
   changed_.insert("s3.certificate_file");
@@ -129,9 +168,13 @@ asio::awaitable<void> Reload::apply_cluster_secret() {
   const std::string& wanted = new_config_.node.cluster_secret;
   // Enabling the run-time access keys needs a restart.
   if (current.empty()) co_return;
-  Result<void> set;
-  if (running_.s3 != nullptr) set = co_await perform(running_.s3->set_cluster_secret(wanted));
+  Result<void> set = co_await at_gateways(&S3Endpoint::set_cluster_secret, wanted);
   if (set) current = wanted;
+  if (running_.config.s3) running_.config.s3->gateway.cluster_secret = current;  // for later shards
+  if (!set) {  // only some shards may still need the old secret
+    if (auto undone = co_await at_gateways(&S3Endpoint::set_cluster_secret, current); !undone)
+      set = undone;
+  }
   mark_result("node.cluster_secret", set);
 }
 
@@ -139,9 +182,7 @@ asio::awaitable<void> Reload::apply_providers() {
   // The first cluster secret needs a restart, and so do the providers that depend on it.
   if (running_.config.node.cluster_secret.empty() && !new_config_.providers.empty()) co_return;
   running_.config.providers = new_config_.providers;
-  Result<void> set;
-  if (running_.s3 != nullptr)
-    set = co_await perform(running_.s3->set_providers(new_config_.providers));
+  const Result<void> set = co_await at_gateways(&S3Endpoint::set_providers, new_config_.providers);
   mark_result("identity.", set);
 }
 
@@ -164,7 +205,7 @@ void Reload::apply_credential_files() {
 asio::awaitable<void> Reload::apply_unused_nodes() {
   if (!has_changed("nodes.")) co_return;
   std::set<std::string> stores;
-  for (const auto& [name, group] : running_.groups.all()) {
+  for (const auto& [name, group] : running_.shards.front()->all()) {
     stores.merge(remote_names(*group.config));
     if (!group.host) continue;
     // A leaving store is no longer configured, but its link keeps the old URL.
@@ -196,8 +237,50 @@ void Reload::apply_definitions(const std::string& section) {
   }
 }
 
+/// Follows the nodes that join or leave a region of several nodes.
+void Reload::apply_layout() {
+  config::Layout& layout = running_.config.layout;
+  if (layout.shared_stores.empty() || new_config_.layout.shared_stores.empty()) return;
+  layout.shared_stores.merge(std::set(new_config_.layout.shared_stores));
+  layout.nodes = new_config_.layout.nodes;
+  layout.sharing_nodes = new_config_.layout.sharing_nodes;
+}
+
+/// Presents the same changes to each shard. The next reload repeats those that any shard refuses.
 asio::awaitable<void> Reload::apply_group(const GroupConfig& wanted) {
-  const auto group = running_.groups.find(wanted.name);
+  const std::string path = path_of(wanted.name);
+  if (new_config_.layout.shards != running_.config.layout.shards)
+    mark_refused(path + "shards", "the number of shards cannot change: undo that edit");
+  auto& settings = running_.config.settings;
+  const auto baseline = settings;
+  const auto restore = [&](const std::string& key) {
+    settings.erase(key);
+    if (const auto old = baseline.find(key); old != baseline.end()) settings.insert(*old);
+  };
+  ReloadReport all = std::exchange(report_, {});
+  const std::set<std::string> changed = changed_;
+  for (Groups* const shard : running_.shards) {
+    std::ranges::for_each(changed_ = changed, restore);
+    shard_ = shard;
+    GroupConfig accepted = wanted;
+    // A blueprint cannot try a change, and so leaves out what the open shards have refused.
+    if (const auto group = shard->find(wanted.name); group && !(*group)->host) {
+      accepted = without_refused(wanted, *(*group)->config, all);
+      for (const ReloadReport::Refused& change : all.refused) changed_.erase(change.key);
+    }
+    co_await apply_to_shard(accepted);
+    mark_for_restart(path);
+    combine_reloads(all, std::exchange(report_, {}));
+  }
+  for (const ReloadReport::Refused& change : all.refused) {
+    if (changed.contains(change.key)) restore(change.key);
+  }
+  report_ = std::move(all);
+}
+
+asio::awaitable<void> Reload::apply_to_shard(const GroupConfig& whole) {
+  const GroupConfig wanted = shard_->in_shard(whole, new_config_.layout);
+  const auto group = shard_->find(wanted.name);
   // A new group needs a restart.
   if (!group) co_return;
   apply_hook_secret(**group, wanted.name);
@@ -226,7 +309,10 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const GroupConfig&
                                   (running.certificate_file == wanted.nodes.certificate_file &&
                                    running.key_file == wanted.nodes.key_file);
   if (!is_same_port || !keeps_client_files) co_return;
-  const auto renewed = co_await perform(running_.groups.renew_nodes(group, wanted.nodes));
+  Result<void> renewed;
+  const bool uses_port = !running.listen.empty() || !running_.config.layout.region.empty();
+  if (uses_port && !is_dry_run_) renewed = running_.renew_node_port(new_config_.layout.link);
+  if (renewed) renewed = co_await perform(Groups::renew_nodes(group, wanted.nodes));
   if (renewed && !is_dry_run_) {  // links to nodes that are added later need the new token too
     auto config = std::make_shared<GroupConfig>(*group.config);
     config->nodes = wanted.nodes;
@@ -242,8 +328,11 @@ asio::awaitable<void> Reload::apply_nodes(ServedGroup& group, const GroupConfig&
 /// Applies the `primary` setting. Returns false if the setting is refused, together with the list
 /// of targets, which is only valid with that setting.
 asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const GroupConfig& wanted) {
-  if (group.config->configured_primary == wanted.configured_primary) co_return true;
   const std::string path = path_of(wanted.name);
+  if (group.config->configured_primary == wanted.configured_primary) {
+    mark_applied(path + "primary");  // only another shard has refused the change earlier
+    co_return true;
+  }
   if (const std::string why = why_primary_needs_restart(group, wanted); !why.empty()) {
     mark_for_restart(path + "primary", why);
     co_return false;
@@ -257,7 +346,8 @@ asio::awaitable<bool> Reload::apply_primary(ServedGroup& group, const GroupConfi
 /// Makes another store the configured primary, without moving the primary. If `wanted` omits the
 /// old store, `apply_regions` or `apply_targets` then removes it like any other target.
 Task<void> Reload::change_primary(ServedGroup& group, const GroupConfig& wanted) {
-  GODWIT_CO_TRY(const GroupStatus status, co_await group.host->status());
+  auto asking = group.host ? group.host->status() : running_.status_of(wanted.name);
+  GODWIT_CO_TRY(const GroupStatus status, co_await std::move(asking));
   const std::shared_ptr<const GroupConfig> running = group.config;
   const std::string& old = running->configured_primary;
   const std::string& name = wanted.configured_primary;
@@ -278,7 +368,7 @@ Task<void> Reload::change_primary(ServedGroup& group, const GroupConfig& wanted)
   const bool is_member = !running->remote_stores().empty() || status.primary == old ||
                          std::ranges::any_of(status.targets, is_old);
   if (!is_dry_run_) {
-    GODWIT_CO_CHECK(co_await group.host->call(node::set_configured_primary, name));
+    if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::set_configured_primary, name));
     auto config = std::make_shared<GroupConfig>(*group.config);
     config->configured_primary = name;
     group.config = std::move(config);
@@ -301,9 +391,12 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const GroupConfi
   const GroupConfig& running = *group.config;
   // The quorums of a leaderless group depend on its size. `listen` differs if the group changes
   // between one node and several.
-  const bool is_reloadable =
-      running.topology == wanted.topology && wanted.topology != Topology::leaderless &&
-      running.nodes.listen == wanted.nodes.listen && local_names(running) == local_names(wanted);
+  const bool can_find_owners =
+      !running_.config.layout.shared_stores.empty() || new_config_.layout.shared_stores.empty();
+  const bool is_reloadable = can_find_owners && running.topology == wanted.topology &&
+                             wanted.topology != Topology::leaderless &&
+                             running.nodes.listen == wanted.nodes.listen &&
+                             local_names(running) == local_names(wanted);
   Result<void> set;
   if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
   std::vector<std::string> keys{path_of(wanted.name) + "replicas"};
@@ -358,7 +451,7 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const StoreConfig
     mark_refused(path, fmt::format("the store is already in this group as '{}'; keep that name",
                                    same->name));
   } else if (served == nullptr) {
-    const auto added = co_await perform(running_.groups.add_target(group, wanted));
+    const auto added = co_await perform(shard_->add_target(group, wanted));
     mark_result(path, added);
   } else if (was_configured(path + "store")) {
     co_await apply_role(group, wanted);

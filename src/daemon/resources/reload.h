@@ -18,8 +18,13 @@ class Reload : private CommonReload {
   struct Components {
     config::Config& config;
     ApiComponents api;
-    Groups& groups;
-    S3Endpoint* s3;  ///< null without [s3]
+    std::vector<Groups*> shards;        ///< those of this node, and then any blueprint
+    std::vector<S3Endpoint*> gateways;  ///< of those shards
+    /// Renew the credentials of the `RoutedPorts`.
+    std::function<Result<void>(const http::TlsOptions&)> renew_s3_port;
+    std::function<Result<void>(const NodeLink&)> renew_node_port;
+    /// Returns the status of a group, for a blueprint.
+    std::function<Task<GroupStatus>(const std::string&)> status_of;
   };
 
   /// A dry run changes only `running.config`, so pass a copy of the running config. A dry run
@@ -37,6 +42,8 @@ class Reload : private CommonReload {
   [[nodiscard]] asio::awaitable<void> apply_unused_nodes();
   void apply_definitions(const std::string& section);
   [[nodiscard]] asio::awaitable<void> apply_group(const GroupConfig& wanted);
+  [[nodiscard]] asio::awaitable<void> apply_to_shard(const GroupConfig& whole);
+  void apply_layout();
   void apply_hook_secret(ServedGroup& group, const std::string& name);
   [[nodiscard]] asio::awaitable<void> apply_nodes(ServedGroup& group, const GroupConfig& wanted);
   [[nodiscard]] asio::awaitable<bool> apply_primary(ServedGroup& group, const GroupConfig& wanted);
@@ -49,8 +56,12 @@ class Reload : private CommonReload {
   void note_departure(const std::string& group, const std::string& store);
   /// Runs `change`, except in a dry run.
   [[nodiscard]] Task<void> perform(Task<void> change) const;
+  /// Performs `change` at every gateway, and returns the first error.
+  template <class T>
+  [[nodiscard]] Task<void> at_gateways(Task<void> (S3Endpoint::*change)(const T&), T value) const;
 
   Components running_;
+  Groups* shard_ = nullptr;  ///< the one of `running_.shards` that is being changed
   const config::Config& new_config_;
 };
 

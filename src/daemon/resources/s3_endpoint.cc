@@ -41,7 +41,8 @@ std::function<bool()> readiness_check(const objects::Registry& registry, const G
     if (!served.host) return [] { return false; };
     used.emplace_back(&served.host->session().group(), *served.config);
   }
-  return [&registry, used = std::move(used)] {
+  return [&registry, owners = groups.hosting().owners, used = std::move(used)] {
+    if (owners != nullptr && owners->is_cut_off()) return false;
     return registry.is_loaded() && std::ranges::all_of(used, [](const auto& group) {
              return readiness_of(group.first->status(), group.second) == "open";
            });
@@ -83,15 +84,26 @@ Result<http::ServerOptions> port_options_of(const config::S3Config& config) {
                              .trusted_proxies = config.gateway.trusted_proxies};
 }
 
+http::Endpoint client_address(const config::S3Config& config, http::Endpoint bound) {
+  const bool is_wildcard = bound.host == "0.0.0.0" || bound.host == "::";
+  if (is_wildcard && !config.node_host.empty()) bound.host = config.node_host;
+  return bound;
+}
+
+Task<void> S3Endpoint::join_shards(Shard own, const peers::Addresses& addresses,
+                                   http::ServerFactory make_server) {
+  const auto join = [&] {
+    other_shards_ = std::make_unique<peers::TunnelClient>(engine_.world(), addresses);
+    return gateway_->join_shards(own, *other_shards_, make_server);
+  };
+  co_return co_await engine_.call(node::deferred(join));
+}
+
 Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config,
-                                        const Embedding& embedding) {
+                                        http::ServerFactory make_server) {
   GODWIT_CO_TRY(const http::ServerOptions options, port_options_of(config));
   const auto start = [&]() -> Result<http::Endpoint> {
-    if (const Shard& own = embedding.hosting.shard; !own.is_whole()) {
-      other_shards_ = embedding.reach_shards(engine_.world());
-      GODWIT_CHECK(gateway_->join_shards(own, *other_shards_, embedding.shards));
-    }
-    GODWIT_CHECK(gateway_->listen(options, embedding.s3));
+    GODWIT_CHECK(gateway_->listen(options, make_server));
     if (adopted_) {
       importer_.emplace(engine_.world(), gateway_->registry(), adopted_->store, adopted_->spec,
                         adopted_->ca_file);
@@ -99,9 +111,7 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config,
     return gateway_->server().endpoint();
   };
   GODWIT_CO_TRY(const http::Endpoint bound, co_await engine_.call(node::deferred(start)));
-  address_ = bound;
-  const bool is_wildcard = bound.host == "0.0.0.0" || bound.host == "::";
-  if (is_wildcard && !config.node_host.empty()) address_.host = config.node_host;
+  address_ = client_address(config, bound);
   co_return bound;
 }
 

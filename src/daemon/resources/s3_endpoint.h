@@ -5,11 +5,11 @@
 #include "config/config.h"
 #include "daemon/common/access_log.h"
 #include "daemon/monitoring/node_state.h"
-#include "daemon/resources/embedding.h"
 #include "daemon/resources/groups.h"
 #include "gateway/adoption/bucket_importer.h"
 #include "gateway/gateway.h"
 #include "node/engine.h"
+#include "peers/tunnel.h"
 
 namespace godwit::daemon {
 
@@ -23,6 +23,10 @@ struct AdoptedService {
 /// Returns the options of the port for S3 clients. Errors: invalid_argument for the address.
 [[nodiscard]] Result<http::ServerOptions> port_options_of(const config::S3Config& config);
 
+/// Returns the address for clients. If `bound` covers all addresses, the host is that of this node
+/// in [nodes], if any.
+[[nodiscard]] http::Endpoint client_address(const config::S3Config& config, http::Endpoint bound);
+
 /// Runs the S3 gateway (src/gateway) on the event loop of the groups that have buckets.
 /// Use only on the main event loop.
 class S3Endpoint {
@@ -32,11 +36,13 @@ class S3Endpoint {
              AccessLog& access_log);
   S3Endpoint(S3Endpoint&&) = delete;
 
+  /// See `gateway::Gateway::join_shards`. `addresses` must outlive this object.
+  [[nodiscard]] Task<void> join_shards(Shard own, const peers::Addresses& addresses,
+                                       http::ServerFactory make_server);
   /// Starts listening. Errors: see `http::listen`.
   [[nodiscard]] Task<http::Endpoint> listen(const config::S3Config& config,
-                                            const Embedding& embedding);
-  /// Returns the address for clients. If the endpoint listens on all addresses, the host is that
-  /// of this node in [nodes], if any. REQUIRES: `listen` has succeeded.
+                                            http::ServerFactory make_server);
+  /// Returns the `client_address`. REQUIRES: `listen` has succeeded.
   [[nodiscard]] const http::Endpoint& address() const { return address_; }
   /// Runs `work(registry, args...)` on the gateway's thread. May be called on any event loop.
   /// See `node::Host::call`.

@@ -7,18 +7,25 @@
 #include "daemon/common/serve.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/schemas.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
+#include "daemon/service/shard_calls.h"
+#include "http/url.h"
 
 namespace godwit::daemon {
 namespace {
 
-/// A group's node token authorizes only the routes with a placement, and only for that group.
+/// From another region, a group's node token authorizes only the routes with a placement, and only
+/// for that group.
 Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
   const http::RequestHead& head = call.exchange.head();
   GODWIT_CO_TRY(RequestTarget target, parse_target(head.target));
   GODWIT_CO_TRY(RouteMatch found, find_route(route_infos(), head.method, target.path));
   const bool is_foreign = found.path.contains("group") && found.path["group"] != call.via_group;
-  if (!found.index || routes()[*found.index].placement == nullptr || is_foreign) {
+  const auto is_forbidden = [&] {
+    return routes()[*found.index].placement == nullptr || is_foreign;
+  };
+  if (!found.index || (!call.via_group.empty() && is_forbidden())) {
     co_return fail(Code::unsupported, target.path + " cannot be forwarded to this node");
   }
   const Route& route = routes()[*found.index];
@@ -31,12 +38,13 @@ Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
 
 }  // namespace
 
-asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchange,
-                                       const std::string& group, const std::string& caller) {
+asio::awaitable<Reply> serve_forwarded(Service& service, std::uint32_t shard,
+                                       http::Exchange& exchange, const std::string& group,
+                                       const std::string& caller) {
   const MonoTime began = service.world().mono_now();
   const http::RequestHead& head = exchange.head();
   ApiRequest request{.exchange = exchange, .id = request_id_of(service, head), .caller = caller};
-  Call call{std::move(request), service, group};
+  Call call{std::move(request), service, service.shard(shard), group};
   gateway::AccessRecord record{.time = service.world().wall_now(),
                                .request_id = call.id,
                                .address = head.peer,
@@ -47,7 +55,7 @@ asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchang
   record.status = reply.status;
   record.bytes_received = exchange.body_size().value_or(0);
   record.duration = service.world().mono_now() - began;
-  service.outermost().access_log().add(record);
+  service.access_log().add(record);
   service.log().line(head.method == "GET" ? LogLevel::debug : LogLevel::info, "forwarded request",
                      group,
                      {{"request_id", call.id},
@@ -57,6 +65,22 @@ asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchang
                       {"target", record.object},
                       {"status", reply.status}});
   co_return reply;
+}
+
+asio::awaitable<void> serve_tunnelled(Service& service, std::uint32_t shard,
+                                      http::Exchange& exchange) {
+  const http::RequestHead& head = exchange.head();
+  ApiRequest request{
+      .exchange = exchange,
+      .id = request_id_of(service, head),
+      .caller = http::uri_decode(head.headers.find(kCallerHeader).value_or("")).value_or("")};
+  Call call{std::move(request), service, service.shard(shard)};
+  if (head.target.starts_with(kShardCallPath))
+    co_return co_await answer_shard_call(*call.shard, exchange);
+  gateway::AccessRecord unused;  // the client's node writes the access log
+  Result<Reply> result = co_await run_forwarded(call, unused);
+  Reply reply = reply_of(std::move(result), call.id);
+  co_await send_reply(exchange, reply, call.id);
 }
 
 const std::vector<Route>& routes() {
@@ -91,11 +115,12 @@ const std::vector<RouteInfo>& route_infos() {
 }
 
 void log_action(Call& call) {
-  call.service.log().record(LogLevel::info, "operator action", call.path["group"],
-                            {{"target", call.path["target"]},
-                             {"method", call.exchange.head().method},
-                             {"path", call.exchange.head().target},
-                             {"request_id", call.id}});
+  LineLog& log = call.shard ? call.shard->log() : call.service.log();
+  log.record(LogLevel::info, "operator action", call.path["group"],
+             {{"target", call.path["target"]},
+              {"method", call.exchange.head().method},
+              {"path", call.exchange.head().target},
+              {"request_id", call.id}});
 }
 
 std::string openapi() { return openapi_document(kGodwit.name, route_infos(), schemas()); }

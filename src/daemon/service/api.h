@@ -7,11 +7,16 @@
 
 namespace godwit::daemon {
 
+class ServedShard;
 class Service;
+struct Route;
 
 /// A request, with the daemon that serves it.
 struct Call : ApiRequest {
   Service& service;
+  /// The shard in which a route with a scope runs. For other routes, any shard that can forward the
+  /// request to another region, or null.
+  std::shared_ptr<ServedShard> shard = {};
   /// If another node forwarded the request: their common group, to which the request is confined.
   std::string via_group = {};
 };
@@ -19,6 +24,8 @@ struct Call : ApiRequest {
 using Handler = Task<Reply> (*)(Call&);
 /// Runs a handler on the nodes that can execute the call. See forwarding.h.
 using Placement = Task<Reply> (*)(Call&, Handler);
+/// Runs a route in the shards that the call concerns. See scopes.h.
+using Scope = Task<Reply> (*)(Call&, const Route&);
 
 /// One API operation: the fields of `RouteInfo`, with the handler and its placement.
 struct Route {
@@ -26,6 +33,7 @@ struct Route {
   std::string path;
   Access access = Access::read;
   Handler handler = nullptr;
+  Scope scope = nullptr;  ///< null: the handler runs once, and reaches shards by `ShardCalls`
   Placement placement = nullptr;  ///< null: the route is never forwarded, and has no `at` parameter
   Placement at_all = nullptr;  ///< used instead of `placement` for `at=all`, if the route allows it
   std::string summary;
@@ -45,9 +53,14 @@ struct Route {
 [[nodiscard]] std::string openapi();
 
 /// Serves a request that another node of `group` has authorized. Returns the response.
-[[nodiscard]] asio::awaitable<Reply> serve_forwarded(Service& service, http::Exchange& exchange,
+[[nodiscard]] asio::awaitable<Reply> serve_forwarded(Service& service, std::uint32_t shard,
+                                                     http::Exchange& exchange,
                                                      const std::string& group,
                                                      const std::string& caller);
+
+/// Serves a request that a node of this region has authorized, and sent to an open shard.
+[[nodiscard]] asio::awaitable<void> serve_tunnelled(Service& service, std::uint32_t shard,
+                                                    http::Exchange& exchange);
 
 /// Logs that an operator's `call` has changed a group or one of its targets.
 void log_action(Call& call);

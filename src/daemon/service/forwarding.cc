@@ -7,6 +7,7 @@
 
 #include "daemon/service/service.h"
 #include "http/inlet.h"
+#include "http/url.h"
 
 namespace godwit::daemon {
 namespace {
@@ -15,7 +16,7 @@ namespace {
 http::Envelope envelope_of(const Call& call, const std::string& group) {
   const http::RequestHead& head = call.exchange.head();
   http::Envelope envelope{
-      .head = {.method = head.method, .target = head.target, .peer = head.peer},
+      .head = {.method = head.method, .target = target_of(call), .peer = head.peer},
       .route = fmt::format("{} via {}", call.caller, own_store(call.service, group))};
   envelope.head.headers.set("X-Request-Id", call.id);
   return envelope;
@@ -40,7 +41,7 @@ Task<std::string> send_to_node(node::Session& session, const std::string& store,
 }
 
 Task<Reply> try_forward(const Call& call, const NodeRef& node) {
-  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(node.group));
+  GODWIT_CO_TRY(ServedGroup * group, groups_of(call).find(node.group));
   const http::Envelope envelope = envelope_of(call, node.group);
   const std::string body = call.body.is_null() ? "" : dump(call.body);
   GODWIT_CO_TRY(const std::string response,
@@ -48,10 +49,12 @@ Task<Reply> try_forward(const Call& call, const NodeRef& node) {
   co_return decode_reply(response);
 }
 
-Task<std::string> execute_forwarded(Service& service, std::string group, std::string caller,
-                                    http::Exchange& exchange) {
-  if (!service.is_ready()) co_return fail(Code::unavailable, "the node is starting or stopping");
-  Reply reply = co_await serve_forwarded(service, exchange, group, caller);
+Task<std::string> execute_forwarded(Service& service, std::uint32_t shard, std::string group,
+                                    std::string caller, http::Exchange& exchange) {
+  const std::shared_ptr<ServedShard> served = service.shard(shard);
+  if (!service.is_ready() || !served || !served->is_open())
+    co_return fail(Code::unavailable, "the node is starting or stopping");
+  Reply reply = co_await serve_forwarded(service, shard, exchange, group, caller);
   Json response;
   response["status"] = reply.status;
   response["body"] = std::move(reply.body);
@@ -59,11 +62,12 @@ Task<std::string> execute_forwarded(Service& service, std::string group, std::st
 }
 
 /// Takes a request from the thread of `engine`, on which this function runs, to the main loop.
-Task<std::string> receive_forwarded(Service& service, World& engine, std::string group,
-                                    http::EnvelopeExchange& request) {
+Task<std::string> receive_forwarded(Service& service, std::uint32_t shard, World& engine,
+                                    std::string group, http::EnvelopeExchange& request) {
   Result<std::string> response;
   const http::Handler execute = [&](http::Exchange& exchange) {
-    return store_result(execute_forwarded(service, group, request.route(), exchange), response);
+    return store_result(execute_forwarded(service, shard, group, request.route(), exchange),
+                        response);
   };
   co_await http::serve_on(service.world(), execute, engine, request);
   co_return response;
@@ -74,7 +78,7 @@ std::vector<const GroupConfig*> groups_in_scope(const Call& call) {
   const std::string only =
       call.path.contains("group") ? call.path.at("group") : call.argument("group");
   std::vector<const GroupConfig*> configs;
-  for (const auto& [name, group] : call.service.groups().all()) {
+  for (const auto& [name, group] : groups_of(call).all()) {
     if (group.host && (only.empty() || only == name)) configs.push_back(group.config.get());
   }
   return configs;
@@ -99,6 +103,15 @@ Result<std::optional<NodeRef>> find_node(const Call& call, const std::string& at
 }
 
 }  // namespace
+
+std::string target_of(const Call& call) {
+  const std::string& original = call.exchange.head().target;
+  std::string target = original.substr(0, original.find('?'));
+  for (char separator = '?'; const auto& [name, value] : call.query)
+    target += fmt::format("{}{}={}", std::exchange(separator, '&'), name,
+                          http::uri_encode(value, http::Slash::keep));
+  return target;
+}
 
 std::string own_store(Service& service, const std::string& group) {
   const GroupConfig& config = *service.groups().all().at(group).config;
@@ -163,11 +176,12 @@ Task<Reply> dispatch(Call& call, const Route& route) {
   co_return co_await at_store(call, route.handler, at);
 }
 
-Task<void> accept_forwarded(Service& service) {
-  for (const auto& entry : service.groups().all()) {
+Task<void> accept_forwarded(Service& service, ServedShard& shard) {
+  for (const auto& entry : shard.groups().all()) {
     if (!entry.second.host) continue;
     const auto install = [&](node::Session& session) -> Result<void> {
       session.links().set_admin_handler(std::bind_front(receive_forwarded, std::ref(service),
+                                                        shard.shard().index,
                                                         std::ref(session.world()), entry.first));
       return {};
     };

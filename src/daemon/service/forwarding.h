@@ -22,6 +22,8 @@ struct NodeRef {
   bool operator==(const NodeRef&) const = default;
 };
 
+/// Returns the path of `call`, with its current query.
+[[nodiscard]] std::string target_of(const Call& call);
 /// Returns the name of this node's first store in `group`, which must exist.
 [[nodiscard]] std::string own_store(Service& service, const std::string& group);
 /// Returns the other nodes of the call's group, or of all open groups if the call names none.
@@ -44,7 +46,7 @@ struct NodeRef {
 
 /// Executes `call` where its `at` parameter or the route's placement says.
 [[nodiscard]] Task<Reply> dispatch(Call& call, const Route& route);
-/// Makes all open groups accept forwarded requests. Errors: those of `node::Host::call`.
-[[nodiscard]] Task<void> accept_forwarded(Service& service);
+/// Makes a shard's groups accept forwarded requests. Errors: those of `node::Host::call`.
+[[nodiscard]] Task<void> accept_forwarded(Service& service, ServedShard& shard);
 
 }  // namespace godwit::daemon

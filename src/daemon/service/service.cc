@@ -8,11 +8,11 @@
 #include "base/duration.h"
 #include "daemon/monitoring/event_webhook.h"
 #include "daemon/monitoring/exposure.h"
-#include "daemon/monitoring/problem_tracker.h"
 #include "daemon/service/forwarding.h"
+#include "daemon/service/scopes.h"
+#include "daemon/service/shard_calls.h"
 #include "http/calls.h"
 #include "http/webhook.h"
-#include "node/admin.h"
 #include "world/context.h"
 #include "world/disk.h"
 #include "world/secret.h"
@@ -21,68 +21,8 @@
 namespace godwit::daemon {
 namespace {
 
-/// Minimum time allowed for in-flight requests at shutdown.
-constexpr Duration kGrace = std::chrono::seconds(3);
-
-void log_closing(LineLog& log, const GroupClosing& closing) {
-  if (!closing.report) {
-    log.line(LogLevel::error, "group did not close cleanly", closing.name,
-             {{"error", closing.report.error().to_string()}});
-    return;
-  }
-  const CloseReport& report = *closing.report;
-  if (report.drained) {
-    log.line(LogLevel::info, "group is closed; all targets are caught up", closing.name, {});
-    return;
-  }
-  for (const TargetBacklog& backlog : report.backlogs) {
-    log.line(LogLevel::warning, "undelivered writes remain; replication resumes at the next start",
-             closing.name,
-             {{"target", backlog.target},
-              {"tasks", backlog.tasks},
-              {"dead_letters", backlog.dead_letters}});
-  }
-  if (report.in_doubt == 0) return;
-  log.line(LogLevel::warning, "in-doubt writes remain and are resolved at the next start",
-           closing.name, {{"writes", report.in_doubt}});
-}
-
-asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSource& stopped) {
-  if (server != nullptr) co_await server->stop(grace);
-  stopped.cancel();
-}
-
-}  // namespace
-
-Service::Service(World& world, config::Config config, Reader reader, std::ostream& log,
-                 Embedding embedding)
-    : ApiService(world, config, log),
-      config_(std::move(config)),
-      reader_(std::move(reader)),
-      embedding_(std::move(embedding)),
-      groups_(world, log_, events_, embedding_.hosting),
-      jobs_(world),
-      helpers_(world.executor()),
-      background_(world.executor()) {
-  if (!shard().is_whole()) log_.set_shard(shard().index);
-}
-
-Result<void> Service::listen_and_list_groups() {
-  GODWIT_CHECK(listen(embedding_.api));
-  // List the groups before the first request, which would otherwise find nothing amiss.
-  return groups_.prepare(config_);
-}
-
-Task<Reply> Service::handle(std::size_t route, ApiRequest request) {
-  Call call{std::move(request), *this};
-  co_return co_await dispatch(call, routes()[route]);
-}
-
-std::string Service::hook_secret(const ApiRequest& request) {
-  const auto group = groups_.all().find(request.path.at("group"));
-  return group == groups_.all().end() ? "" : group->second.detect.hook_secret;
-}
-
+/// Calls `listen`. With [s3], first sets the API token from `data_dir`, which is created if
+/// necessary. Without a token, any local user could bypass the S3 access keys through the API.
 Task<void> listen_with_token(ApiService& service, config::Config& config,
                              std::function<Result<void>()> listen) {
   if (!config.s3) co_return listen();
@@ -109,58 +49,173 @@ Task<void> listen_with_token(ApiService& service, config::Config& config,
   co_return Result<void>();
 }
 
-Task<void> Service::open() {
-  GODWIT_CO_CHECK(co_await open_access_log());
-  if (embedding_.front != nullptr) {
-    GODWIT_CO_CHECK(listen_and_list_groups());
-  } else {
-    GODWIT_CO_CHECK(
-        co_await listen_with_token(*this, config_, [this] { return listen_and_list_groups(); }));
-    background_.spawn(access_log_loop(drained_.token()));
-    log_.write(LogLevel::info, "listening",
-               {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
+/// Runs `check` of node/hosting.h for each group.
+Task<void> check_storage(const config::Config& config, decltype(&node::check_sharding) check,
+                         Context context) {
+  // A reload may replace the groups.
+  for (const std::vector<GroupConfig> groups = config.groups; const GroupConfig& group : groups)
+    GODWIT_CO_CHECK(co_await check(context, group, config.layout.shards));
+  co_return Result<void>();
+}
+
+Task<GroupStatus> status_of_all_shards(Service& service, const std::string& group) {
+  co_return co_await ShardCalls(service).within(kStatusTimeout).gather<shard_calls::status>(group);
+}
+
+}  // namespace
+
+Service::Service(World& world, config::Config config, Reader reader, std::ostream& log)
+    : ApiService(world, config, log),
+      config_(std::move(config)),
+      reader_(std::move(reader)),
+      log_stream_(log) {
+  for (const GroupConfig& group : config_.groups)
+    watches_.try_emplace(group.name, *this, group.name);
+}
+
+Task<Reply> Service::handle(std::size_t route, ApiRequest request) {
+  Call call{std::move(request), *this};
+  co_return co_await run_in_scope(call, routes()[route]);
+}
+
+std::string Service::hook_secret(const ApiRequest& request) {
+  const auto group = groups().all().find(request.path.at("group"));
+  return group == groups().all().end() ? "" : group->second.detect.hook_secret;
+}
+
+std::shared_ptr<ServedShard> Service::make_shard(std::uint32_t index,
+                                                 std::shared_ptr<Tenure> tenure) {
+  const auto publish = [this, index](const std::string& group, const Event& event) {
+    if (watches_.at(group).events().is_news(index, event)) events_->publish(group, event);
+  };
+  ServedShard::Node node{.world = world_,
+                         .config = config_,
+                         .log = log_,
+                         .log_stream = log_stream_,
+                         .access_log = access_log_,
+                         .addresses = router_.addresses(),
+                         .state = std::bind_front(&Service::node_state, this),
+                         .publish = publish};
+  return std::make_shared<ServedShard>(std::move(node), index, std::move(tenure));
+}
+
+Service::Shards Service::make_fixed_shards() {
+  Shards fixed;
+  for (std::uint32_t index = 0; has_fixed_shards() && index < config_.layout.shards; ++index)
+    fixed[index] = make_shard(index, nullptr);
+  return fixed;
+}
+
+std::shared_ptr<ServedShard> Service::shard(std::uint32_t index) const {
+  const auto found = shards_.find(index);
+  return found == shards_.end() ? nullptr : found->second;
+}
+
+std::vector<std::shared_ptr<ServedShard>> Service::shards() const {
+  std::vector<std::shared_ptr<ServedShard>> served;
+  for (const auto& [index, each] : shards_) {
+    if (has_fixed_shards() || each->is_open()) served.push_back(each);
   }
+  return served;
+}
+
+std::string Service::why_closed(std::uint32_t index) const {
+  const auto failure = failures_.find(index);
+  if (failure == failures_.end())
+    return fmt::format("the shard is not open on {}", config_.node.name);
+  return fmt::format("{} cannot open the shard: {}", config_.node.name,
+                     failure->second.to_string());
+}
+
+Result<void> Service::listen_and_list_groups() {
+  GODWIT_CHECK(listen());
+  // List the groups before the first request, which would otherwise find nothing amiss.
+  for (const auto& [index, each] : shards_) GODWIT_CHECK(each->groups().prepare(config_));
+  return has_fixed_shards() ? Result<void>() : blueprint_.prepare(config_);
+}
+
+Task<void> Service::open() {
+  if (!has_only_shard()) {
+    GODWIT_CO_CHECK(check_places(config_.groups, config_.node.data_dir));
+    GODWIT_CO_CHECK(co_await check_storage(config_, node::check_sharding, Context(world_)));
+  }
+  GODWIT_CO_CHECK(co_await open_access_log());
+  GODWIT_CO_CHECK(
+      co_await listen_with_token(*this, config_, [this] { return listen_and_list_groups(); }));
+  background_.spawn(access_log_loop(drained_.token()));
+  log_.write(LogLevel::info, "listening",
+             {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
+  GODWIT_CO_CHECK(router_.open());
   start_webhooks();
   co_await monitor_.check_certificates();
-  GODWIT_CO_CHECK(co_await groups_.open(config_));
-  if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
-  GODWIT_CO_CHECK(co_await accept_forwarded(*this));
+  if (!config_.layout.shared_stores.empty()) GODWIT_CO_CHECK(join_etcd());
+  if (has_fixed_shards()) {
+    const auto open_one = std::bind_front(&Service::open_shard, this);
+    GODWIT_CO_CHECK(
+        node::combined(co_await node::ask_each<void>(world_, config_.layout.shards, open_one)));
+  }
   ready_ = true;
   helpers_.spawn(sampling_loop());
-  helpers_.spawn(monitor_.run(Context(world_).with_cancel(closing_.token()), s3_.get()));
-  if (shard().index == 0) background_.spawn(warn_of_exposure());
+  helpers_.spawn(monitor_.run(Context(world_).with_cancel(closing_.token())));
+  background_.spawn(warn_of_exposure());
   co_return Result<void>();
 }
 
-Task<void> Service::open_s3() {
-  const config::S3Config& config = *config_.s3;
-  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_, outermost().access_log());
-  GODWIT_CO_CHECK(co_await s3_->set_providers(config_.providers));
-  auto at = co_await s3_->listen(config, embedding_);
-  if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
-  if (embedding_.front == nullptr)
-    log_.write(LogLevel::info, "listening for S3 clients", {{"address", at->to_string()}});
-  background_.spawn(upload_expiry_loop());
-  co_return Result<void>();
+Result<void> Service::join_etcd() {
+  const config::Layout& layout = config_.layout;
+  etcd_transport_ = http::make_client(world_);
+  GODWIT_TRY(etcd_, etcd::Client::make(*etcd_transport_,
+                                       node::etcd_options_of(layout.etcd, config_.groups.front())));
+  peers::Addresses& addresses = router_.addresses();
+  addresses.url = layout.nodes.at(config_.node.name);
+  // A node with another number of shards must not take any of these shards.
+  Ownership::Options options{
+      .prefix = fmt::format("{}/{}/regions-{}", layout.etcd.prefix, layout.service, layout.shards),
+      .region = layout.region,
+      .node = config_.node.name,
+      .url = addresses.url,
+      .shards = layout.shards,
+      .serve = std::bind_front(&Service::own_shard, this),
+      .probe = [this] { return check_storage(config_, node::check_sharding, Context(world_)); },
+      .self_test = std::bind_front(check_storage, std::cref(config_), node::test_storage),
+      .ping = std::bind_front(&peers::TunnelClient::ping, &router_.tunnels()),
+      .pings_received = std::bind_front(&peers::TunnelClient::pings_received, &router_.tunnels())};
+  ownership_.emplace(world_, *etcd_, addresses.owners, log_, std::move(options)).start();
+  return {};
 }
 
-asio::awaitable<void> Service::upload_expiry_loop() {
-  const Context context = Context(world_).with_cancel(closing_.token());
-  const Duration age = config_.s3->upload_expiry;
-  Duration interval = std::chrono::hours(1);
-  if (age > Duration::zero()) {
-    interval = std::clamp<Duration>(age / 10, std::chrono::seconds(1), interval);
+Task<void> Service::open_shard(std::uint32_t index) {
+  ServedShard& opening = *shards_.at(index);
+  GODWIT_CO_CHECK(co_await opening.open(router_.ports()));
+  co_return co_await accept_forwarded(*this, opening);
+}
+
+/// Opens a claimed shard, serves it until `stop` is cancelled, and closes it.
+Task<void> Service::own_shard(std::uint32_t index, std::shared_ptr<Tenure> tenure,
+                              CancelToken stop) {
+  while (reloads_ > 0) co_await changed_.wait();
+  const std::shared_ptr<ServedShard> owned = make_shard(index, std::move(tenure));
+  GODWIT_CO_TRY(const auto api,
+                owned->listener(peers::Door::api)(
+                    world_, {}, std::bind_front(serve_tunnelled, std::ref(*this), index)));
+  shards_[index] = owned;
+  ++openings_;
+  Result<void> opened = owned->groups().prepare(config_);
+  if (opened) opened = co_await open_shard(index);
+  --openings_;
+  changed_.notify_all();
+  failures_.erase(index);
+  if (opened) {
+    std::ignore = co_await world_.sleep_until(kNoDeadline, stop);  // ends by cancellation
+  } else {
+    failures_.emplace(index, opened.error());
+    log_.write(LogLevel::error, "cannot open a shard",
+               {{"shard", index}, {"error", opened.error().to_string()}});
   }
-  while (co_await context.sleep(interval)) {
-    for (const auto& [name, group] : groups_.all()) {
-      if (!group.host || !config_.s3->gateway.uses(name)) continue;
-      // The call fails only if the group is closing.
-      const auto count = co_await group.host->call(node::expire_uploads, age);
-      if (count.value_or(0) > 0) {
-        log_.line(LogLevel::info, "incomplete uploads have expired", name, {{"uploads", *count}});
-      }
-    }
-  }
+  while (reloads_ > 0) co_await changed_.wait();
+  co_await ServedShard::close_all(std::vector(1, owned), api.get());
+  shards_.erase(index);
+  co_return opened;
 }
 
 asio::awaitable<void> Service::warn_of_exposure() {
@@ -191,35 +246,19 @@ void Service::start_webhooks() {
   }
 }
 
-asio::awaitable<NodeState> Service::node_state() {
+NodeState Service::node_state() const {
   NodeState state = monitor_.state();
-  state.access_log_error = outermost().access_log_error();
-  // Refresh the imports, because operators start an import and then poll the status for its end.
-  if (ready_ && s3_) {
-    if (auto imports = co_await s3_->imports()) state.imports = *std::move(imports);
-  }
-  co_return state;
+  state.access_log_error = access_log_error();
+  return state;
 }
 
-void Service::emit(const std::string& group, Event event) {
-  GODWIT_ASSERT(ready_);
-  helpers_.spawn(groups_.emit(group, std::move(event)));
-}
-
-/// Observes the groups, for the console's charts and for the events about problems.
 asio::awaitable<void> Service::sampling_loop() {
   const Context context = Context(world_).with_cancel(closing_.token());
-  std::map<std::string, ProblemTracker> trackers;
+  bool is_due = has_fixed_shards();  // other shards have yet to be claimed
   do {
-    const NodeState node = co_await node_state();
-    for (auto& [name, group] : groups_.all()) {
-      const Result<Observation> seen = co_await group.observe(node);
-      if (!seen) continue;  // an overloaded group misses a sample
-      if (seen->status) group.history.add_sample(world_.mono_now(), *seen->status);
-      if (embedding_.front != nullptr) continue;  // the front tracks all shards together
-      for (Event& event : trackers[name].update(seen->problems, world_.mono_now()))
-        co_await groups_.emit(name, std::move(event));
-    }
+    if (!std::exchange(is_due, true)) continue;
+    for (auto& [name, watch] : watches_) co_await watch.sample(context);
+    for (const auto& [index, each] : shards_) each->log().summarize_due();
   } while (co_await context.sleep(until_next(world_, History::kInterval)));
 }
 
@@ -227,57 +266,64 @@ asio::awaitable<void> Service::close() {
   ready_ = false;
   closing_.cancel();
   co_await helpers_.join();
-  if (webhook_client_) (void)co_await webhook_client_->close();
-  const Duration drain = embedding_.hosting.limit_drain(config_.node.drain_timeout);
-  TaskGroup stopping(world_.executor());
-  // Keep connections open while targets catch up, so that waiting clients still get their result.
-  CancelSource server_stopped;
-  stopping.spawn(stop_server(server_.get(), drain + 2 * kGrace, server_stopped));
-  const MonoTime begun = world_.mono_now();
-  const Duration grace = std::max(drain, kGrace);
-  if (s3_) co_await s3_->close(grace);
-  (void)co_await world_.sleep_until(begun + grace, server_stopped.token());
-  // The targets get the time that the requests have left over, and enough for the last upload.
-  const Duration left = std::max(drain - (world_.mono_now() - begun), std::min(drain, kGrace));
-  jobs_.cancel_all();
-  // Closing the groups also ends the HTTP requests that are still waiting for a store.
-  const std::vector<GroupClosing> closings = co_await groups_.close(left);
-  co_await stopping.join();
-  for (const GroupClosing& closing : closings) {
-    if (closing.report && embedding_.hosting.has_successor()) {
-      log_.line(LogLevel::info, "the shard is left to its next owner", closing.name, {});
-    } else {
-      log_closing(log_, closing);
-    }
-  }
-  co_await jobs_.join();
+  // A node that leaves its shards to others still passes requests on meanwhile.
+  http::Server* api = server_.get();
+  if (has_fixed_shards()) co_await ServedShard::close_all(shards(), std::exchange(api, nullptr));
+  if (ownership_) co_await ownership_->leave();
+  co_await router_.close(api);
+  if (ownership_) co_await ownership_->stop();
+  // Closing idle connections cannot fail in a way that matters now.
+  std::ignore = co_await router_.tunnels().close();
+  if (etcd_transport_) std::ignore = co_await etcd_transport_->close();
+  if (webhook_client_) std::ignore = co_await webhook_client_->close();
   drained_.cancel();
   co_await background_.join();
   co_await monitor_.join();
-  s3_.reset();
-  groups_.destroy_groups();
+  while (reloads_ > 0) co_await changed_.wait();
+  shards_.clear();
 }
 
 Task<config::Config> Service::read_config() { return run_blocking(world_, reader_); }
 
 Task<ReloadReport> Service::reload(ReloadMode mode) {
   GODWIT_CO_TRY(const config::Config fresh, co_await read_config());
+  if (mode == ReloadMode::apply) GODWIT_CO_CHECK(co_await try_access_log(fresh.log));
+  while (openings_ > 0) co_await changed_.wait();
+  if (closing_.token().cancelled()) co_return fail(Code::unavailable, "the node is stopping");
+  ++reloads_;
+  const ReloadReport report = co_await apply(fresh, mode);
+  --reloads_;
+  changed_.notify_all();
+  co_return report;
+}
+
+asio::awaitable<ReloadReport> Service::apply(const config::Config& fresh, ReloadMode mode) {
   std::optional<config::Config> copy;  // a dry run changes only this copy
-  if (mode == ReloadMode::dry_run) {
-    copy = config_;
-  } else {
-    GODWIT_CO_CHECK(co_await try_access_log(fresh.log));
+  if (mode == ReloadMode::dry_run) copy = config_;
+  Reload::Components running{.config = copy ? *copy : config_,
+                             .api = api_components(),
+                             .renew_s3_port = std::bind_front(&Router::renew_s3_port, &router_),
+                             .renew_node_port = std::bind_front(&Router::renew_node_port, &router_),
+                             .status_of = std::bind_front(status_of_all_shards, std::ref(*this))};
+  const auto served = shards();
+  for (const auto& each : served) {
+    running.shards.push_back(&each->groups());
+    if (each->s3() != nullptr) running.gateways.push_back(each->s3());
   }
-  Reload reload({.config = copy ? *copy : config_,
-                 .api = api_components(),
-                 .groups = groups_,
-                 .s3 = s3_.get()},
-                fresh, mode);
-  ReloadReport report = co_await reload.run();
+  if (!has_fixed_shards()) running.shards.push_back(&blueprint_);
+  Reload changes(running, fresh, mode);
+  const ReloadReport report = co_await changes.run();
   if (mode == ReloadMode::dry_run) co_return report;
+  for (const auto& [name, group] : blueprint_.all()) {
+    *std::ranges::find(config_.groups, name, &GroupConfig::name) = *group.config;
+    config_.detect[name] = group.detect;
+  }
+  for (const auto& each : served) {
+    each->log().configure(config_.log);
+    co_await each->check_secret();
+  }
   co_await monitor_.check_certificates(report.applied);
-  co_await monitor_.check_secret(s3_.get());
-  if (embedding_.front == nullptr) finish_reload(report);
+  finish_reload(report);
   co_return report;
 }
 

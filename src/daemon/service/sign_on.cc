@@ -7,6 +7,7 @@
 
 #include "base/described.h"
 #include "base/timestamp.h"
+#include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "identity/session.h"
 #include "world/secret.h"
@@ -106,15 +107,14 @@ Task<Reply> try_credentials(Call& call, gateway::AccessRecord& record) {
   const std::string& id = call.path.at("access_key");
   if (std::ranges::count(login->holder.keys(config.providers), id) == 0)
     co_return fail(Code::permission_denied, "no grant in [identity] gives you this access key");
-  if (call.service.s3() == nullptr)
-    co_return fail(Code::unavailable, "the S3 endpoint is not open");
-  co_return co_await call.service.s3()->call(issue_for_login, id, *login);
+  if (call.shard->s3() == nullptr) co_return fail(Code::unavailable, "the S3 endpoint is not open");
+  co_return co_await call.shard->s3()->call(issue_for_login, id, *login);
 }
 
 Task<Reply> temporary_credentials(Call& call) {
   gateway::AccessRecord record{.operation = "POST /api/v1/keys/{access_key}/credentials"};
-  co_return co_await audited(call.service.world(), call.service.outermost().access_log(), call,
-                             record, try_credentials(call, record));
+  co_return co_await audited(call.service.world(), call.service.access_log(), call, record,
+                             try_credentials(call, record));
 }
 
 Task<Reply> serve_login(Call& call) { return call.service.sign_on().serve(call); }
@@ -240,6 +240,7 @@ std::vector<Route> login_routes() {
        .path = "/api/v1/keys/{access_key}/credentials",
        .access = Access::open,
        .handler = temporary_credentials,
+       .scope = in_first_shard,
        .summary = "Exchanges a login for temporary S3 credentials",
        .response = "TemporaryCredentials",
        .input = Input::json,
