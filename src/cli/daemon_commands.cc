@@ -355,8 +355,14 @@ class RecoverRun {
 Also wrote {1}, the data_dir of '{2}'.
 That node must start with this directory, so let the daemon's user own it. The other nodes must
 start with an empty store and an empty data_dir. Requests succeed once all nodes have started.
-)";
-    print(fmt::format(kText, cluster_text(cluster, nodes, file_), site.data_dir, site.name),
+{3})";
+    const std::string order = site.node == site.name
+                                  ? ""
+                                  : fmt::format(
+                                        "START '{}' FIRST. Start the other nodes of '{}' only when "
+                                        "that node serves every shard.\n",
+                                        site.node, site.name);
+    print(fmt::format(kText, cluster_text(cluster, nodes, file_), site.data_dir, site.node, order),
           cluster_json(cluster, nodes, file_));
     return {};
   }
@@ -493,13 +499,6 @@ void add_region_options(CLI::App& command, config::ClusterStarter& cluster) {
       ->allow_extra_args(false)
       ->needs(nodes);
   command
-      .add_option("--shards", cluster.shards,
-                  "number of parts, 1 to 64, that divide the buckets among cores and nodes; cannot "
-                  "change later")
-      ->check(CLI::Range(1, 64))
-      ->capture_default_str()
-      ->needs(nodes);
-  command
       .add_option("--etcd", cluster.etcd,
                   "URL,... of an existing etcd (default for three or more regions: a new one)")
       ->delimiter(',')
@@ -530,6 +529,13 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
   add_site_options(command, *cluster,
                    "[REGION/]NAME=HOST[:PORT],...; the first region is the primary");
   add_region_options(command, *cluster);
+  command
+      .add_option("--shards", cluster->shards,
+                  "number of parts, 1 to 64, that divide the buckets among cores and nodes; cannot "
+                  "change later")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str()
+      ->needs("--nodes");
   command.footer(R"(
 Writes ./godwit.toml or the file given by --config, and never replaces a config. With the same
 stores, the config keeps the state and the credentials of godwit serve.
@@ -581,7 +587,8 @@ void add_recover_command(CLI::App& app, StandaloneCommand& chosen) {
   command.add_flag("-n,--dry-run", arguments->dry_run,
                    "check the store and the secret, and write nothing");
   add_site_options(command, *cluster,
-                   "NAME=HOST[:PORT],...; the first node has the surviving store");
+                   "[REGION/]NAME=HOST[:PORT],...; the first node has the surviving store");
+  add_region_options(command, *cluster);
   command.footer(R"(
 Checks the store and the secret, then writes a new data_dir and ./godwit.toml, or the file given by
 --config. Changes neither the store nor an existing data_dir. The store may have been a primary or a
@@ -594,7 +601,9 @@ cut, and godwit review lists the objects that arrived later.
 
 With --nodes, rebuilds several sites, and writes the files of godwit init --nodes. Run the command
 on the first node's machine, and name that node after the surviving store. Give one STORE per node,
-or one for all. The other nodes' stores must be empty, and the witness's folder unused.
+or one for all. The other nodes' stores must be empty, and the witness's folder unused. For
+several nodes per region, name the first REGION after the store, and give --catalog an empty
+database.
 
 If the first store is a versioned bucket with the option as_of, its state at that time is first
 copied to the second store, which takes its place. All other stores must be empty. Repeat the

@@ -392,8 +392,10 @@ std::string render_coordinator(const ClusterPlan& plan, const std::string& dir) 
     if (node.runs_etcd) etcd.push_back(toml_string(node.url_at(kEtcdClientPort)));
   }
   if (etcd.empty()) return "# Failover is manual until `coordinator` names a witness bucket.\n";
-  return fmt::format("etcd = [{}]\netcd_certificate = \"{}/{{node}}/node.pem\"\n",
-                     fmt::join(etcd, ", "), dir);
+  const std::string& prefix = plan.starter.etcd_prefix;
+  return fmt::format("etcd = [{}]\n{}etcd_certificate = \"{}/{{node}}/node.pem\"\n",
+                     fmt::join(etcd, ", "),
+                     prefix.empty() ? "" : "etcd_prefix = " + toml_string(prefix) + "\n", dir);
 }
 
 /// Returns the config for files that are in `directory`.
@@ -567,15 +569,16 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
 
 Result<FirstSite> plan_first_site(World& world, const ClusterStarter& starter,
                                   const std::string& file, const std::string& working_directory) {
-  for (const std::string& node : starter.nodes) GODWIT_CHECK(parse_node(node));
   GODWIT_CHECK(check_destination(world, starter, file));
   GODWIT_TRY(const ClusterPlan plan, plan_cluster(world, starter, working_directory));
   const std::string directory = std::filesystem::path(file).parent_path();
   const std::string& installed = starter.install_dir.empty() ? directory : starter.install_dir;
   const PlannedRegion& first = plan.regions.front();
+  const std::string& node = plan.nodes[first.nodes.front()].name;
   return FirstSite{.name = first.name,
+                   .node = node,
                    .store = first.store,
-                   .data_dir = with_node_name(plan.data_dir_for(installed), first.name),
+                   .data_dir = with_node_name(plan.data_dir_for(installed), node),
                    .secrets_dir = directory + "/secrets",
                    .witness = plan.witness};
 }

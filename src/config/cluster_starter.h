@@ -24,7 +24,8 @@ struct ClusterStarter {
   /// An existing etcd. Without `etcd` and `witness`, three or more regions, or nodes of the only
   /// region, each run a member, and two regions have no coordinator.
   std::vector<std::string> etcd;
-  std::string witness;      ///< the URL of a bucket
+  std::string etcd_prefix = {};  ///< empty: the default
+  std::string witness;           ///< the URL of a bucket
   std::string install_dir;  ///< where the nodes will find the files; empty: where they are written
   /// A DNS name that every node's certificate also covers, such as that of a load balancer.
   std::string shared_name;
@@ -52,7 +53,8 @@ struct StartedNode {
 
 /// The places that a config of `write_cluster` gives to its initial primary.
 struct FirstSite {
-  std::string name;  ///< of the node and of its store
+  std::string name;  ///< of the region and of its store
+  std::string node;  ///< the first node of that region
   std::string store;
   std::string data_dir;
   std::string secrets_dir;  ///< next to the config
@@ -60,7 +62,7 @@ struct FirstSite {
 };
 
 /// Checks the arguments as `write_cluster` does, but writes nothing.
-/// Errors: those of `write_cluster`; invalid_argument for a region of several nodes.
+/// Errors: those of `write_cluster`.
 [[nodiscard]] Result<FirstSite> plan_first_site(World& world, const ClusterStarter& starter,
                                                 const std::string& file,
                                                 const std::string& working_directory);

@@ -253,6 +253,9 @@ Result<std::vector<config::StartedNode>> set_up_site_recovery(
   RealWorld world;
   starter.group_name = recovery.placement.manifest.group;
   starter.shards = recovery.placement.shards;
+  // An existing etcd may hold the old state, which could make an empty store the primary.
+  if (!starter.etcd.empty())
+    starter.etcd_prefix = fmt::format("{}/recovered-{:016x}", EtcdConfig().prefix, world.random());
   GODWIT_CHECK(world.disk().make_directory(site.data_dir, godwit::Access::owner_only));
   GODWIT_CHECK(save_cluster_secret(world.disk(), site.secrets_dir, recovery));
   GODWIT_TRY(auto nodes, config::write_cluster(world, starter, file, working_directory));

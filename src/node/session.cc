@@ -147,6 +147,9 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
     co_return Result<void>();
   }
   primary::PrimaryReplicaOptions roles = primary_options_of(config, plan, hosting_, *links_);
+  auto find_epoch = [&] { return world().disk().stat(plan.data_dir + "/coordinator"); };
+  if (hosting_.tenure)
+    roles.has_saved_epoch = (co_await run_blocking(world(), find_epoch)).has_value();
   GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(base)));
   with_primary_ = group.get();

@@ -138,14 +138,16 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   auto opened = std::unique_ptr<PrimaryReplica>(
       new PrimaryReplica(world, coordinator, std::move(options), std::move(stores)));
   Result<void> synced;
+  const std::string directory = opened->group_->options().data_dir + "/coordinator";
   // The previous owner of a shared replica may have seen a later epoch than this node's disk.
   if (opened->options_.has_shared_coordinator && !opened->group_->options().is_shared) {
-    const std::string directory = opened->group_->options().data_dir + "/coordinator";
     synced = co_await opened->saved_epoch_.open(context, directory);
   } else if (opened->group_->options().remembers_state) {
     synced = co_await opened->markers_.open(context, coordinator);
   } else {
-    synced = co_await opened->role_.sync(context);
+    if (opened->options_.has_saved_epoch)
+      synced = co_await opened->saved_epoch_.open(context, directory);
+    if (synced) synced = co_await opened->role_.sync(context);
   }
   if (!synced) {
     std::ignore = co_await opened->close();  // the first error is the one to report

@@ -21,6 +21,8 @@ struct PrimaryReplicaOptions {
   /// The other nodes, if each store has its own node. They must outlive the group.
   std::vector<OtherNode*> nodes = {};
   bool has_shared_coordinator = false;  ///< required for automatic failover between nodes
+  /// The `data_dir` of a shared replica holds an epoch, as after `godwit recover`.
+  bool has_saved_epoch = false;
   std::function<void(const GroupState&)> on_change = {};  ///< called with each new group state
   /// If set, returns true if `region` has a live node that would take its replica over.
   std::function<bool(const std::string& region)> expects_takeover = {};

@@ -15,6 +15,7 @@ from support.postgres import Servers
 from support.sharded import bucket_in
 from support.wait import DEFAULT_TIMEOUT, eventually
 
+MAIN = "/api/v1/groups/main"
 NODES = "--nodes fra/a=h1,fra/b=h2,nyc=h3,sgp=h4"
 CATALOG = "--catalog postgres://db/godwit"
 
@@ -45,7 +46,8 @@ def client_at(node):
 @pytest.mark.databases
 @pytest.mark.etcd
 @pytest.mark.tools
-def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make_daemon):
+@pytest.mark.parametrize("command", ["init", "recover"])
+def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make_daemon, command):
     names = ("fra/fra-1", "fra/fra-2", "nyc", "sgp")
     nodes = [make_daemon(name.removeprefix("fra/")) for name in names]
     network = f"127.{1 + secrets.randbelow(250)}.{secrets.randbelow(250)}"
@@ -55,21 +57,33 @@ def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make
     minio = Minio(home)
     cleanup.callback(minio.kill)
     database = cleanup.enter_context(Servers("a"))["a"]
+    env = {"no_proxy": "*", "AWS_ACCESS_KEY_ID": Minio.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": Minio.SECRET_KEY}
+    old_keys = [f"{bucket_in(shard, 2, 'old')}/k" for shard in range(2) if command == "recover"]
+    if old_keys:
+        old = make_daemon("old")
+        old.write_config(f'{old.base_config()}[stores.fra]\nurl = "{minio.store_url}"\n'
+                         '[groups.main]\nprimary = "fra"\nshards = 2\n').start(env=env)
+        for key in old_keys:
+            old.put(key, b"old", MAIN)
+        assert old.stop() == 0
     nodes[0].godwit(
-        "init", "--nodes", ",".join(f"{name}={node.host}" for name, node in zip(names, nodes)),
-        "--shards", "2", "--catalog", f"postgres://postgres@127.0.0.1:{database.port}/postgres",
-        minio.store_url, "nyc/objects", "sgp/objects")
+        command, "--nodes", ",".join(f"{name}={node.host}" for name, node in zip(names, nodes)),
+        "--new-secret" if old_keys else "--shards=2",
+        "--catalog", f"postgres://postgres@127.0.0.1:{database.port}/postgres",
+        minio.store_url, "nyc/objects", "sgp/objects", env=env)
     start_etcd(home, cleanup)
     for node in nodes:
         node.trust(home / "ca.pem")
         node.token = (home / "secrets/api_token").read_text().strip()
-        node.launch("--node", node.name, env={"no_proxy": "*", "AWS_ACCESS_KEY_ID": Minio.ACCESS_KEY,
-                                              "AWS_SECRET_ACCESS_KEY": Minio.SECRET_KEY})
+        node.launch("--node", node.name, env=env)
+        if old_keys and node is fra[0]:
+            eventually(lambda: all(shard["epoch"] > 1 for shard in node.status(MAIN)["shards"]),
+                       ignoring=CONNECTION_ERRORS)
     for node in nodes:
         node.wait_ready()
 
     def settled_owners():
-        status = fra[0].status("/api/v1/groups/main")
+        status = fra[0].status(MAIN)
         owners = [shard["owner"] for shard in status["shards"]]
         assert set(owners) == {"fra-1", "fra-2"}, status
         assert [target["caught_up"] for target in status["targets"]] == [True, True], status
@@ -84,6 +98,9 @@ def test_the_generated_files_replicate_a_write_through_a_non_owner(cleanup, make
             eventually((home / node.name / "objects" / bucket / "bird").exists)
         for node in nodes:
             assert client_at(node).get_object(Bucket=bucket, Key="bird")["Body"].read() == b"godwit"
+    for key in old_keys:
+        assert fra[1].request("GET", f"{MAIN}/objects/{key}") == (200, b"old")
+        assert (home / "nyc/objects" / key).read_bytes() == b"old"
 
 
 @pytest.mark.parametrize("nodes, members, mode", [
