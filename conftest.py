@@ -45,6 +45,8 @@ def pytest_addoption(parser):
                      help="the number of keys in test_hostile_objects.py (default: 40)")
     parser.addoption("--full-programs", action="store_true",
                      help="use 20 kills and 50 jobs in test_library_programs.py")
+    parser.addoption("--shards", type=int,
+                     help="run only the tests with a daemon, and give its groups this many shards")
     parser.addoption("--no-servers", action="store_true",
                      help="run only the tests that need nothing but godwit and directories")
     parser.addoption("--quick", action="store_true",
@@ -57,6 +59,13 @@ def pytest_configure(config):
     for name, meaning in MARKERS.items():
         config.addinivalue_line("markers", f"{name}: {meaning}")
     config.addinivalue_line("markers", "quick: belongs to the sample of tests/e2e that --quick runs")
+    config.addinivalue_line("markers", "sharded: runs with one shard and with four")
+    config.addinivalue_line("markers", "one_shard(reason): cannot run with --shards")
+
+
+def pytest_generate_tests(metafunc):
+    if metafunc.definition.get_closest_marker("sharded") and not metafunc.config.getoption("shards"):
+        metafunc.parametrize("shard_count", [1, 4], ids=["1 shard", "4 shards"])
 
 
 @pytest.hookimpl(tryfirst=True)  # Add the markers before `-m` selects by them.
@@ -69,6 +78,9 @@ def pytest_collection_modifyitems(config, items):
     selected = items
     if config.getoption("no_servers") or config.getoption("quick"):
         selected = [item for item in items if not any(map(item.get_closest_marker, MARKERS))]
+    if config.getoption("shards"):
+        selected = [item for item in selected if "shard_count" in getattr(item, "fixturenames", ())
+                    and not item.get_closest_marker("one_shard")]
     if config.getoption("quick"):
         selected = sample(selected)
     config.hook.pytest_deselected(items=list(set(items) - set(selected)))
@@ -159,7 +171,13 @@ def godwit(build, tmp_path):
 
 
 @pytest.fixture
-def make_daemon(build, tmp_path, request):
+def shard_count(pytestconfig):
+    """The number of shards in the configs that the daemons of `make_daemon` write."""
+    return pytestconfig.getoption("shards") or 1
+
+
+@pytest.fixture
+def make_daemon(build, tmp_path, request, shard_count):
     """Creates daemons that are not yet started: `make_daemon("sgp1")`.
 
     After the test, kills the daemons, and fails the test if a log contains a sanitizer report.
@@ -167,7 +185,7 @@ def make_daemon(build, tmp_path, request):
     daemons = request.node.stash.setdefault(DAEMONS, [])
 
     def make(name="godwit", home=tmp_path, port=None):
-        daemons.append(Daemon(build / "godwit", home, name, port))
+        daemons.append(Daemon(build / "godwit", home, name, port, shard_count))
         return daemons[-1]
 
     yield make

@@ -15,6 +15,7 @@ from helpers import run_python
 from support.gateway import KEY_SECTION, client_of
 from support.ports import reserve_port
 from support.regions import Regions
+from support.sharded import TOKEN, ShardedGroup, bucket_in
 from support.wait import eventually
 
 forks = pytest.mark.skipif("ASAN_OPTIONS" in os.environ, reason="ASan's locks do not survive a fork")
@@ -141,6 +142,40 @@ def test_connect_follows_the_rules_of_the_daemon(daemon, home):
         assert daemon.stop() == 0
     with pytest.raises(NetworkError, match="cannot use any daemon"):
         store.list_ids()
+
+
+SHARDED_KEYS = sorted(f"{bucket_in(shard, 4)}/k" for shard in range(4))
+
+
+def check_calls_span_the_shards(store, target):
+    for key in SHARDED_KEYS:
+        store.save(key.encode(), id=key)
+    assert store.list_ids() == [store.get(key).decode() for key in SHARDED_KEYS] == SHARDED_KEYS
+    assert store.review() == []
+    eventually(lambda: store.move_primary(to=target), ignoring=[GodwitError])
+    assert store.monitor.get_health_summary()["primary"] == target
+
+
+def test_connect_presents_shards_as_one_group(daemon):
+    daemon.configure(group="shards = 4\n").start().wait_settled()
+    with godwit.connect(daemon.url, "g") as store:
+        check_calls_span_the_shards(store, "b")
+        assert store.full_sync("c")["c"]["success"]
+    assert {shard["primary"] for shard in daemon.status()["shards"]} == {"b"}
+
+
+@pytest.mark.databases
+@pytest.mark.usefixtures("postgres_servers")
+def test_connect_follows_shards_to_their_next_owner(build, home):
+    with ShardedGroup(build / "godwit", home) as group:
+        first, second = group.start().fra
+        with godwit.connect(first.url, "g", token=TOKEN) as store:
+            check_calls_span_the_shards(store, "nyc")
+            assert second.stop() == 0
+            for key in SHARDED_KEYS:
+                eventually(lambda: store.save(b"later", id=key), ignoring=[NetworkError])
+                assert store.get(key) == b"later"
+        group.check_logs()
 
 
 def record_first_call(token):

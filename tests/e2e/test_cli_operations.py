@@ -104,7 +104,8 @@ def test_drill_proves_each_store_or_names_the_one_that_fails(daemon, tmp_path):
     assert "there is no job 99" in cli("jobs", "cancel", "99", expect=4).stderr
     assert "has ended" in cli("jobs", "cancel", "1", expect=4).stderr
     daemon.stop()
-    assert daemon.start().status()["last_drill"] == failed["report"]
+    saved = daemon.start().status()["last_drill"]  # that of the worst shard
+    assert saved["result"] == "failed" and (daemon.shards > 1 or saved == failed["report"])
 
 
 @pytest.mark.quick
@@ -138,6 +139,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
 
 
 @pytest.mark.quick
+@pytest.mark.sharded
 def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     cli = daemon.configure().start().wait_settled().cli
     plan = cli("switchover", "b").stdout
@@ -177,6 +179,7 @@ def test_status_fits_100_columns_and_states_a_lost_target_once(daemon, tmp_path)
     assert command.replace("\\\n", "").split() == ["godwit", "targets", "replace", lost, "--group", "g"]
 
 
+@pytest.mark.sharded
 def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):
     cli, target = daemon.configure().start().cli, tmp_path / "b"
     daemon.put("k?mode=sync")
@@ -196,7 +199,7 @@ def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):
     assert sorted(os.listdir(target)) == [".godwit", "more"]
     assert "1 left unchanged\n" in cli("jobs", "repair", "b", expect=3).stdout
     assert sorted(os.listdir(target)) == [".godwit", "k", "more"]
-    cli("jobs", "repair", "b", "--delete", "--max-delete", "1")
+    cli("jobs", "repair", "b", "--delete", "--max-delete", daemon.shards)
     assert sorted(os.listdir(target)) == [".godwit", "k"]
     assert "/more " in cli("review", expect=1).stdout
     assert json.loads(cli("jobs", "repair", "b", "--json").stdout)["all_well"]

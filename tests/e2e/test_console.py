@@ -190,6 +190,7 @@ def test_problems_of_all_groups_are_shown(page, daemon):
     page.wait_text("a primary", ".map")
 
 
+@pytest.mark.one_shard("blocks a path below .godwit/, and counts the objects of all shards")
 def test_initial_sync_shows_its_progress(page, daemon):
     (daemon.home / "a").mkdir()
     for key in "xyz":
@@ -327,6 +328,7 @@ def test_failover_plan_lists_writes_at_risk(page, daemon):
 # Buckets, objects and access keys.
 
 
+@pytest.mark.sharded
 def test_bucket_is_created_configured_and_deleted(page, gateway):
     start_s3(gateway)
     gateway.put("k", BODY)

@@ -21,6 +21,7 @@ def connect(daemon):
 
 
 @pytest.mark.quick
+@pytest.mark.sharded
 def test_errors_have_the_right_status_and_a_common_format(daemon, tmp_path):
     token_file = write_private(tmp_path / "token", "the-operate-token\n")
     daemon.configure(api=f'operate_token = "file:{token_file}"\nread_token = "the-reading-token"\n').start()

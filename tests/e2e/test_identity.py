@@ -477,7 +477,7 @@ def test_a_reload_that_shards_refuse_still_revokes(node):
     start(node, shards=2)
     session = assume(node, OWNER, KEY)
     node.write_config(node.config_path.read_text().replace(SECRET, "another-secret-key").replace("shards = 2", "shards = 3"))
-    assert node.request("POST", "/api/v1/reload")[0] == 409
+    assert b"the number of shards cannot change" in node.request("POST", "/api/v1/reload")[1]
     assert read(node, session) != b"1"
     assert eventually(lambda: read(node, APP) == b"1")
 
@@ -487,7 +487,7 @@ def test_a_reload_that_shards_refuse_still_removes_a_cluster_secret(node):
     session = assume(node, OWNER, KEY)
     assert read(node, session) == "NoSuchKey"
     configure(node, shards=3, secret="7a" * 32)
-    assert node.request("POST", "/api/v1/reload")[0] == 409
+    assert b"the number of shards cannot change" in node.request("POST", "/api/v1/reload")[1]
     assert read(node, session) == "InvalidToken"
 
 

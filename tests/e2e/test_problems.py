@@ -2,6 +2,8 @@
 import json
 import re
 
+import pytest
+
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE
 from support.fake_s3 import CREDENTIALS, FakeS3, refuse
 from support.wait import eventually
@@ -76,7 +78,7 @@ def test_a_group_that_cannot_open_is_reported_everywhere(daemon):
     daemon.data_dir.mkdir()
     (daemon.data_dir / "broken").touch()
     daemon.launch()
-    eventually(lambda: "problem_began group=broken problem=not_served" in daemon.log())
+    eventually(lambda: re.search("problem_began group=broken (shard=0 )?problem=not_served", daemon.log()))
     assert all(("not_served", "problem", "") in report for report in reports(daemon))
 
 
@@ -96,6 +98,7 @@ def test_repeated_warnings_are_counted_but_records_are_all_written(daemon):
     assert counts and log.count("warning authentication failed") + sum(map(int, counts)) == 30
 
 
+@pytest.mark.one_shard("each shard limits its own lines")
 def test_events_about_single_objects_do_not_flood_the_log(daemon):
     with FakeS3() as s3:
         s3.rules.append(lambda request: request.body == b"unwanted" and refuse(400, "InvalidArgument"))

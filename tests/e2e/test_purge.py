@@ -8,8 +8,8 @@ from support.wait import eventually
 
 def older_versions(daemon, store):
     """Returns the keys that have an older version in a directory store."""
-    folder = daemon.home / store / ".godwit/versions"
-    return sorted(str(path.parent.relative_to(folder)) for path in folder.rglob("~*"))
+    folders = (daemon.home / store).glob(".godwit/shards/*/versions" if daemon.shards > 1 else ".godwit/versions")
+    return sorted(str(path.parent.relative_to(folder)) for folder in folders for path in folder.rglob("~*"))
 
 
 def test_purge_deletes_only_the_selected_older_versions_from_all_stores(daemon):

@@ -16,6 +16,7 @@ def stores(daemon, names):
 
 
 @pytest.mark.quick
+@pytest.mark.sharded
 def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     daemon.configure().start().wait_settled()
     assert daemon.cli("config", "reload").stdout == "The config is unchanged.\n"

@@ -139,6 +139,32 @@ def test_commands_present_one_group(node):
     assert not page["next"] and {read(s3, bucket) for bucket in BUCKETS} == {b"1"}
 
 
+def test_one_failover_counts_as_one(node):
+    node.run("failover", "--yes")
+    assert node.get_json(f"{GROUP}/metrics")["failovers"] == 1
+    assert b'godwit_failovers_total{group="g"} 1\n' in node.request("GET", "/metrics")[1]
+    eventually(lambda: node.log().count(" primary_moved ") == 4)
+    events = [each["event"] for each in node.get_json(f"{GROUP}/events")["events"]]
+    assert events.count("failover_triggered") == events.count("primary_moved") == 1
+
+
+@pytest.mark.sharded
+def test_a_reload_applies_what_it_can_and_repeats_its_refusals(daemon):
+    def reload():
+        report = json.loads(daemon.request("POST", "/api/v1/reload")[1])
+        return report["applied"], [each["key"] for each in report["refused"]]
+
+    daemon.configure(stores={name: daemon.home / name for name in "ab"}).start()
+    daemon.data_dir = daemon.home / "moved"
+    daemon.configure(stores={name: daemon.home / name for name in "abc"}, group='mode = "sync"\n')
+    refused = ["groups.g.mode", "node.data_dir"]
+    assert reload() == (["groups.g.targets.c.store", "stores.c.url"], refused)
+    assert reload() == ([], refused)
+    for bucket in BUCKETS:
+        daemon.put(f"{bucket}/k")
+        eventually((daemon.home / "c" / bucket / "k").exists)
+
+
 def test_all_shards_fail_back_unless_an_operator_keeps_the_primary(node):
     def primaries():
         return {shard["primary"] for shard in node.status()["shards"]}
@@ -166,6 +192,7 @@ def test_another_number_of_shards_is_refused_and_changes_nothing(node):
     assert read(configure(node).start().s3(), BUCKETS[1]) == b"1"
 
 
+@pytest.mark.sharded
 def test_several_groups_share_the_port_for_other_nodes(make_daemon, tmp_path):
     daemons = [make_daemon(name) for name in "ab"]
     shared = "".join(f'[nodes.{name}]\nurl = "http://127.0.0.1:{reserve_port()}"\n' for name in "ab")
@@ -229,6 +256,24 @@ class TrappedRegion:
         return [key for key in keys if self.proxy.request("GET", f"{path}/{key}")[1] != b"later"]
 
 
+def check_commands_across_nodes(group):
+    first, abroad = group.fra[0], group.others[0]
+    with contextlib.closing(first.connect()) as connection:
+        connection.request("GET", "/api/v1/events?writes=false", headers=first.authorization())
+        with connection.getresponse() as events:
+            eventually(lambda: abroad.run("switchover", "nyc", "--yes"))
+            assert b"event: primary_moved\n" in events
+    write_everywhere(first.s3(), b"1")
+    for node in group.nodes:
+        assert [each["name"] for each in node.get_json("/api/v1/buckets")["buckets"]] == sorted(BUCKETS)
+        assert len(node.get_json(f"{GROUP}/objects")["objects"]) == 8
+        assert node.get_json(f"{GROUP}/review") == {"items": [], "skipped": []}
+        assert node.get_json(f"{GROUP}/deleted?start_after=2:")["next"] == "3:"
+    assert len({shard["owner"] for shard in abroad.get_json(f"{GROUP}?at=fra")["shards"]}) == 2
+    eventually(lambda: first.run("switchover", "--back", "--yes"))
+    group.wait_settled()
+
+
 @pytest.mark.databases
 @pytest.mark.usefixtures("postgres_servers")
 class TestSeveralNodes:
@@ -245,6 +290,7 @@ class TestSeveralNodes:
     def test_every_node_serves_every_request(self, make_group):
         group = make_group(group=SEMI_SYNC).start()
         group.create_buckets()
+        check_commands_across_nodes(group)
         for node in group.nodes:
             check_s3_across_shards(node)
         group.extra = f'[s3.keys.new]\nsecret_key = "{SECRET}"\nall = ["*"]\n'
@@ -281,6 +327,36 @@ class TestSeveralNodes:
             group.wait_settled()
         assert survivor.status()["epoch"] == 1
         assert {s3.list_objects_v2(Bucket=bucket)["KeyCount"] for bucket in BUCKETS} == {1}
+
+    def test_a_location_survives_a_takeover_with_its_reloaded_settings(self, make_group):
+        group = make_group(shards=2, group=SEMI_SYNC)
+        group.location_url = group.store_url.replace("?", "/eu/?")
+        group.store_url = group.store_url.replace("?", "/all/?")
+        group.configure()
+        (victim, survivor), (abroad,) = group.start().fra, group.others
+        buckets = [bucket_in(shard, 2, "people") for shard in range(2)]
+        for bucket in buckets:
+            victim.s3().create_bucket(Bucket=bucket, CreateBucketConfiguration={"LocationConstraint": "eu"})
+        write_everywhere(victim.s3(), b"private", buckets)
+        group.extra = f'[s3.keys.new]\nsecret_key = "{SECRET}"\nall = ["*"]\n'
+        group.group += '\nkeep_versions = "1d"'
+        group.configure()
+        survivor.write_config(
+            group.config_of(survivor).replace("targets = [", 'targets = [{ store = "typo" }, ') +
+            f'[stores.typo]\nregion = "fra"\nurl = "{group.store_url.replace("/all/", "/typo/")}"\n'
+            f'catalog = "{group.catalog}_missing"\n')
+        refused = json.loads(survivor.request("POST", "/api/v1/reload")[1])["refused"]
+        assert [each["key"] for each in refused] == ["groups.g.keep_versions", "groups.g.targets.typo.store"]
+        victim.kill()
+        for bucket in buckets:
+            assert eventually(lambda: read(survivor.s3("new"), bucket), ignoring=S3_ERRORS) == b"private"
+        group.wait_settled()
+        assert survivor.status()["keep_versions_ms"] == 0  # That change needs a restart.
+        assert survivor.status("/api/v1/groups/eu")["epoch"] == 1
+        assert [each["Name"] for each in abroad.s3().list_buckets()["Buckets"]] == sorted(buckets)
+        with raises_s3_error(400, "IllegalLocationConstraintException"):
+            read(abroad.s3(), buckets[1])
+        assert not list((group.home / "nyc").rglob("k"))
 
     def test_the_loss_of_the_whole_region_is_a_failover(self, make_group):
         group = make_group(group=f'{SEMI_SYNC}\non_insufficient_acks = "degrade"').start()

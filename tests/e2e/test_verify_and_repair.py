@@ -96,5 +96,6 @@ def test_an_unmanaged_object_on_a_target_is_reported(daemon, tmp_path):
     eventually(lambda: last_comparison(daemon, "b")["extra"] == 1)
     assert "g: b has 1 object that others put there" in cli("status", expect=1).stdout
     assert metric(daemon, "godwit_extra_objects", "b") == 1
-    cli("jobs", "repair", "b", "--delete", "--max-delete", "1")
+    assert f"--max-delete {daemon.shards}" in cli("jobs", "repair", "b", "--delete", expect=3).stdout
+    cli("jobs", "repair", "b", "--delete", "--max-delete", daemon.shards)
     assert cli("status").stdout.startswith("All is well.\n")

@@ -67,6 +67,13 @@ def write_private(path, text):
     return path
 
 
+def with_shards(config, shards):
+    """Gives all groups of a config `shards` shards, unless the config has or excludes shards."""
+    if shards == 1 or re.search(r"\bshards =|\breplicas =|rocksdb:|\[s3\.buckets", config):
+        return config
+    return re.sub(r"(?m)^ *\[groups\.[\w-]+\]\n", rf"\g<0>shards = {shards}\n", config)
+
+
 def make_certificate(directory, name, *key_options):
     """Creates NAME.pem, self-signed for 127.0.0.1, and NAME.key. Returns both paths."""
     certificate, key = directory / f"{name}.pem", directory / f"{name}.key"
@@ -147,7 +154,8 @@ class Daemon:
     process on exit.
     """
 
-    def __init__(self, binary, home, name="godwit", port=None):
+    def __init__(self, binary, home, name="godwit", port=None, shards=1):
+        self.shards = shards  # See with_shards().
         self.home, self.name, self.port = pathlib.Path(home), name, port or reserve_port()
         self.host = "127.0.0.1"
         self.godwit = Cli(binary, home)
@@ -177,7 +185,7 @@ class Daemon:
 
     def write_config(self, text):
         """Writes the complete config file. The API must listen on `self.port`."""
-        write_private(self.config_path, text)
+        write_private(self.config_path, with_shards(text, self.shards))
         data_dir = re.search(r'^\s*data_dir = "(.*)"', text, re.MULTILINE)
         self._generated_token_path = data_dir and "[s3]" in text and (
             self.home / data_dir[1] / "api_token")

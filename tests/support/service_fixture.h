@@ -1,5 +1,6 @@
 #pragma once
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -72,7 +73,12 @@ class ServiceTest : public testing::Test {
       return text + "[groups.g]\ntopology = \"" + topology + "\"\n" + group +
              "replicas = [\"a\", \"b\", \"c\"]\n" + more;
     }
-    return text + "[groups.g]\nprimary = \"a\"\n" + group + "targets = [" + targets + "]\n" + more;
+    text += "[groups.g]\nprimary = \"a\"\n";
+    // The stage `shards` sets this variable. Further groups and configured buckets would conflict.
+    const char* const shards = std::getenv("GODWIT_TEST_SHARDS");
+    if (shards != nullptr && !more.contains("[groups.") && !more.contains("[s3.buckets"))
+      text += fmt::format("shards = {}\n", shards);
+    return text + group + "targets = [" + targets + "]\n" + more;
   }
   [[nodiscard]] std::string path(const std::string& name) const { return home_.path(name); }
   [[nodiscard]] Result<config::Config> read_config() {

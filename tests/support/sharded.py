@@ -60,6 +60,7 @@ class ShardedGroup(contextlib.ExitStack):
             self.enter_context(started.pop_all())
         self.catalog = catalog or f"postgres://postgres@127.0.0.1:{self.database.port}/postgres"
         self.store_url = self.minio.store_url
+        self.location_url = None  # If set, the store of a second group, `eu`, which stays in fra.
         self.fra = [Node(binary, home, f"fra-{number + 1}") for number in range(nodes)]
         self.others = [Node(binary, home, name) for name in others]
         self.nodes = [self.enter_context(node) for node in self.fra + self.others]
@@ -82,23 +83,27 @@ class ShardedGroup(contextlib.ExitStack):
             text += ('region = "fra"\n' if node in self.fra else
                      f'[stores.{node.name}]\nnode = "{node.name}"\nurl = "{self.home / node.name}"\n')
         targets = ", ".join(f'{{ store = "{node.name}" }}' for node in self.others)
-        return text + f"""
-            [stores.fra]
+        groups = {"g": ("fra", self.store_url, f"targets = [{targets}]\n{self.group}")}
+        if self.location_url:
+            groups["eu"] = ("eu-fra", self.location_url, "")
+        for name, (store, url, settings) in groups.items():
+            text += f"""
+            [stores.{store}]
             region = "fra"
-            url = "{self.store_url}"
+            url = "{url}"
             access_key = "{Minio.ACCESS_KEY}"
             secret_key = "{Minio.SECRET_KEY}"
             catalog = "{self.catalog}"
-            [groups.g]
-            primary = "fra"
-            targets = [{targets}]
+            [groups.{name}]
+            primary = "{store}"
             shards = {self.shards}
             nodes_token = "the-token-of-the-nodes"
             etcd = ["{self.url_of(None, own)}"]
-            {self.group}
+            {settings}"""
+        return text + f"""
             [s3]
             listen = "127.0.0.1:{own.s3_port}"
-            new_buckets_in = "g"
+            new_buckets_in = {list(groups)}
             [s3.keys.{KEY}]
             secret_key = "{SECRET}"
             all = ["*"]
