@@ -107,22 +107,48 @@ async def in_background(call: Callable[[], T]) -> T:
     return result
 
 
-def _close_when_terminated() -> None:
-    """Makes SIGTERM close the stores before it ends this worker, unless the signal has a handler.
+class _SigtermWatch:
+    """Makes SIGTERM close the stores before it ends a worker.
 
     The normal end of `with multiprocessing.Pool()` sends that signal, and waits for the workers.
     """
 
-    def watch(pipe: int) -> None:
+    def __init__(self) -> None:
+        self._process: int | None = None  # the process that is being watched
+        self._lock = threading.Lock()
+        self._has_closed = False
+
+    def start(self) -> None:
+        """Begins to watch this process, unless the signal already has a handler."""
+        if (pipe := _native.defer_sigterm()) is not None:
+            self._lock, self._has_closed, self._process = threading.Lock(), False, os.getpid()
+            threading.Thread(target=self._watch, args=[pipe], name="godwit-sigterm", daemon=True).start()
+
+    def finish(self) -> None:
+        """Closes the stores at exit, and keeps the watching thread out of native code afterwards.
+
+        The interpreter's shutdown unwinds daemon threads, which aborts the process in native code.
+        """
+        if self._process == os.getpid():
+            with self._lock:
+                self._close_once()
+
+    def _watch(self, pipe: int) -> None:
         os.read(pipe, 1)
-        try:
+        with self._lock:
+            try:
+                self._close_once()
+            finally:
+                os.kill(os.getpid(), signal.SIGTERM)
+
+    def _close_once(self) -> None:
+        if not self._has_closed:
+            self._has_closed = True
             _native.close_all()
-        finally:
-            os.kill(os.getpid(), signal.SIGTERM)
 
-    if (pipe := _native.defer_sigterm()) is not None:
-        threading.Thread(target=watch, args=[pipe], name="godwit-sigterm", daemon=True).start()
 
+_sigterm_watch = _SigtermWatch()
+atexit.register(_sigterm_watch.finish)  # runs after the handlers that may still use a store
 
 _lazies: weakref.WeakSet[Lazy[Any]] = weakref.WeakSet()
 _unshareable: weakref.WeakSet[ExitStack] = weakref.WeakSet()
@@ -217,7 +243,7 @@ class Lazy(Generic[T]):
                     if multiprocessing.parent_process():  # A forked worker skips `atexit`.
                         at_end = multiprocessing.util.Finalize(None, self.close, exitpriority=0)
                         closing.callback(at_end.cancel)
-                        _close_when_terminated()
+                        _sigterm_watch.start()
                     self._is_shareable = closing not in _unshareable
                     self._closing = closing.pop_all()
                 self._process = os.getpid()

@@ -1,8 +1,10 @@
 """Tests that closing finishes the pending copies, and reports the copies that it cannot finish."""
 
 import os
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from textwrap import dedent
 
 import pytest
 
@@ -238,3 +240,34 @@ def test_the_exit_waits_for_a_thread_that_destroys_a_store(home):
     """
     result = run_python(program, cwd=home)
     assert result.returncode == 0, result.stderr
+
+
+def test_a_worker_that_is_terminated_during_its_exit_does_not_abort(home):
+    worker = """
+        import godwit, os, signal, sys, threading, time
+        class SlowShutdown:
+            def __del__(self, sleep=time.sleep):
+                sleep(0.2)  # lets the thread ask for the GIL while the interpreter shuts down
+        sys.slow = SlowShutdown()
+        closing = threading.Event()
+        def close_slowly(close_all=godwit._native.close_all):
+            closing.set()
+            end = time.monotonic() + 0.3
+            while time.monotonic() < end:
+                close_all()
+        godwit._native.close_all = close_slowly
+        store = godwit.open("primary", {"copy": "copy"})
+        store.save(b"1", id="dump")
+        store.close()
+        os.kill(os.getpid(), signal.SIGTERM)
+        closing.wait()
+    """
+    program = f"""
+        import multiprocessing
+        worker = multiprocessing.get_context("spawn").Process(target=exec, args=[{dedent(worker)!r}, {{}}])
+        worker.start()
+        worker.join()
+        print(worker.exitcode)
+    """
+    result = run_python(program, cwd=home)
+    assert int(result.stdout) == -signal.SIGTERM, result.stderr
