@@ -319,6 +319,15 @@ Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
     const bool may_stand_in = may_be_committed(*entry) && replicas_.roster().is_taking_over;
     if (is_leftover(primary, source, *entry) && !may_stand_in) continue;
     auto fetched = co_await fetch_from(context, primary, source, *entry, max_size, skipped);
+    // The dumped catalog of an unreachable store offers versions that no store can supply. They
+    // stay hidden until that store returns, like those of a former primary.
+    const Member* const member = source.member;
+    if (!fetched && member != nullptr && member->claimed_epoch == role_.epoch() &&
+        replicas_.options().merges_diverged_writes() &&
+        !member->replica->trust().identity().is_reached()) {
+      replicas_.failures().report({"merge a write of an earlier run", member->name()}, fetched);
+      continue;
+    }
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
   }
   co_return skipped;

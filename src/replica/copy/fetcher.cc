@@ -158,6 +158,20 @@ Task<catalog::StoredObject> put_pushed(const Context& context, Store& store,
   co_return catalog::StoredObject{object.body.size(), std::move(stored.etag)};
 }
 
+/// Returns the object of `replica` if that object is the requested version, and the replica's
+/// catalog is outdated. Such a catalog omits the copies of a killed process until its scan ends.
+asio::awaitable<std::optional<ListEntry>> find_unrecorded(const Context& context,
+                                                          const ReplicaCore& core, Peer& replica,
+                                                          const Fetcher::CopyRequest& request) {
+  if (replica.self().may_vote) co_return std::nullopt;
+  const Context bounded = context.with_timeout(core.options.probe_timeout);
+  const auto object = co_await head_if_exists(bounded, replica.store(), request.key);
+  core.report("look for an unrecorded copy", object);
+  const auto stamp = object && *object ? core.stamp(**object, request.key) : std::nullopt;
+  if (!stamp || stamp->dot != request.version.dot) co_return std::nullopt;
+  co_return row_of(**object);
+}
+
 }  // namespace
 
 transfer::Precondition unchanged(const std::optional<std::string>& etag) {
@@ -224,8 +238,12 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyReques
     }
     reachable.push_back(replica);
     const auto current = core_.winner(offer->record.versions);
-    if (!current || current->dot != request.version.dot) continue;
-    add(*replica, *offer);
+    if (current && current->dot == request.version.dot) {
+      add(*replica, *offer);
+    } else if (trust_.is_renewed() && !offer->record.context.covers(request.version.dot)) {
+      if (auto row = co_await find_unrecorded(context, core_, *replica, request))
+        sources.all.push_back({replica, *std::move(row)});
+    }
   }
   // A catalog restored from a backup may list a key that was deleted since. Do not recreate such a
   // key from a conflict archive, unless the archived version is an input of a merged value.

@@ -544,6 +544,10 @@ Task<bool> IntentLog::abandon_first(const Context& context, const Held& held,
   if (is_deleted) co_return co_await log_abandoned(held, state, StoredObject());
   const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
   if (stamp && stamp->dot == state.pending) co_return false;
+  // An outdated catalog can name a version that a later process has replaced. Waiting would protect
+  // nothing, whereas `try_resolve` goes on to import and protect the store's actual object.
+  if (is_not_found(saved) && !core_.catalog.self().may_vote)
+    co_return co_await log_abandoned(held, state, std::nullopt);
   core_.report("make a safety copy", saved);
   // A refusal of the safety copy counts toward a hole, which needs no such copy.
   if (!saved && core_.is_target() && is_refusal(saved.error()))

@@ -216,5 +216,58 @@ TEST_F(CatalogDumpsWithASpare, a_store_that_is_behind_revives_no_deleted_object)
   }
 }
 
+class AsyncCatalogDumps : public CatalogDumps {
+ protected:
+  AsyncCatalogDumps() : CatalogDumps({.stores = {"a", "b", "c"}, .round_trip = 100ms}) {}
+};
+
+TEST_F(AsyncCatalogDumps, a_copy_that_no_catalog_lists_restores_a_missing_object) {
+  job();
+  job({{"x", "1"}}, {"c"});
+  Objects others;  // these keys delay the scan of c
+  for (int i = 0; i < 40; ++i) others[std::to_string(i)] = "item";
+  begin(others);
+  run(context_.sleep(5s));  // c copies x
+  kill();
+  const std::string key = "x";
+  run(remove_one(context_, programs_.store("a"), key));
+  begin({}, {"b"});
+  run(programs_.write("y", "2"));
+  EXPECT_THAT(test::run_task(world_, programs_.list()).value_or(Stores()), testing::Contains("x"));
+  run(programs_.close());
+}
+
+TEST_F(AsyncCatalogDumps, a_version_that_only_an_unreachable_store_holds_blocks_no_read) {
+  job({{"x", "1"}});
+  begin({});
+  run(context_.sleep(5s));  // the targets open, so that they get the dump
+  run(programs_.write("x", "2"));
+  run(programs_.close(0s));
+  begin({}, {"a"});
+  const std::string successor = programs_.group().primary();
+  run(programs_.close());
+  begin({}, {"a", successor});
+  EXPECT_EQ(test::run_task(world_, programs_.read("x")).value_or("an error"), "1");
+  run(programs_.close());
+  job();
+  expect_everywhere({{"x", "2"}});
+}
+
+TEST_F(AsyncCatalogDumps, an_interrupted_copy_in_an_outdated_dump_blocks_no_later_version) {
+  // Some of these closes interrupt the copies to the targets.
+  for (Duration pause = 0ms; pause < 600ms; pause += 50ms) {
+    job({{"x", "1"}});
+    begin({{"x", "2"}});
+    run(context_.sleep(pause));
+    run(programs_.close(0s));
+    begin({{"x", "3"}});
+    run(context_.sleep(5s));
+    kill();
+    begin({}, {"a"});
+    EXPECT_EQ(test::run_task(world_, programs_.read("x")).value_or("an error"), "3");
+    kill();
+  }
+}
+
 }  // namespace
 }  // namespace godwit::swarm
