@@ -408,9 +408,11 @@ class Run {
     const Request& request = failed.request;
     // A write that the survivors cannot commit blocks the reads of its subject.
     const auto blocks = [&](const Operation& write) {
+      // The first change of tags in a bucket also writes the bucket's record.
+      const bool shares_record = write.request.verb == Verb::set_tags && request.key.empty();
       return write.is_write() && write.end > disaster_time_ - 1s &&
              write.request.bucket == request.bucket &&
-             (write.request.key == request.key || write.request.key.empty());
+             (write.request.key == request.key || write.request.key.empty() || shares_record);
     };
     if (!disaster_.permits_writes() && std::ranges::any_of(client_.history(), blocks)) return true;
     if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
