@@ -93,6 +93,7 @@ ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)
 /// The queued updates (steps) and reads that share one database commit and fsync.
 struct Catalog::Batch {
   std::vector<Step> steps;
+  std::size_t lookups = 0;               ///< the steps of `find_latest`, which change nothing
   std::vector<std::string> needed_rows;  ///< see `will_read`
   std::vector<OnCommit> on_commit;
   std::vector<Read> reads;  ///< run after the steps are on stable storage
@@ -267,6 +268,7 @@ Task<Entry> Catalog::find_latest(const Context& context, const std::string& key)
     return CatalogTables::find(changes, key);
   };
   will_read(key);
+  ++next_->lookups;
   co_return co_await write(context, std::move(step), kv::Durability::later);
 }
 
@@ -432,15 +434,22 @@ Result<void> Catalog::execute(Batch& batch) {
   // Move the tables out, so that an error forces a reload: a failed step may leave them half
   // updated, and only a batch that succeeds publishes `is_loaded`.
   auto tables = std::exchange(tables_, std::nullopt);
-  const bool has_unsynced_changes = !is_synced_ || !batch.steps.empty();
+  // A lookup needs a write only to void a failed write, or to check a remote database's owner.
+  if (has_failed_write_ || database_->is_remote()) batch.lookups = 0;
+  const bool has_changes = batch.steps.size() > batch.lookups;
+  const bool has_unsynced_changes = !is_synced_ || has_changes;
   if (!batch.reads.empty() && has_unsynced_changes) batch.durability = kv::Durability::now;
-  if (!batch.steps.empty() || batch.durability == kv::Durability::now) {
-    tables->set_time(HybridTime::at(world_.wall_now()));
-    RowBatch changes(*database_);
-    GODWIT_CHECK(run_steps(batch.steps, *tables, changes));
+  tables->set_time(HybridTime::at(world_.wall_now()));
+  RowBatch changes(*database_);
+  GODWIT_CHECK(run_steps(batch.steps, *tables, changes));
+  if (has_changes || batch.durability == kv::Durability::now) {
     tables->save(changes);
-    GODWIT_CHECK(database_->write(changes.take_batch(), batch.durability));
+    const Result<void> written = database_->write(changes.take_batch(), batch.durability);
+    has_failed_write_ = !written;
+    GODWIT_CHECK(written);
     is_synced_ = batch.durability == kv::Durability::now || database_->is_remote();
+  } else {
+    GODWIT_ASSERT(changes.take_batch().changes().empty());
   }
   // A peer must never see a state that a power loss could undo.
   GODWIT_ASSERT(batch.reads.empty() || is_synced_);

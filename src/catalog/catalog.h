@@ -207,6 +207,7 @@ class Catalog {
   ReplicaId fresh_id_;
   std::optional<CatalogTables> tables_;  ///< blocking pool only; empty: must be reloaded
   bool is_synced_ = true;                ///< blocking pool only; all writes are on stable storage
+  bool has_failed_write_ = false;        ///< blocking pool only; the last write has failed
   ReplicaState self_;
   std::unordered_map<std::string, PendingWrite> pending_;
   std::map<std::string, std::uint64_t, std::less<>> generations_;

@@ -33,6 +33,21 @@ TEST(Catalog, a_change_that_a_peer_has_read_survives_a_power_loss) {
   EXPECT_TRUE(engine.open(directory, {}).value()->get(record_key("k")).value());
 }
 
+TEST(Catalog, a_lookup_writes_only_after_a_failed_write) {
+  SimWorld world(1);
+  kv::SimEngine engine([] { return std::uint64_t{0}; });
+  const Context context(world);
+  const std::string name = "catalog";
+  const auto catalog = test::run_task(world, Catalog::open(world, engine, name)).value();
+  engine.faults().write_error = 1;
+  EXPECT_TRUE(test::run_task(world, catalog->find_latest(context, name)));
+  EXPECT_FALSE(test::run_task(world, catalog->drain(context)));
+  EXPECT_FALSE(test::run_task(world, catalog->find_latest(context, name)));
+  engine.faults().write_error = 0;
+  EXPECT_TRUE(test::run_task(world, catalog->find_latest(context, name)));
+  EXPECT_TRUE(test::run_task(world, catalog->close()));
+}
+
 TEST(Catalog, a_sum_that_lacks_a_key_does_not_wrap_around) {
   kv::SimEngine engine([] { return std::uint64_t{0}; });
   const auto database = engine.open("catalog", {}).value();
