@@ -1,7 +1,7 @@
 godwit_add_library(world
   SOURCES admission_queue.cc body.cc bulkhead.cc cancel.cc context.cc disk.cc failure_log.cc key_locks.cc
           io_threads.cc log_limiter.cc progress.cc rate_limit.cc receiver_pace.cc signal.cc socket_watch.cc test_hooks.cc window.cc
-          real/anchor.cc real/blocking_pool.cc real/command.cc real/directory_watch.cc real/event_loop.cc
+          real/anchor.cc real/blocking_pool.cc real/cached_read.cc real/command.cc real/directory_watch.cc real/event_loop.cc
           real/fork.cc real/no_links.cc real/real_disk.cc real/real_world.cc real/service_manager.cc
   DEPS base
   TESTS blocking_pool_test.cc bulkhead_test.cc command_test.cc condition_test.cc directory_watch_test.cc

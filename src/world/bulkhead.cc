@@ -35,6 +35,7 @@ struct Bulkhead::State {
   }
 
   void finish(const std::shared_ptr<Running>& job) {
+    std::erase(changing, job);
     if (abandoned.remove(job) > 0) abandoned_finished.notify_all();
     queue_of(job->call.traffic).leave();
     job->finished.cancel();
@@ -50,7 +51,8 @@ struct Bulkhead::State {
   DedicatedThreads* threads;
   std::array<AdmissionQueue, 3> queues{AdmissionQueue(kReadThreads), AdmissionQueue(kWriteThreads),
                                        AdmissionQueue(kHealthCheckThreads)};
-  std::list<std::shared_ptr<Running>> abandoned;  ///< at most one job per thread
+  std::list<std::shared_ptr<Running>> abandoned;   ///< at most one job per thread
+  std::vector<std::shared_ptr<Running>> changing;  ///< the running jobs that change visible state
   ConditionVariable abandoned_finished;
 };
 
@@ -82,6 +84,7 @@ Task<void> Bulkhead::execute(const Context& context, BlockingCall call, Job job)
 
   const Duration grace = kGrace + std::chrono::seconds(call.size / kMinBytesPerSecond);
   const auto running = std::make_shared<State::Running>(std::move(call));
+  if (running->call.if_abandoned != Outcome::not_applied) state->changing.push_back(running);
   state->start(std::move(job), [state, running] { state->finish(running); });
   const CancelToken& finished = running->finished.token();
   // `finish` wakes this task by cancelling a sleep, so the errors of the sleeps are meaningless.
@@ -104,6 +107,12 @@ asio::awaitable<void> Bulkhead::execute_to_end(Traffic traffic, Job job) const {
   auto start = [&state, &job](auto resume) { state->start(std::move(job), std::move(resume)); };
   co_await asio::async_initiate<decltype(asio::use_awaitable), void()>(start, asio::use_awaitable);
   state->queue_of(traffic).leave();
+}
+
+bool Bulkhead::is_changing(const std::string& name) const {
+  return std::ranges::any_of(state_->changing, [&name](const auto& job) {
+    return std::ranges::count(job->call.names, name) > 0;
+  });
 }
 
 asio::awaitable<void> Bulkhead::join() const {

@@ -67,6 +67,9 @@ class Bulkhead {
     co_return *std::move(result);
   }
 
+  /// Returns true if a running job, abandoned or not, may change `name`.
+  [[nodiscard]] bool is_changing(const std::string& name) const;
+
   /// Waits until all abandoned jobs have finished.
   [[nodiscard]] asio::awaitable<void> join() const;
 

@@ -25,6 +25,15 @@ struct FileStat {
   std::uint64_t device = 0;  ///< `device` and `inode` together identify the file
   std::uint64_t inode = 0;
   Permissions permissions{};
+  std::uint64_t links = 1;  ///< the number of the file's names
+
+  bool operator==(const FileStat&) const = default;
+};
+
+/// What a file system is known to support. False means no guarantee.
+struct FileSystem {
+  bool has_links_and_holes = false;  ///< sparse files and hard links work
+  bool has_cached_reads = false;     ///< see `Disk::read_cached`
 };
 
 /// The information that a listing needs about a file.
@@ -83,6 +92,9 @@ class File {
   /// group that this process may not assign. A skipped group gets no more access than other users.
   /// Succeeds on file systems without permissions.
   [[nodiscard]] virtual Result<void> set_permissions(const Permissions& wanted) = 0;
+  /// Returns false only if no process has the file open or mapped for writing.
+  /// REQUIRES: the file was opened with `OpenMode::read`.
+  [[nodiscard]] virtual bool may_have_writers() = 0;
 };
 
 /// Maximum size of an extended attribute on Linux (XATTR_SIZE_MAX).
@@ -129,7 +141,7 @@ class Disk {
   /// `link` names it. Errors: not_found; unsupported if the file system has no O_TMPFILE.
   [[nodiscard]] virtual Result<std::unique_ptr<File>> open_unnamed(
       const std::string& directory) = 0;
-  /// Atomically gives the name `path` to a file from this disk's `open_unnamed`.
+  /// Atomically gives the name `path` to an open file of this disk.
   /// Errors: precondition_failed if `path` exists; not_found; unsupported.
   [[nodiscard]] virtual Result<void> link(File& file, const std::string& path) = 0;
   [[nodiscard]] virtual Result<FileStat> stat(const std::string& path) = 0;
@@ -163,6 +175,14 @@ class Disk {
   [[nodiscard]] virtual Result<DiskSpace> space(const std::string& path) {
     return fail(Code::unsupported, "cannot determine the free space of " + path);
   }
+  /// Describes the file system that holds `path`.
+  [[nodiscard]] virtual Result<FileSystem> file_system(const std::string& path) = 0;
+  /// Returns true if the file at `path` still has the stat `known`, and fills `into`, which may be
+  /// empty, from `offset`. Unlike all other calls, uses only the kernel's caches, and so may run on
+  /// the event loop. After false, a blocking call must find the answer or the error.
+  /// REQUIRES: `known` is a regular file on a file system with `has_cached_reads`.
+  [[nodiscard]] virtual bool read_cached(const std::string& path, const FileStat& known,
+                                         Bytes offset, MutableByteSpan into) = 0;
   /// Locks a file exclusively, creating it if needed, until the result is destroyed or the process
   /// exits. Errors: precondition_failed if the file is already locked.
   [[nodiscard]] virtual Result<std::shared_ptr<void>> lock(const std::string& path) = 0;
@@ -182,6 +202,9 @@ class Root {
   /// simulation.
   virtual void bind(std::string name) = 0;
   [[nodiscard]] virtual Disk& disk() = 0;
+  /// Makes this thread's calls of `disk()` one operation, until the same thread destroys the
+  /// result. An operation checks the root once, and opens each directory once. Calls may nest.
+  [[nodiscard]] virtual std::shared_ptr<void> begin_operation() { return nullptr; }
 };
 
 /// Reads a small file completely. A file that is too large is an error, not truncated.

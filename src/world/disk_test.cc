@@ -304,6 +304,45 @@ TEST_P(DiskContract, a_file_is_replaced_atomically_even_after_an_interrupted_att
   EXPECT_EQ(nowhere.error().outcome(), Outcome::not_applied);
 }
 
+TEST_P(DiskContract, a_file_reports_its_writers_and_links) {
+  write("a", "text");
+  const auto file = disk_.open(path("a"), OpenMode::read).value();
+  auto writer = disk_.open(path("a"), OpenMode::write_existing).value();
+  EXPECT_TRUE(file->may_have_writers());
+  writer.reset();
+  if (!disk_.file_system(path("a"))->has_links_and_holes) return;
+  EXPECT_FALSE(file->may_have_writers());
+  ASSERT_TRUE(disk_.link(*file, path("b")));
+  EXPECT_EQ(file->stat()->links, 2U);
+}
+
+TEST_P(DiskContract, a_cached_read_returns_only_the_known_file) {
+  write("a", "text");
+  ground_->make_link(path("link"), "a");
+  const FileStat known = disk_.stat(path("a")).value();
+  std::string text = "??";
+  const MutableByteSpan space = std::as_writable_bytes(std::span(text));
+  // A real kernel may always miss.
+  EXPECT_TRUE(!disk_.read_cached(path("a"), known, 1, space) || text == "ex");
+  EXPECT_FALSE(disk_.read_cached(path("a"), known, 3, space));
+  EXPECT_FALSE(disk_.without_links().read_cached(path("link"), known, 0, {}));
+  ASSERT_TRUE(replace_file(disk_, path("a"), as_bytes("next")));
+  EXPECT_FALSE(disk_.read_cached(path("a"), known, 0, {}));
+}
+
+TEST_P(DiskContract, an_operation_follows_a_directory_that_was_created_again) {
+  ASSERT_TRUE(disk_.make_directory(path("root/d"), Access::shared));
+  const auto root = disk_.root(path("root"), Links::refuse);
+  root->bind(root->name().value());
+  const auto operation = root->begin_operation();
+  EXPECT_EQ(code(root->disk().stat(path("root/d/a"))), Code::not_found);
+  ASSERT_TRUE(disk_.remove_directory(path("root/d")));
+  EXPECT_EQ(code(root->disk().sync_directory(path("root/d"))), Code::not_found);
+  ASSERT_TRUE(disk_.make_directory(path("root/d"), Access::shared));
+  write("root/d/a", "text");
+  EXPECT_TRUE(root->disk().remove_file(path("root/d/a")));
+}
+
 TEST_P(DiskContract, a_lock_is_exclusive_until_it_is_dropped) {
   auto held = disk_.lock(path("lock"));
   ASSERT_TRUE(held);

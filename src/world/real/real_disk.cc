@@ -7,18 +7,21 @@
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
 #include "world/fork.h"
+#include "world/real/cached_read.h"
 #include "world/real/no_links.h"
 #include "world/wall_time.h"
 
@@ -114,7 +117,8 @@ FileStat to_stat(const struct stat& raw) {
           .changed = to_wall(raw.st_ctim),
           .device = raw.st_dev,
           .inode = raw.st_ino,
-          .permissions = {.mode = raw.st_mode & 07777, .owner = raw.st_uid, .group = raw.st_gid}};
+          .permissions = {.mode = raw.st_mode & 07777, .owner = raw.st_uid, .group = raw.st_gid},
+          .links = raw.st_nlink};
 }
 
 FileType type_of(const dirent& entry, int directory) {
@@ -277,6 +281,13 @@ class RealFile final : public File {
     return {};
   }
 
+  // The kernel grants a read lease only on a file without writers; see fcntl(2). A writer that
+  // arrives during the lease raises a signal, and unlike SIGIO, SIGURG is ignored by default.
+  bool may_have_writers() override {
+    return ::fcntl(fd(), F_SETSIG, SIGURG) != 0 || ::fcntl(fd(), F_SETLEASE, F_RDLCK) != 0 ||
+           ::fcntl(fd(), F_SETLEASE, F_UNLCK) != 0;
+  }
+
  private:
   /// Sends the windows that a write of [begin, end) has completed to the disk, without waiting. The
   /// disk then works while more data arrives, and `sync`, which reports any error, has little left.
@@ -345,6 +356,13 @@ int open_flags(OpenMode mode) {
   std::unreachable();
 }
 
+/// Maximum number of directories that one operation keeps open.
+constexpr std::size_t kMaxOpenDirectories = 4;
+
+std::string directory_above(const std::string& path) {
+  return path.substr(0, std::max<std::size_t>(path.find_last_of('/'), 1));
+}
+
 /// An open lock file, whose lock no forked child keeps.
 struct LockFile {
   explicit LockFile(Descriptor opened) : file(std::move(opened)) {}
@@ -376,9 +394,10 @@ bool is_open_twice(const Descriptor& file) {
 /// The parent directory and last component of a path, for the *at() system calls. When links are
 /// followed, `name` may have several components.
 struct RealDisk::PathParts {
-  Descriptor held;
+  Anchor::Directory held;
   int at = AT_FDCWD;  ///< -1 with errno set when the directory could not be opened
   std::string name;
+  bool is_reused = false;  ///< an earlier call of the operation opened the directory
 
   [[nodiscard]] const char* c_str() const { return name.c_str(); }
 };
@@ -395,6 +414,7 @@ class RealRoot final : public Root {
   }
   void bind(std::string name) override { anchor_->bind(std::move(name)); }
   Disk& disk() override { return disk_; }
+  std::shared_ptr<void> begin_operation() override { return anchor_->begin_operation(); }
 
  private:
   std::string path_;
@@ -423,12 +443,14 @@ std::string RealDisk::resolve(const std::string& path) {
 
 Anchor::Start RealDisk::start(const std::string& path) const {
   if (anchor_) return anchor_->start(path);
-  return {.held = Descriptor(), .at = AT_FDCWD, .rest = path};
+  return {.at = AT_FDCWD, .rest = path};
 }
 
 int RealDisk::open_path(const std::string& path, int flags, std::uint32_t mode) const {
   const Anchor::Start start = this->start(path);
   if (start.at == -1) return -1;
+  // The new name may be in a directory that has replaced an open one.
+  if ((flags & O_CREAT) != 0 && operation() != nullptr) operation()->last_changed.clear();
   return uninterrupted([&] {
     return links_ == Links::follow
                ? ::openat(start.at, start.rest.c_str(), flags | O_CLOEXEC, mode)
@@ -441,11 +463,56 @@ RealDisk::PathParts RealDisk::split_path(const std::string& path) const {
     Anchor::Start start = this->start(path);
     return {.held = std::move(start.held), .at = start.at, .name = std::move(start.rest)};
   }
-  const std::size_t slash = path.find_last_of('/');
-  Descriptor directory(open_path(slash == 0 ? "/" : path.substr(0, slash), O_PATH | O_DIRECTORY));
-  const int at = directory.get();
-  const std::string name = path.substr(slash + 1);
-  return {.held = std::move(directory), .at = at, .name = name.empty() ? "." : name};
+  const std::string parent = directory_above(path);
+  PathParts parts{.name = path.ends_with('/') ? "." : path.substr(path.find_last_of('/') + 1)};
+  Anchor::OpenDirectories* const open = operation();
+  parts.is_reused = open != nullptr && open->by_path.contains(parent);
+  if (parts.is_reused) {
+    parts.held = open->by_path.at(parent);
+    parts.at = parts.held->get();
+    return parts;
+  }
+  // An fsync needs a readable descriptor, whereas the other calls need no permission to read.
+  parts.at = open != nullptr ? open_path(parent, O_RDONLY | O_DIRECTORY) : -1;
+  const bool is_readable = parts.at >= 0;
+  if (open == nullptr || (!is_readable && errno == EACCES))
+    parts.at = open_path(parent, O_PATH | O_DIRECTORY);
+  if (parts.at >= 0) parts.held = std::make_shared<const Descriptor>(parts.at);
+  if (is_readable) {
+    if (open->by_path.size() == kMaxOpenDirectories) forget_directories();
+    open->by_path.emplace(parent, parts.held);
+  }
+  return parts;
+}
+
+/// Returns the result of `call(directory, name)`, which is false with errno set after a failure.
+template <class F>
+bool RealDisk::in_parent(const std::string& path, F call) const {
+  const PathParts parts = split_path(path);
+  if (parts.at != -1 && call(parts.at, parts.c_str())) return true;
+  if (!parts.is_reused || errno != ENOENT) return false;
+  // The directory may have been removed and created again since it was opened.
+  forget_directories();
+  const PathParts again = split_path(path);
+  return again.at != -1 && call(again.at, again.c_str());
+}
+
+Anchor::OpenDirectories* RealDisk::operation() const {
+  return anchor_ ? anchor_->operation() : nullptr;
+}
+
+void RealDisk::note_change(const std::string& path) const {
+  Anchor::OpenDirectories* const open = operation();
+  if (open == nullptr) return;
+  open->last_changed = directory_above(path);
+  if (!open->by_path.contains(open->last_changed)) open->last_changed.clear();
+}
+
+void RealDisk::forget_directories() const {
+  Anchor::OpenDirectories* const open = operation();
+  if (open == nullptr) return;
+  open->by_path.clear();
+  open->last_changed.clear();
 }
 
 int RealDisk::link_flag() const { return links_ == Links::follow ? 0 : AT_SYMLINK_NOFOLLOW; }
@@ -473,23 +540,29 @@ Result<std::unique_ptr<File>> RealDisk::open_unnamed(const std::string& director
 
 Result<void> RealDisk::link(File& file, const std::string& path) {
   const int descriptor = dynamic_cast<RealFile&>(file).fd();
-  const PathParts to = split_path(path);
-  if (to.at == -1) return failed("link", path);
-  if (::linkat(descriptor, "", to.at, to.c_str(), AT_EMPTY_PATH) == 0) return {};
-  if (errno == EEXIST) return failed("link", path);
-  // Before Linux 6.10, an unprivileged process must take the slower way through /proc.
-  const std::string from = fmt::format("/proc/self/fd/{}", descriptor);
-  if (::linkat(AT_FDCWD, from.c_str(), to.at, to.c_str(), AT_SYMLINK_FOLLOW) == 0) return {};
-  if (errno == ENOENT && !has_proc()) errno = EOPNOTSUPP;
-  return failed("link", path);
+  const auto add_name = [descriptor](int at, const char* name) {
+    if (::linkat(descriptor, "", at, name, AT_EMPTY_PATH) == 0) return true;
+    if (errno == EEXIST) return false;
+    // Before Linux 6.10, an unprivileged process must take the slower way through /proc.
+    const std::string from = fmt::format("/proc/self/fd/{}", descriptor);
+    if (::linkat(AT_FDCWD, from.c_str(), at, name, AT_SYMLINK_FOLLOW) == 0) return true;
+    if (errno == ENOENT && !has_proc()) errno = EOPNOTSUPP;
+    return false;
+  };
+  if (!in_parent(path, add_name)) return failed("link", path);
+  note_change(path);
+  return {};
 }
 
 Result<FileStat> RealDisk::stat(const std::string& path) {
   struct stat raw{};
-  const PathParts at = split_path(path);
-  if (at.at == -1 || ::fstatat(at.at, at.c_str(), &raw, link_flag()) != 0) {
-    return failed("stat", path);
-  }
+  const auto look = [&](int at, const char* name) {
+    return ::fstatat(at, name, &raw, link_flag()) == 0;
+  };
+  const Anchor::OpenDirectories* const open = operation();
+  const bool is_open_root = open != nullptr && open->root && path == anchor_->path();
+  const bool is_found = is_open_root ? look(open->root->get(), ".") : in_parent(path, look);
+  if (!is_found) return failed("stat", path);
   return to_stat(raw);
 }
 
@@ -549,8 +622,9 @@ Result<Inspection> RealDisk::inspect(const std::string& directory,
 
 Result<void> RealDisk::make_directory(const std::string& path, Access access) {
   const mode_t mode = access == Access::shared ? 0777 : 0700;
-  const PathParts at = split_path(path);
-  if (at.at != -1 && ::mkdirat(at.at, at.c_str(), mode) == 0) return {};
+  const auto make = [mode](int at, const char* name) { return ::mkdirat(at, name, mode) == 0; };
+  forget_directories();
+  if (in_parent(path, make)) return {};
   if (errno == EEXIST) {
     GODWIT_TRY(const FileStat found, this->stat(path));
     if (found.type == FileType::directory) return {};
@@ -566,8 +640,7 @@ Result<void> RealDisk::make_directory(const std::string& path, Access access) {
     return failed("make directory", path);
   }
   GODWIT_CHECK(make_directory(path.substr(0, slash), Access::shared));
-  const PathParts again = split_path(path);
-  if (again.at != -1 && ::mkdirat(again.at, again.c_str(), mode) == 0) return {};
+  if (in_parent(path, make)) return {};
   if (errno != EEXIST) return failed("make directory", path);
   return {};
 }
@@ -580,40 +653,47 @@ Result<void> RealDisk::close_to_others(const std::string& directory) {
 
 Result<void> RealDisk::rename(const std::string& from, const std::string& to,
                               OnExisting on_existing) {
-  const PathParts source = split_path(from);
-  if (source.at == -1) return failed("rename", from);
-  const PathParts target = split_path(to);
-  if (target.at == -1) return failed("rename to", to);
-  if (on_existing == OnExisting::replace) {
-    if (::renameat(source.at, source.c_str(), target.at, target.c_str()) == 0) return {};
-    return failed("rename to", to);
-  }
-  const int moved =
-      ::renameat2(source.at, source.c_str(), target.at, target.c_str(), RENAME_NOREPLACE);
-  if (moved == 0) return {};
-  if (errno != EINVAL && errno != ENOSYS) return failed("rename to", to);
-  // The file system has no RENAME_NOREPLACE. A hard link also fails if the target exists.
-  if (::linkat(source.at, source.c_str(), target.at, target.c_str(), 0) != 0) {
-    return failed("rename to", to);
-  }
-  return remove_file(from);
+  bool is_linked = false;
+  const auto move_from = [&](int source, const char* old_name) {
+    return in_parent(to, [&](int target, const char* name) {
+      if (on_existing == OnExisting::replace)
+        return ::renameat(source, old_name, target, name) == 0;
+      if (::renameat2(source, old_name, target, name, RENAME_NOREPLACE) == 0) return true;
+      if (errno != EINVAL && errno != ENOSYS) return false;
+      // The file system has no RENAME_NOREPLACE. A hard link also fails if the target exists.
+      is_linked = ::linkat(source, old_name, target, name, 0) == 0;
+      return is_linked;
+    });
+  };
+  if (!in_parent(from, move_from)) return failed("rename to", to);
+  if (is_linked) return remove_file(from);
+  note_change(to);
+  return {};
 }
 
 Result<void> RealDisk::remove_file(const std::string& path) {
-  const PathParts at = split_path(path);
-  if (at.at == -1 || ::unlinkat(at.at, at.c_str(), 0) != 0) return failed("remove", path);
+  const auto remove = [](int at, const char* name) { return ::unlinkat(at, name, 0) == 0; };
+  if (!in_parent(path, remove)) return failed("remove", path);
+  note_change(path);
   return {};
 }
 
 Result<void> RealDisk::remove_directory(const std::string& path) {
-  const PathParts at = split_path(path);
-  if (at.at == -1 || ::unlinkat(at.at, at.c_str(), AT_REMOVEDIR) != 0) {
-    return failed("remove", path);
-  }
+  const auto remove = [](int at, const char* name) {
+    return ::unlinkat(at, name, AT_REMOVEDIR) == 0;
+  };
+  if (!in_parent(path, remove)) return failed("remove", path);
+  note_change(path);
   return {};
 }
 
 Result<void> RealDisk::sync_directory(const std::string& directory) {
+  // An fsync succeeds even on a removed directory, so reuse only the descriptor of the last change.
+  Anchor::OpenDirectories* const open = operation();
+  if (open != nullptr && !directory.empty() && std::exchange(open->last_changed, {}) == directory) {
+    if (::fsync(open->by_path.at(directory)->get()) != 0) return failed("sync", directory);
+    return {};
+  }
   const Descriptor descriptor(open_path(directory, O_RDONLY | O_DIRECTORY));
   if (descriptor.get() < 0 || ::fsync(descriptor.get()) != 0) return failed("sync", directory);
   return {};
@@ -635,6 +715,19 @@ Result<DiskSpace> RealDisk::space(const std::string& path) {
                    .total = usage.f_blocks * usage.f_frsize,
                    .free_inodes = usage.f_favail,
                    .total_inodes = usage.f_files};
+}
+
+Result<FileSystem> RealDisk::file_system(const std::string& path) {
+  const Descriptor descriptor(open_path(path, O_PATH));
+  struct statfs found{};
+  if (descriptor.get() < 0 || ::fstatfs(descriptor.get(), &found) != 0)
+    return failed("statfs", path);
+  return file_system_of_type(static_cast<std::uint32_t>(found.f_type));
+}
+
+bool RealDisk::read_cached(const std::string& path, const FileStat& known, Bytes offset,
+                           MutableByteSpan into) {
+  return read_from_caches(path, links_, known, offset, into);
 }
 
 Result<std::shared_ptr<void>> RealDisk::lock(const std::string& path) {

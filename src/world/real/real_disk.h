@@ -35,6 +35,9 @@ class RealDisk final : public Disk {
   [[nodiscard]] Result<void> sync_directory(const std::string& directory) override;
   [[nodiscard]] Result<void> sync_all(const std::string& path) override;
   [[nodiscard]] Result<DiskSpace> space(const std::string& path) override;
+  [[nodiscard]] Result<FileSystem> file_system(const std::string& path) override;
+  [[nodiscard]] bool read_cached(const std::string& path, const FileStat& known, Bytes offset,
+                                 MutableByteSpan into) override;
   [[nodiscard]] Result<std::shared_ptr<void>> lock(const std::string& path) override;
 
  private:
@@ -42,6 +45,11 @@ class RealDisk final : public Disk {
   [[nodiscard]] Anchor::Start start(const std::string& path) const;
   [[nodiscard]] int open_path(const std::string& path, int flags, std::uint32_t mode = 0666) const;
   [[nodiscard]] PathParts split_path(const std::string& path) const;
+  template <class F>
+  [[nodiscard]] bool in_parent(const std::string& path, F call) const;
+  [[nodiscard]] Anchor::OpenDirectories* operation() const;
+  void note_change(const std::string& path) const;
+  void forget_directories() const;
   [[nodiscard]] int link_flag() const;
 
   Links links_;

@@ -95,6 +95,13 @@ class SimDisk::WithoutLinks final : public Disk {
   Result<void> sync_all(const std::string& path) override {
     return Refusing(disk_)->sync_all(path);
   }
+  Result<FileSystem> file_system(const std::string& path) override {
+    return Refusing(disk_)->file_system(path);
+  }
+  bool read_cached(const std::string& path, const FileStat& known, Bytes offset,
+                   MutableByteSpan into) override {
+    return Refusing(disk_)->read_cached(path, known, offset, into);
+  }
   Result<std::shared_ptr<void>> lock(const std::string& path) override {
     return Refusing(disk_)->lock(path);
   }
@@ -151,6 +158,7 @@ void SimDisk::crash(Crash kind, sim_storage::Losses losses) {
   const double survival = 0.1 * static_cast<double>(random_() % 11);
   names_.lose_power(random_, survival);
   root_->lose_power(random_, losses, survival);
+  root_->count_links();
 }
 
 Result<void> SimDisk::plant_link(const std::string& path, const std::string& leads_to) {
@@ -278,7 +286,7 @@ Result<std::unique_ptr<File>> SimDisk::open(const std::string& path, OpenMode mo
   if (mode == OpenMode::write_existing && node.inode->type == FileType::directory) {
     return failed(Code::precondition_failed, "open", path, "Is a directory");
   }
-  return std::make_unique<SimFile>(*this, node.inode, path);
+  return std::make_unique<SimFile>(*this, node.inode, path, mode);
 }
 
 Result<std::unique_ptr<File>> SimDisk::open_unnamed(const std::string& directory) {
@@ -288,7 +296,8 @@ Result<std::unique_ptr<File>> SimDisk::open_unnamed(const std::string& directory
     return failed(Code::unsupported, "open a file in", directory, "Operation not supported");
   }
   if (injects_fault(directory, &DiskFaults::no_space)) return disk_full(directory);
-  return std::make_unique<SimFile>(*this, make_inode(FileType::regular), directory + "/(unnamed)");
+  return std::make_unique<SimFile>(*this, make_inode(FileType::regular), directory + "/(unnamed)",
+                                   OpenMode::write_new);
 }
 
 Result<void> SimDisk::link(File& file, const std::string& path) {
@@ -454,6 +463,22 @@ Result<void> SimDisk::sync_all(const std::string& path) {
   if (error) return io_error("sync", path);
   names_.sync_all();
   return {};
+}
+
+Result<FileSystem> SimDisk::file_system(const std::string& path) {
+  GODWIT_CHECK(begin(path));
+  GODWIT_CHECK(existing(path, LastLink::follow));
+  return FileSystem{.has_links_and_holes = true, .has_cached_reads = true};
+}
+
+bool SimDisk::read_cached(const std::string& path, const FileStat& known, Bytes offset,
+                          MutableByteSpan into) {
+  if (!begin(path, &DiskFaults::cache_miss, "read")) return false;
+  if (injects_fault(path, &DiskFaults::read_error)) return false;
+  const Result<InodePtr> file = existing(path, LastLink::follow);
+  if (!file || stat_of(**file) != known || offset + into.size() > known.size) return false;
+  std::ranges::copy(as_bytes((*file)->live.bytes).subspan(offset, into.size()), into.begin());
+  return true;
 }
 
 Result<std::shared_ptr<void>> SimDisk::lock(const std::string& path) {

@@ -21,6 +21,7 @@ struct DiskFaults {
   double attribute_error = 0;  ///< EIO when reading an attribute
   double no_descriptors = 0;   ///< transient EMFILE on open and list
   double no_space = 0;         ///< ENOSPC after a partial write
+  double cache_miss = 0;       ///< `read_cached` finds nothing
   bool no_unnamed = false;     ///< O_TMPFILE is unsupported
   Duration longest_delay{};    ///< maximum delay of a job on the blocking pool
   /// Maximum total size of the files. Writing more fails with ENOSPC.
@@ -96,6 +97,9 @@ class SimDisk final : public Disk {
   [[nodiscard]] Result<void> remove_directory(const std::string& path) override;
   [[nodiscard]] Result<void> sync_directory(const std::string& directory) override;
   [[nodiscard]] Result<void> sync_all(const std::string& path) override;
+  [[nodiscard]] Result<FileSystem> file_system(const std::string& path) override;
+  [[nodiscard]] bool read_cached(const std::string& path, const FileStat& known, Bytes offset,
+                                 MutableByteSpan into) override;
   [[nodiscard]] Result<std::shared_ptr<void>> lock(const std::string& path) override;
 
  private:

@@ -13,11 +13,12 @@ using sim_storage::FileChange;
 using sim_storage::InodePtr;
 using sim_storage::io_error;
 
-SimFile::SimFile(SimDisk& disk, InodePtr inode, std::string path)
-    : disk_(disk),
-      inode_(std::move(inode)),
-      path_(std::move(path)),
-      generation_(disk.generation_) {}
+SimFile::SimFile(SimDisk& disk, InodePtr inode, std::string path, OpenMode mode)
+    : disk_(disk), inode_(std::move(inode)), path_(std::move(path)), generation_(disk.generation_) {
+  if (mode == OpenMode::read) return;
+  writing_ = inode_->writers.expired() ? std::make_shared<int>() : inode_->writers.lock();
+  inode_->writers = writing_;
+}
 
 Result<std::size_t> SimFile::read_at(Bytes offset, MutableByteSpan into) {
   GODWIT_CHECK(begin(&DiskFaults::read_error, "read"));

@@ -9,7 +9,7 @@ namespace godwit {
 /// An open file on a `SimDisk`. Becomes invalid when the simulated process crashes.
 class SimFile final : public File {
  public:
-  SimFile(SimDisk& disk, sim_storage::InodePtr inode, std::string path);
+  SimFile(SimDisk& disk, sim_storage::InodePtr inode, std::string path, OpenMode mode);
   [[nodiscard]] const sim_storage::InodePtr& inode() const { return inode_; }
 
   [[nodiscard]] Result<std::size_t> read_at(Bytes offset, MutableByteSpan into) override;
@@ -25,6 +25,7 @@ class SimFile final : public File {
                                            const std::string& value) override;
   [[nodiscard]] Result<void> set_modified(WallTime modified) override;
   [[nodiscard]] Result<void> set_permissions(const Permissions& wanted) override;
+  [[nodiscard]] bool may_have_writers() override { return !inode_->writers.expired(); }
 
  private:
   [[nodiscard]] Result<void> begin();
@@ -37,6 +38,7 @@ class SimFile final : public File {
   sim_storage::InodePtr inode_;
   std::string path_;
   std::uint64_t generation_;
+  std::shared_ptr<void> writing_;  // see `Inode::writers`
 };
 
 }  // namespace godwit

@@ -52,6 +52,10 @@ void apply_beginning(Contents& contents, const FileChange& change, const Random&
 void apply(const NameChange& change, std::map<std::string, InodePtr> Inode::* entries) {
   for (const NameChange::Step& step : change.steps) {
     auto& names = (*step.directory).*entries;
+    if (entries == &Inode::entries) {
+      if (names.contains(step.name)) --names[step.name]->links;
+      if (step.inode) ++step.inode->links;
+    }
     if (step.inode) {
       names[step.name] = step.inode;
     } else {
@@ -103,7 +107,8 @@ FileStat stat_of(const Inode& inode) {
           .changed = inode.changed,
           .device = kDevice,
           .inode = inode.number,
-          .permissions = inode.permissions};
+          .permissions = inode.permissions,
+          .links = inode.links};
 }
 
 void Inode::change(FileChange change) {
@@ -133,6 +138,18 @@ void Inode::lose_power(const Random& random, Losses losses, double survival) {
   live = durable;
   for (const auto& [name, inode] : durable_entries) inode->lose_power(random, losses, survival);
   entries = durable_entries;
+}
+
+void Inode::count_links() {
+  std::map<Inode*, std::uint64_t> counts;
+  for (std::vector<Inode*> left = {this}; !left.empty();) {
+    const Inode* const directory = left.back();
+    left.pop_back();
+    for (const auto& [name, inode] : directory->entries) {
+      inode->links = ++counts[inode.get()];
+      if (inode->links == 1) left.push_back(inode.get());
+    }
+  }
 }
 
 void NameLog::apply(NameChange change) {

@@ -48,6 +48,8 @@ struct Inode {
   // The next two fields become durable with the directory entry, so a power loss keeps them.
   WallTime changed{};  // ctime
   Permissions permissions;
+  std::uint64_t links = 0;      // the number of live directory entries
+  std::weak_ptr<void> writers;  // shared by the files that are open for writing
   Contents live;
   Contents durable;
   std::vector<FileChange> unsynced;
@@ -62,6 +64,8 @@ struct Inode {
   void drop_unsynced() { unsynced.clear(); }
   /// Reverts to the durable state plus a random share (`survival`) of the unsynced changes.
   void lose_power(const Random& random, Losses losses, double survival);
+  /// Recomputes `links` below this directory, after a power loss.
+  void count_links();
 };
 using InodePtr = std::shared_ptr<Inode>;
 
