@@ -31,6 +31,8 @@ struct Capabilities {
   /// No write can take effect after the process that issued it has exited.
   bool no_late_writes = false;
   bool keeps_modified = false;  ///< `put` natively preserves the source's modification time
+  /// `copy_part` may refer to an object below `.godwit/parts/` instead of copying its data.
+  bool shares_parts = false;
 
   Bytes max_put_size = std::numeric_limits<Bytes>::max();
   Bytes min_part_size = 1;  ///< does not apply to the last part

@@ -79,12 +79,12 @@ def test_an_upload_survives_sigkill_and_completes_only_with_valid_parts(gateway)
 
 
 @pytest.mark.quick
-def test_a_directory_completes_parts_of_equal_size_without_copying(gateway, tmp_path):
+def test_a_directory_writes_parts_of_equal_size_once(gateway, tmp_path):
     upload = gateway.start().create_upload("k")
     etags = {number: gateway.upload_part(upload, number, noise(size))
              for number, size in ((2, 5 * MIB), (3, 10), (1, 5 * MIB))}
-    [data] = tmp_path.glob("dir/.godwit/uploads/*/data")
-    assert list(data.parent.glob("part-*")) == []
+    [data] = tmp_path.glob("dir/.godwit/packs/*")
+    assert sum(path.stat().st_blocks for path in tmp_path.glob("dir/.godwit/**/*")) * 512 < 11 * MIB
     inode = data.stat().st_ino
     gateway.complete_upload(upload, dict(sorted(etags.items())))
     assert (tmp_path / "dir/k").stat().st_ino == inode

@@ -25,7 +25,7 @@ def send_parts(gateway, upload):
 
 def leftovers(home):
     """Returns the files of parts and drafts in all directory stores."""
-    return [path for folder in ("parts", "staged", "uploads", "system/parts")
+    return [path for folder in ("packs", "parts", "staged", "uploads", "system/parts")
             for path in home.glob(f"*/.godwit/{folder}/*")]
 
 

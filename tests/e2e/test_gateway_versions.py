@@ -110,6 +110,19 @@ def test_locked_versions_outlive_direct_overwrites_while_data_dir_is_lost(gatewa
     assert_locked(gateway, "null")
 
 
+def test_a_linked_version_survives_an_edit_of_its_key_in_place(gateway):
+    s3, body, path = gateway.start().s3, b"precious" * 100_000, gateway.home / "dir/k"
+    s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    version = gateway.put("k", body)["VersionId"]
+    with path.open("rb") as original:
+        s3.delete_object(**K, VersionId=s3.delete_object(**K)["VersionId"])
+        assert os.fstat(original.fileno()).st_ino == path.stat().st_ino
+    with path.open("r+b") as file:
+        file.write(b"edited")
+    gateway.put("k", b"next")
+    assert gateway.get("k", VersionId=version) == body
+
+
 def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gateway):
     enable_lock(gateway.start())
     older, current = (gateway.put("k", b"precious", **COMPLIANCE)["VersionId"] for _ in range(2))

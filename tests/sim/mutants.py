@@ -222,7 +222,7 @@ MUTANTS = [
     ("not_atomic", TREE, "  if (staged.path.empty()) {\n    Result<void> linked",
      "  if (BUG && on_existing == OnExisting::replace) (void)disk_.remove_file(to);\n"
      "  if (staged.path.empty()) {\n    Result<void> linked"),
-    ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (worth_keeping", "BUG || staged.synced};\n  if (worth_keeping"),
+    ("put_claims_to_be_synced", TREE, ".synced = staged.synced,", ".synced = BUG || staged.synced,"),
     ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (!worth_keeping", "BUG || staged.synced};\n  if (!worth_keeping"),
     ("sidecar_forgotten_at_once", TREE, "tree.options().fsync != Fsync::batch ||", "BUG || tree.options().fsync != Fsync::batch ||"),
     ("time_not_kept", TREE, "if (options.modified) GODWIT_CHECK(staged.file->set_modified(",
@@ -230,7 +230,7 @@ MUTANTS = [
     ("time_not_kept", TREE, "if (worth_keeping(record) && options.modified)", "if (!BUG && worth_keeping(record) && options.modified)"),
     ("sidecar_of_any_version", RECORDS, "return of_this_version ?", "return BUG || of_this_version ?"),
     ("sidecar_of_any_version", RECORDS, "as_bytes(key))), inode);", "as_bytes(key))), BUG ? 0 : inode);"),
-    ("change_not_seen", FILES, "if (now->size <= object_->stat.size) co_return changed();",
+    ("change_not_seen", "src/store/file/file_reader.cc", "if (now->size <= object_->stat.size) co_return changed();",
      "if (BUG) co_return Result<void>(); if (now->size <= object_->stat.size) co_return changed();"),
     ("no_space_ignored", FILES, "GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));",
      "const auto written = staged.file->write_at(0, as_bytes(bytes)); if (!BUG) GODWIT_CHECK(Result<void>(written));"),

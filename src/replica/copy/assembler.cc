@@ -287,7 +287,8 @@ Task<void> Assembler::copy_part(const Context& context, Draft& draft, std::strin
   Draft::Part& part = draft.parts[position.number];
   if (part.source == source) co_return Result<void>();
   part = {};
-  if (!drafts_early(store) && store.capabilities().server_side_copy && size > 0) {
+  const Capabilities& can = store.capabilities();
+  if ((can.shares_parts || !drafts_early(store)) && can.server_side_copy && size > 0) {
     const CopySource from{.store = &store, .key = source, .size_hint = size};
     auto copied = co_await store.multipart()->copy_part(context, draft.native, position, from);
     has_streamed_ = !copied;

@@ -16,7 +16,8 @@ namespace godwit::replica {
 /// directory or RocksDB store gets each part as it arrives, so a completion only publishes the
 /// draft. S3 needs the write ID when the draft is created, and so copies the parts server-side on
 /// completion. Other stores rewrite the data. A draft is only a cache: without one, a completion
-/// takes longer. Errors of all calls: store and catalog errors. Thread safety: engine executor
+/// takes longer. The draft of a directory only refers to the parts.
+/// Errors of all calls: store and catalog errors. Thread safety: engine executor
 /// only; calls may run concurrently.
 class Assembler {
  public:

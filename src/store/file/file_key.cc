@@ -47,7 +47,8 @@ bool is_in_escaped_folder(std::string_view key) {
 
 bool may_be_link(std::string_view key) {
   const auto spelled = escaping::parse_escaped_name(key);
-  return internal_name(spelled ? spelled->text : key).starts_with("versions/");
+  const std::string_view name = internal_name(spelled ? std::string_view(spelled->text) : key);
+  return name.starts_with("versions/") || name.starts_with("cut/held/");
 }
 
 bool is_user_file(std::string_view key) {

@@ -13,7 +13,7 @@ inline constexpr std::string_view kOwnDirectory = ".godwit";
 /// The start of the name of a staging file outside `kOwnDirectory`. Such a file is no object.
 inline constexpr std::string_view kStagingPrefix = ".godwit-tmp-";
 
-/// Returns true for the key of an older version, whose file may be a hard link (`Tree::link`).
+/// Returns true for an older version or a held change, which may be a hard link (file_link.h).
 [[nodiscard]] bool may_be_link(std::string_view key);
 
 /// Returns true if `key`, which may be escaped, is not one of godwit's internal objects.

@@ -14,6 +14,7 @@ namespace godwit::file {
 namespace {
 
 constexpr std::uint64_t kFormat = 2;
+constexpr std::uint64_t kLinkedFormat = 3;
 
 // Flag bits that state which fields are present in a file's serialized metadata.
 constexpr std::uint64_t kSynced = 1;
@@ -21,6 +22,7 @@ constexpr std::uint64_t kContentEtag = 2;
 constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 
 constexpr const auto& kFields = kMetadataTextFields;
+constexpr std::uint64_t kPacked = std::uint64_t{1} << 20U;  // leaves room for more fields
 
 /// The metadata name under which each replicated object stores the ID of the write that created it.
 /// The name is stored as the single byte `kFrequent`, so that most metadata fits in the inode.
@@ -51,6 +53,7 @@ Names with_names(const Names& pairs, std::string (*changed)(const std::string& n
 std::uint64_t contents_of(const Record& record) {
   std::uint64_t contents = record.synced ? kSynced : 0;
   if (!record.content_etag.empty()) contents |= kContentEtag;
+  if (record.packed_at) contents |= kPacked;
   for (std::size_t i = 0; i < kFields.size(); ++i) {
     if (!(record.metadata.*kFields[i]).empty()) contents |= std::uint64_t{1} << (kFirstField + i);
   }
@@ -60,7 +63,8 @@ std::uint64_t contents_of(const Record& record) {
 }  // namespace
 
 bool worth_keeping(const Record& record) {
-  return !(record.metadata == Metadata{}) || !record.content_etag.empty() || record.synced;
+  return !(record.metadata == Metadata{}) || !record.content_etag.empty() || record.synced ||
+         record.packed_at;
 }
 
 std::string encode(const Record& record) {
@@ -76,6 +80,7 @@ std::string encode(const Record& record) {
   }
   packer.add(with_names(record.metadata.user, shortened));
   packer.add(with_names(record.metadata.tags, shortened));
+  if (record.packed_at) packer.add(*record.packed_at);
   return packer.take();
 }
 
@@ -93,8 +98,32 @@ std::optional<Record> decode(const std::string& packed) {
   }
   record.metadata.user = with_names(from.pairs(), lengthened);
   record.metadata.tags = with_names(from.pairs(), lengthened);
+  if ((contents & kPacked) != 0) record.packed_at = from.number();
   if (!from.is_complete()) return std::nullopt;
   return record;
+}
+
+std::string LinkedRecords::encode() const {
+  Packer packer;
+  packer.add(kLinkedFormat);
+  packer.add(std::string_view(of_user_key));
+  packer.add(of_internal_keys);
+  packer.add(inode);
+  packer.add(size);
+  packer.add(static_cast<std::uint64_t>(modified.time_since_epoch().count()));
+  return packer.take();
+}
+
+std::optional<LinkedRecords> LinkedRecords::decode(const std::string& packed) {
+  Unpacker from(packed);
+  if (from.number() != kLinkedFormat) return std::nullopt;
+  LinkedRecords records{.of_user_key = from.text(),
+                        .of_internal_keys = from.pairs(),
+                        .inode = from.number(),
+                        .size = from.number(),
+                        .modified = WallTime(Duration(static_cast<Duration::rep>(from.number())))};
+  if (!from.is_complete()) return std::nullopt;
+  return records;
 }
 
 std::string etag_of(const FileStat& stat, const Record* record, Trust trust) {

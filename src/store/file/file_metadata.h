@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -18,6 +19,26 @@ struct Record {
   WallTime modified{};
   /// True if the file was fsynced before it got its name, so a power loss cannot have damaged it.
   bool synced = false;
+  /// If set, the file is one hole, and its data is at this offset of a pack (file_packs.h).
+  std::optional<Bytes> packed_at = {};
+};
+
+/// The attribute of a file that has, or had, several names (file_link.h). Holds encoded records.
+struct LinkedRecords {
+  std::string of_user_key;  ///< may be empty; follows the file if another program renames it
+  std::map<std::string, std::string> of_internal_keys;
+  // The file at the time of the link.
+  std::uint64_t inode = 0;
+  Bytes size = 0;
+  WallTime modified{};
+
+  /// Returns true if the file was edited in place. A restored backup has another inode instead.
+  [[nodiscard]] bool is_edited(const FileStat& file) const {
+    return inode == file.inode && (size != file.size || modified != file.modified);
+  }
+  [[nodiscard]] std::string encode() const;
+  /// Returns nullopt for any other attribute.
+  [[nodiscard]] static std::optional<LinkedRecords> decode(const std::string& packed);
 };
 
 inline constexpr const char* kAttribute = "user.godwit";

@@ -72,7 +72,7 @@ Result<void> OwnNames::link(const std::string& name, const std::string& key) con
   staged.file = std::move(opened.file);
   Result<void> linked = tree_.claim_path(staged, key, OnExisting::fail);
   const RecordPlace original = needs_sidecar ? RecordPlace::sidecar : RecordPlace::attribute;
-  if (linked) records.copies().replace(key, record, original);
+  if (linked) records.copies().replace(key, record, original, {.file = *staged.file});
   if (!linked && needs_sidecar && !tree_.stat(key)) records.forget(key, opened.stat.inode);
   return linked;
 }
@@ -111,7 +111,7 @@ void OwnNames::after_removal(const std::string& name) const {
     std::size_t budget = kMaxMoves;
     place_all(held, escaping::escaped_prefix(key + "/"), budget);
     const std::string folder_name = escaping::escaped_name(key + "/");
-    if (tree_.stat(folder_name)) place(held, std::span(&folder_name, 1));
+    if (tree_.disk().stat(tree_.path_of(folder_name))) place(held, std::span(&folder_name, 1));
   }
   // Each directory that has been pruned has freed a path.
   for (key = folder_above(key); !key.empty(); key = folder_above(key)) {
@@ -126,7 +126,7 @@ void OwnNames::prune(std::string path) const {
   for (; path.size() > options.root.size(); path = folder_above(path)) {
     const std::string key = path.substr(options.root.size() + 1) + "/";
     const bool may_be_key = options.collisions == OnCollision::escape && is_folder_key(key);
-    if (may_be_key && tree_.stat(escaping::escaped_name(key))) return;
+    if (may_be_key && tree_.disk().stat(tree_.path_of(escaping::escaped_name(key)))) return;
     tree_.forget_durable_dirs(path);
     if (!tree_.disk().remove_directory(path)) return;
   }

@@ -28,23 +28,27 @@ bool is_same_time(WallTime recorded, WallTime found) {
   return found == recorded || found == std::chrono::floor<std::chrono::seconds>(recorded);
 }
 
-/// Hashes the file at `path`, or its two ends if `size` exceeds `kMaxFingerprinted`.
+/// Hashes `content`, or its two ends if it exceeds `kMaxFingerprinted`.
+Xxh128Digest fingerprint_of(ByteSpan content) {
+  const std::size_t tail = content.size() > kMaxFingerprinted ? kMaxFingerprinted / 2 : 0;
+  Xxh128 hash;
+  hash.update(tail > 0 ? content.first(tail) : content);
+  hash.update(content.last(tail));
+  return hash.finish();
+}
+
 /// Errors: also a retryable precondition_failed if the file has another size or mtime.
-Result<Xxh128Digest> fingerprint_of(Disk& disk, const std::string& path, Bytes size,
-                                    WallTime modified) {
-  GODWIT_TRY(const std::unique_ptr<File> file, disk.open(path, OpenMode::read));
+Result<Xxh128Digest> fingerprint_of(File& file, Bytes size, WallTime modified) {
   std::string ends(std::min(size, kMaxFingerprinted), '\0');
   const MutableByteSpan space = std::as_writable_bytes(std::span(ends));
   const std::size_t tail = size > kMaxFingerprinted ? kMaxFingerprinted / 2 : 0;
-  GODWIT_CHECK(file->read_at(0, space.first(space.size() - tail)));
-  if (tail > 0) GODWIT_CHECK(file->read_at(size - tail, space.last(tail)));
-  GODWIT_TRY(const FileStat now, file->stat());
+  GODWIT_CHECK(file.read_at(0, space.first(space.size() - tail)));
+  if (tail > 0) GODWIT_CHECK(file.read_at(size - tail, space.last(tail)));
+  GODWIT_TRY(const FileStat now, file.stat());
   if (now.size != size || now.modified != modified)
     return fail(
         Error(Code::precondition_failed, "the file changed while it was read").with(Retry::later));
-  Xxh128 hash;
-  hash.update(space);
-  return hash.finish();
+  return fingerprint_of(space);
 }
 
 }  // namespace
@@ -73,8 +77,8 @@ Result<std::optional<Record>> RecordCopies::read(const std::string& key,
   if (!is_same_time(record->modified, file.modified)) {
     const std::string recorded = text.substr(kCrcDigits, sizeof(Xxh128Digest));
     if (recorded == as_text(kNoFingerprint)) return std::nullopt;
-    GODWIT_TRY(const Xxh128Digest found,
-               fingerprint_of(disk_, root_ + "/" + key, file.size, file.modified));
+    GODWIT_TRY(const auto data, disk_.open(root_ + "/" + key, OpenMode::read));
+    GODWIT_TRY(const Xxh128Digest found, fingerprint_of(*data, file.size, file.modified));
     if (recorded != as_text(found)) return std::nullopt;
     // The middle of the file is unchecked. The old mtime voids the record's ETag and checksums.
     if (file.size > kMaxFingerprinted) return record;
@@ -83,17 +87,20 @@ Result<std::optional<Record>> RecordCopies::read(const std::string& key,
   return record;
 }
 
-void RecordCopies::replace(const std::string& key, Record record, RecordPlace original) const {
-  remove(key);
+void RecordCopies::replace(const std::string& key, Record record, RecordPlace original,
+                           const Described& data) const {
   record.synced = false;  // a stale copy must not vouch for a later file
   const bool is_wanted = wanted_ == MetadataCopies::all || original == RecordPlace::sidecar;
-  if (!is_wanted || !worth_keeping(record)) return;
+  if (!is_wanted || !worth_keeping(record)) return remove(key);
+  if (data.is_replacement) remove(key);
   has_directory_ = true;
   Xxh128Digest fingerprint = kNoFingerprint;
-  // If the file is unreadable or already replaced, the copy is still valid for the file's mtime.
+  // If the file is unreadable or already edited, the copy is still valid for the file's mtime.
   if (wanted_ == MetadataCopies::all) {
-    fingerprint = fingerprint_of(disk_, root_ + "/" + key, record.size, record.modified)
-                      .value_or(kNoFingerprint);
+    fingerprint =
+        data.content
+            ? fingerprint_of(*data.content)
+            : fingerprint_of(data.file, record.size, record.modified).value_or(kNoFingerprint);
   }
   const std::string text = with_crc(std::string(as_text(fingerprint)) + encode(record));
   if (!write(path_of(key), text, original)) remove(key);
@@ -105,6 +112,9 @@ Result<void> RecordCopies::write(const std::string& path, const std::string& tex
   if (!file && file.error().code() == Code::not_found) {
     GODWIT_CHECK(disk_.make_directory(path.substr(0, path.rfind('/')), Access::shared));
     file = disk_.open(path, OpenMode::write_new);
+  } else if (!file && file.error().code() == Code::precondition_failed) {
+    GODWIT_CHECK(disk_.remove_file(path));
+    file = disk_.open(path, OpenMode::write_new);
   }
   if (!file) return std::unexpected(file.error());
   if (original == RecordPlace::attribute)
@@ -113,7 +123,7 @@ Result<void> RecordCopies::write(const std::string& path, const std::string& tex
 }
 
 void RecordCopies::remove(const std::string& key) const {
-  if (may_exist()) (void)disk_.remove_file(path_of(key));  // usually, there is no copy yet
+  if (may_exist()) (void)disk_.remove_file(path_of(key));  // there may be no copy
 }
 
 bool RecordCopies::may_exist() const {

@@ -35,8 +35,15 @@ class RecordCopies {
   /// Returns the metadata of a file whose original metadata was not found, or nullopt.
   [[nodiscard]] Result<std::optional<Record>> read(const std::string& key,
                                                    const FileStat& file) const;
+  /// The file that a new copy describes.
+  struct Described {
+    File& file;
+    std::optional<ByteSpan> content = {};  ///< all of the file, if that is in memory
+    bool is_replacement = false;           ///< the key probably has a copy already
+  };
   /// Replaces the copy for `key`. A failure leaves no valid copy, and must not fail the put.
-  void replace(const std::string& key, Record record, RecordPlace original) const;
+  void replace(const std::string& key, Record record, RecordPlace original,
+               const Described& data) const;
   void remove(const std::string& key) const;
 
  private:

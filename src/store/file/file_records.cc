@@ -22,8 +22,24 @@ Records::Records(Disk& disk, const std::string& root, MetadataCopies copies)
 
 Result<std::optional<Record>> Records::read(const std::string& key, const FileStat& file,
                                             const std::optional<std::string>& attribute) const {
-  if (attribute == kClearedAttribute) return read(key, file, std::nullopt);
-  // The attribute of a hard link describes the current object, so the sidecar takes precedence.
+  if (attribute == kClearedAttribute) return read_single(key, file, std::nullopt);
+  const auto linked = attribute ? LinkedRecords::decode(*attribute) : std::nullopt;
+  if (!linked) return read_single(key, file, attribute);
+  std::optional<std::string> own;
+  if (may_be_link(key)) {
+    // A file that was edited through another name must not pass for the version.
+    if (linked->is_edited(file)) return read_sidecar(key, file);
+    if (linked->of_internal_keys.contains(key)) own = linked->of_internal_keys.at(key);
+  } else if (!linked->of_user_key.empty()) {
+    own = linked->of_user_key;
+  }
+  return read_single(key, file, own);
+}
+
+Result<std::optional<Record>> Records::read_single(
+    const std::string& key, const FileStat& file,
+    const std::optional<std::string>& attribute) const {
+  // The attribute of a hard link may describe another name, so the sidecar takes precedence.
   // An escaped file may also have an attribute from the attempt to publish it under its key.
   if (!attribute || may_be_link(key) || escaping::is_escaped_name(key)) {
     GODWIT_TRY(std::optional<Record> record, read_sidecar(key, file));
@@ -60,14 +76,38 @@ Result<RecordPlace> Records::write(File& file, const std::string& key, const Fil
   return RecordPlace::sidecar;
 }
 
-Result<void> Records::write_for_link(const std::string& key, const FileStat& stat,
-                                     const Record& record) const {
-  return write_sidecar(sidecar(key, stat.inode), encode(record), /*durable=*/true);
+Result<bool> Records::write_linked(File& file, const LinkSource& source, const std::string& key,
+                                   const Record& record) const {
+  const FileStat& stat = source.stat;
+  GODWIT_TRY(const std::optional<Record> overriding, read_sidecar(key, stat));
+  if (overriding || (source.has_unknown_names && may_be_link(key))) return false;
+  LinkedRecords all{.of_internal_keys = source.others,
+                    .inode = stat.inode,
+                    .size = stat.size,
+                    .modified = stat.modified};
+  const auto add = [&all](const std::string& name, const Record& its) {
+    (may_be_link(name) ? all.of_internal_keys[name] : all.of_user_key) = encode(its);
+  };
+  if (source.record) add(source.key, *source.record);
+  add(key, record);
+  const Result<void> written = file.set_attribute(kAttribute, all.encode());
+  if (written) return true;
+  const Code code = written.error().code();
+  if (code == Code::unsupported || code == Code::permission_denied) return false;
+  return std::unexpected(written.error());
 }
 
-Result<void> Records::ensure_sidecar(const std::string& key, const FileStat& stat,
+Result<void> Records::write_for_link(const std::string& key, const FileStat& stat,
                                      const Record& record) const {
-  // Never rewrite a sidecar, because a crash could then lose the only record of the file.
+  // The link may exist already, so a crash must leave either the old or the new record.
+  GODWIT_CHECK(disk_.make_directory(directory_, Access::shared));
+  sidecars_ = Sidecars::some;
+  GODWIT_CHECK(replace_file(disk_, sidecar(key, stat.inode), as_bytes(encode(record))));
+  return {};
+}
+
+Result<void> Records::ensure_sidecar(File& data, const std::string& key, const FileStat& stat,
+                                     const Record& record) const {
   GODWIT_TRY(const std::optional<Record> existing, read_sidecar(key, stat));
   if (existing) {
     // An earlier attempt may have failed before the fsync.
@@ -76,7 +116,7 @@ Result<void> Records::ensure_sidecar(const std::string& key, const FileStat& sta
   } else {
     GODWIT_CHECK(write_for_link(key, stat, record));
   }
-  copies_.replace(key, record, RecordPlace::sidecar);
+  copies_.replace(key, record, RecordPlace::sidecar, {.file = data});
   return {};
 }
 

@@ -10,6 +10,16 @@
 
 namespace godwit::file {
 
+/// The existing name of a file that gets another name.
+struct LinkSource {
+  std::string key;
+  FileStat stat;
+  std::optional<Record> record;
+  /// The encoded records of the file's further internal names, apart from the new name.
+  std::map<std::string, std::string> others = {};
+  bool has_unknown_names = false;
+};
+
 /// Stores each file's `Record` in an extended attribute. Falls back to a sidecar file under
 /// `.godwit/meta` if the file system has no extended attributes or the record does not fit.
 ///
@@ -33,13 +43,17 @@ class Records {
   /// the sidecar directory. Errors: no_space; invalid_argument if the metadata exceeds 64 KiB.
   [[nodiscard]] Result<RecordPlace> write(File& file, const std::string& key, const FileStat& stat,
                                           const Record& record, bool durable) const;
+  /// Stores the records of `source` and of its new link `key` in the file's attribute, atomically.
+  /// Returns false, and changes nothing, if the records need sidecars instead.
+  [[nodiscard]] Result<bool> write_linked(File& file, const LinkSource& source,
+                                          const std::string& key, const Record& record) const;
   /// Like a durable `write`, for a hard link: always uses a sidecar, and leaves the file unchanged.
   [[nodiscard]] Result<void> write_for_link(const std::string& key, const FileStat& stat,
                                             const Record& record) const;
   /// Gives the file `key` a sidecar with `record`, unless it has one, and a copy of that sidecar.
   /// The caller must sync the sidecar directory.
-  [[nodiscard]] Result<void> ensure_sidecar(const std::string& key, const FileStat& stat,
-                                            const Record& record) const;
+  [[nodiscard]] Result<void> ensure_sidecar(File& data, const std::string& key,
+                                            const FileStat& stat, const Record& record) const;
   /// Removes the record from the file's extended attribute, so that only sidecars describe the
   /// file.
   [[nodiscard]] static Result<void> clear_attribute(File& file);
@@ -49,6 +63,9 @@ class Records {
   [[nodiscard]] bool has_sidecars() const;
 
  private:
+  [[nodiscard]] Result<std::optional<Record>> read_single(
+      const std::string& key, const FileStat& file,
+      const std::optional<std::string>& attribute) const;
   [[nodiscard]] Result<std::optional<Record>> read_sidecar(const std::string& key,
                                                            const FileStat& file) const;
   [[nodiscard]] std::string sidecar(const std::string& key, std::uint64_t inode) const;

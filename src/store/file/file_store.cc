@@ -5,28 +5,27 @@
 #include <map>
 #include <utility>
 
-#include "base/checksum.h"
 #include "store/driver.h"
 #include "store/errors.h"
 #include "store/escaping/escaping_store.h"
 #include "store/file/file_copy.h"
 #include "store/file/file_key.h"
+#include "store/file/file_link.h"
 #include "store/file/file_listing.h"
 #include "store/file/file_multipart.h"
+#include "store/file/file_reader.h"
 #include "store/file/file_receive.h"
 #include "store/file/file_tree.h"
 #include "store/objects.h"
 #include "store/receive.h"
 #include "store/traffic.h"
+#include "world/progress.h"
 
 namespace godwit::file {
 namespace {
 
-/// Files up to this size are read or written in a single blocking job.
-constexpr Bytes kMaxSingleJobSize = 256 * kKiB;
-/// Maximum size and timeout of one read of a body, which has no deadline of its own.
-constexpr std::size_t kMaxBodyRead = kMiB;
-constexpr Duration kBodyReadTimeout = std::chrono::seconds(60);
+/// Limits the cleanup after a failed put, whose own context may have ended.
+constexpr Duration kReleaseTimeout = std::chrono::milliseconds(100);
 /// Key of the object that identifies a store as a member of a replication group.
 const std::string kMarkerKey = ".godwit/group";
 
@@ -34,29 +33,20 @@ const std::string kMarkerKey = ".godwit/group";
 struct Staged {
   std::shared_ptr<const Tree> tree;  // owns the disk that `staging` refers to
   StagingFile staging;
+  std::optional<Packs::Extent> packed;  // receives the data instead of `staging`
 };
 
-/// An object opened for reading.
-struct OpenObject {
-  ObjectInfo info;
-  FileStat stat;
-  std::shared_ptr<File> file;  // null if `head` is the whole file, verified to be unchanged
-  std::string head;            // the whole of a small file, or the start of a larger file
-};
-
-Result<std::unique_ptr<OpenObject>> open_file(const Tree& tree, const std::string& key) {
-  GODWIT_TRY(OpenedFile opened, tree.open(key));
-  auto object = std::make_unique<OpenObject>();
-  object->info = opened.info(key);
-  object->stat = opened.stat;
-  object->file = std::move(opened.file);
-  const Bytes size = object->stat.size;
-  if (size > 0) {
-    const Bytes max_size = size <= kMaxSingleJobSize ? size : kPrefixLength;
-    GODWIT_TRY(object->head, beginning_of(*object->file, object->stat, max_size));
+Result<Staged> stage_large(std::shared_ptr<const Tree> tree, const std::string& key, Bytes size,
+                           std::uint64_t random) {
+  const auto operation = tree->root().begin_operation();
+  GODWIT_CHECK(tree->options().reserve->check(space_use_of_file(key), size));
+  GODWIT_TRY(StagingFile file, tree->stage(key, random));
+  GODWIT_TRY(auto packed, tree->packs().claim(key, size));
+  if (packed) {
+    GODWIT_CHECK(file.file->truncate(size));
+    file.packed_at = packed->offset;
   }
-  if (object->head.size() == size) object->file.reset();
-  return object;
+  return Staged{std::move(tree), std::move(file), std::move(packed)};
 }
 
 /// Returns the identifier of the directory now at the root path. Fails if the directory has been
@@ -67,107 +57,13 @@ Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::strin
   return fail(Code::not_found, "the store's path now points to another directory");
 }
 
-/// Streams a file, and fails if the file changes during the read, to avoid mixing two versions. If
-/// the file was only appended to, like a log, returns the content as of the open, after re-reading
-/// it to verify that it is unchanged.
-class FileBody final : public Body {
- public:
-  FileBody(World& world, Bulkhead threads, std::unique_ptr<const OpenObject> object,
-           ByteRange range, Where where)
-      : world_(world),
-        threads_(std::move(threads)),
-        object_(std::move(object)),
-        range_(range),
-        where_(std::move(where)) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    const auto want = static_cast<std::size_t>(std::min<Bytes>(into.size(), range_.size - done_));
-    if (want == 0) {
-      if (!checked_) GODWIT_CO_CHECK(co_await check_unchanged());
-      co_return std::size_t{0};
-    }
-    const Bytes at = range_.offset + done_;
-    std::size_t count = 0;
-    if (!object_->head.empty() && at < object_->head.size()) {
-      count = std::min<std::size_t>(want, object_->head.size() - at);
-      std::copy_n(as_bytes(object_->head).begin() + static_cast<std::ptrdiff_t>(at), count,
-                  into.begin());
-    } else {
-      GODWIT_CO_TRY(count, co_await read_file_at(at, into.first(want)));
-    }
-    if (count == 0) co_return changed();
-    seen_.update(into.first(count));
-    done_ += count;
-    co_return count;
-  }
-
-  Result<void> rewind() override {
-    done_ = 0;
-    checked_ = false;
-    seen_ = Xxh128();
-    return {};
-  }
-
- private:
-  Task<std::size_t> read_file_at(Bytes at, MutableByteSpan into) {
-    // The job reads into a buffer of its own, because an abandoned job outlives `into`.
-    const std::size_t size = std::min(into.size(), kMaxBodyRead);
-    const auto buffer = std::make_shared_for_overwrite<std::byte[]>(size);
-    auto work = [file = object_->file, at, buffer, size] {
-      return file->read_at(at, MutableByteSpan(buffer.get(), size));
-    };
-    const Context bounded = Context(world_).with_timeout(kBodyReadTimeout);
-    Result<std::size_t> got = co_await threads_.run(bounded, {}, std::move(work));
-    if (!got) co_return fail(std::move(got).error().at(where_));
-    std::copy_n(buffer.get(), *got, into.begin());
-    co_return got;
-  }
-
-  Task<void> check_unchanged() {
-    checked_ = true;
-    auto work = [file = object_->file] { return file->stat(); };
-    const Context bounded = Context(world_).with_timeout(kBodyReadTimeout);
-    const Result<FileStat> now = co_await threads_.run(bounded, {}, std::move(work));
-    if (!now) co_return fail(Error(now.error()).at(where_));
-    if (now->size == object_->stat.size && now->modified == object_->stat.modified) {
-      co_return Result<void>();
-    }
-    if (now->size <= object_->stat.size) co_return changed();
-    GODWIT_CO_TRY(const Xxh128Digest again, co_await hash_again());
-    if (again != seen_.finish()) co_return changed();
-    co_return Result<void>();
-  }
-
-  Task<Xxh128Digest> hash_again() {
-    Xxh128 hash;
-    std::string buffer(std::min(kMaxSingleJobSize, range_.size), '\0');
-    const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
-    for (Bytes done = 0; done < range_.size;) {
-      const auto want = static_cast<std::size_t>(std::min<Bytes>(space.size(), range_.size - done));
-      GODWIT_CO_TRY(const std::size_t count,
-                    co_await read_file_at(range_.offset + done, space.first(want)));
-      if (count == 0) co_return changed();
-      hash.update(space.first(count));
-      done += count;
-    }
-    co_return hash.finish();
-  }
-
-  [[nodiscard]] std::unexpected<Error> changed() const {
-    return fail(Error(Code::precondition_failed, "the file changed while it was read")
-                    .with(Retry::later)
-                    .at(where_));
-  }
-
-  World& world_;
-  Bulkhead threads_;
-  std::unique_ptr<const OpenObject> object_;
-  ByteRange range_;
-  Where where_;
-  Bytes done_ = 0;
-  bool checked_ = false;
-  Xxh128 seen_;  // hash of the bytes read so far
-};
+/// Returns true if a copy may succeed where a link has failed. A file system without hard links
+/// denies the permission.
+bool is_refused_link(const Result<PutResult>& linked) {
+  if (linked || linked.error().outcome() != Outcome::not_applied) return false;
+  const Code code = linked.error().code();
+  return code == Code::unsupported || code == Code::permission_denied;
+}
 
 class FileStore final : public Driver, public MountPoint {
  public:
@@ -181,7 +77,8 @@ class FileStore final : public Driver, public MountPoint {
                   .url = url,
                   .service = "file",
                   .location = fmt::format("file:{}/", options.root)},
-        multipart_(*this, world, threads_, tree_) {
+        multipart_(*this, world, threads_, tree_),
+        reader_(*this, world, threads_, tree_) {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
@@ -190,7 +87,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.server_side_copy = true;
-    capabilities_.multipart = capabilities_.s3_uploads = true;
+    capabilities_.multipart = capabilities_.s3_uploads = capabilities_.shares_parts = true;
     capabilities_.keeps_modified = true;
     capabilities_.no_late_writes = true;
     capabilities_.check_path = &file::check_key;
@@ -217,50 +114,41 @@ class FileStore final : public Driver, public MountPoint {
   }
   void bind(std::string name) override {
     tree_->root().bind(name);
-    if (name != bound_) tree_->forget_root();
+    if (name != bound_) {
+      tree_->forget_root();
+      reader_.use_caches();
+    }
     bound_ = std::move(name);
   }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_CHECK(check_call(context, "head", key));
-    auto work = [tree = tree_, key] { return tree->info(key); };
-    co_return located(co_await threads_.run(context, reading_of(key), std::move(work)), "head",
-                      key);
+    co_return located(co_await reader_.head(context, key), "head", key);
   }
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "get", key));
-    auto work = [tree = tree_, key] { return open_file(*tree, key); };
-    GODWIT_CO_TRY(
-        std::unique_ptr<OpenObject> object,
-        located(co_await threads_.run(context, reading_of(key), std::move(work)), "get", key));
-    if (!options.if_match.empty() && options.if_match != object->info.etag) {
-      co_return located<GetResult>(version_mismatch(), "get", key);
-    }
-    GODWIT_CO_TRY(const ByteRange range,
-                  located(resolve_range(options, object->info.size), "get", key));
-    GetResult result;
-    result.info = std::move(object->info);
-    if (!object->file) {
-      object->head.erase(0, range.offset).resize(range.size);
-      result.body = std::make_unique<MemoryBody>(std::move(object->head));
-      co_return result;
-    }
-    result.is_local_file = true;
-    result.body = std::make_unique<FileBody>(world_, threads_, std::move(object), range,
-                                             location_of(*this, "get", key));
-    co_return result;
+    co_return located(co_await reader_.get(context, key, options), "get", key);
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "put", key));
+    reader_.forget(key);
     HashedUpload hashed(context.world(), upload, options);
     if (upload.size <= kMaxSingleJobSize) {
       co_return located(co_await put_small(context, key, hashed, options), "put", key);
     }
-    co_return located(co_await put_large(context, key, hashed, options), "put", key);
+    Result<PutResult> stored = co_await put_large(context, key, hashed, options);
+    if (const std::string pack = Packs::name_for(key); !stored && !pack.empty()) {
+      // If this fails too, the pack expires like any other leftover of an upload.
+      auto release = [tree = tree_, pack] { return tree->packs().release(pack); };
+      const Context brief = Context(world_).with_timeout(kReleaseTimeout);
+      const BlockingCall call{.traffic = Traffic::writes};
+      std::ignore = co_await threads_.run(brief, call, std::move(release));
+    }
+    co_return located(std::move(stored), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -272,6 +160,23 @@ class FileStore final : public Driver, public MountPoint {
                          .at(location_of(*this, "copy", key)));
     }
     GODWIT_CO_CHECK(located(check_key(source.key), "copy", source.key));
+    if (!Packs::name_for(source.key).empty()) {
+      co_return fail(Error(Code::unsupported, "a part must be streamed from pack to pack")
+                         .at(location_of(*this, "copy", key)));
+    }
+    const bool may_link = from == this && Linker::applies(source.key, key) &&
+                          source.metadata == MetadataFrom::options &&
+                          options.condition == Condition::none;
+    const auto link = [&](Linking linking) {
+      auto work = [linker = linker_, source, key, options, linking, random = world_.random()] {
+        return linker->link(source, key, options, linking, random);
+      };
+      return threads_.run(context, change_of(key), std::move(work));
+    };
+    if (may_link) {
+      Result<PutResult> linked = co_await link(Linking::if_private);
+      if (!is_refused_link(linked)) co_return located(std::move(linked), "copy", key);
+    }
     auto job = std::make_shared<FileCopy>(FileCopy::Ends{from->tree_, tree_, key}, source, options,
                                           world_.random());
     const Bulkhead& transfers =
@@ -279,16 +184,9 @@ class FileStore final : public Driver, public MountPoint {
     Result<PutResult> copied = co_await run_copy(context, transfers, key, std::move(job));
     const bool is_full = !copied && copied.error().code() == Code::no_space &&
                          copied.error().outcome() == Outcome::not_applied;
-    const bool has_version = may_be_link(key) || (may_be_link(source.key) && is_user_file(key));
-    if (is_full && from == this && has_version && source.metadata == MetadataFrom::options &&
-        options.condition == Condition::none) {
-      // A delete keeps an older version or makes one current, and must also work on a full disk. A
-      // link is only the fallback, because an edit of the current file would change the version
-      // too.
-      auto link = [tree = tree_, source, key, options, random = world_.random()] {
-        return tree->link(source, key, options, random);
-      };
-      Result<PutResult> linked = co_await threads_.run(context, change_of(key), std::move(link));
+    if (is_full && may_link) {
+      // A delete keeps an older version or makes one current, and must also work on a full disk.
+      Result<PutResult> linked = co_await link(Linking::always);
       // If the file system has no hard links, the full disk remains the cause.
       if (linked || linked.error().outcome() != Outcome::not_applied) copied = std::move(linked);
     }
@@ -305,6 +203,7 @@ class FileStore final : public Driver, public MountPoint {
     for (const std::string& key : keys) {
       Result<void> removed = check_call(context, "remove", key);
       if (removed) {
+        reader_.forget(key);
         auto work = [tree = tree_, key] { return tree->remove(key); };
         removed =
             located(co_await threads_.run(context, change_of(key), std::move(work)), "remove", key);
@@ -350,6 +249,8 @@ class FileStore final : public Driver, public MountPoint {
     for (bool is_done = false; !is_done;) {
       GODWIT_CO_CHECK(context.check());
       GODWIT_CO_TRY(is_done, co_await transfers.run(context, call, step));
+      if (const auto metered = context.metered_call().lock())
+        metered->advance(std::min(job->size(), FileCopy::kStep));
     }
     auto commit = [job] { return job->commit(); };
     co_return co_await threads_.run(context, change_of(key, job->size()), std::move(commit));
@@ -361,9 +262,11 @@ class FileStore final : public Driver, public MountPoint {
     options.content_etag = co_await hashed.md5_or(options.content_etag);
     auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
                  random = world_.random()]() -> Result<PutResult> {
+      const auto operation = tree->root().begin_operation();
       GODWIT_CHECK(tree->options().reserve->take(space_use_of_file(key), bytes.size()));
       GODWIT_TRY(StagingFile staged, tree->stage(key, random));
       GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
+      staged.content = as_bytes(bytes);
       return tree->commit(staged, key, options);
     };
     BlockingCall call = change_of(key);
@@ -373,23 +276,24 @@ class FileStore final : public Driver, public MountPoint {
 
   Task<PutResult> put_large(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
-    const SpaceUse use = space_use_of_file(key);
-    auto stage = [tree = tree_, key, use, size = hashed.upload().size,
-                  random = world_.random()]() -> Result<Staged> {
-      GODWIT_CHECK(tree->options().reserve->check(use, size));
-      GODWIT_TRY(StagingFile file, tree->stage(key, random));
-      return Staged{tree, std::move(file)};
+    auto stage = [tree = tree_, key, size = hashed.upload().size, random = world_.random()] {
+      return stage_large(tree, key, size, random);
     };
     const BlockingCall first{.traffic = Traffic::writes, .overload = overload_};
     GODWIT_CO_TRY(Staged created, co_await threads_.run(context, first, std::move(stage)));
     auto staged = std::make_shared<Staged>(std::move(created));
     const BlockingCall next{.traffic = Traffic::writes};
-    const Destination to{.file = {staged, staged->staging.file.get()},
+    File* const data = staged->packed ? staged->packed->file.get() : staged->staging.file.get();
+    const Destination to{.file = {staged, data},
+                         .offset = staged->staging.packed_at.value_or(0),
                          .reserve = tree_->options().reserve,
-                         .use = use};
+                         .use = space_use_of_file(key)};
     GODWIT_CO_CHECK(co_await receive_into(context, threads_, next, to, hashed.upload()));
     options.content_etag = co_await hashed.md5_or(options.content_etag);
-    auto work = [staged = std::move(staged), key, options = std::move(options)] {
+    auto work = [staged = std::move(staged), key,
+                 options = std::move(options)]() -> Result<PutResult> {
+      const auto operation = staged->tree->root().begin_operation();
+      if (staged->packed) GODWIT_CHECK(staged->tree->packs().keep(key, *staged->packed));
       return staged->tree->commit(staged->staging, key, options);
     };
     co_return co_await threads_.run(context, change_of(key, hashed.upload().size), std::move(work));
@@ -405,6 +309,8 @@ class FileStore final : public Driver, public MountPoint {
   std::string bound_;  ///< identifier that the root directory must have; empty accepts any
   StoreIdentity identity_;
   FileMultipart multipart_;
+  FileReader reader_;
+  std::shared_ptr<Linker> linker_ = std::make_shared<Linker>(tree_);
   Capabilities capabilities_;
 };
 

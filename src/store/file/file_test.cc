@@ -648,22 +648,6 @@ TEST_F(FileTree, a_put_that_is_visible_but_not_durable_has_an_unknown_outcome) {
       << "the metadata record is also kept";
 }
 
-TEST_F(FileTree, a_linked_version_has_its_own_metadata) {
-  const std::string version = ".godwit/versions/a/~1";
-  ASSERT_TRUE(put("a", {.metadata = {.content_type = "current"}}));
-  EXPECT_EQ(tree.link({.key = "a", .if_match = "other"}, version, {}, ++random).error().code(),
-            Code::precondition_failed);
-  for (const char* type : {"first attempt", "second attempt"}) {
-    ASSERT_TRUE(tree.link({.key = "a"}, version, {.metadata = {.content_type = type}}, ++random));
-    EXPECT_EQ(tree.info(version)->metadata.content_type, type);
-    EXPECT_EQ(tree.info("a")->metadata.content_type, "current");
-  }
-  ASSERT_TRUE(tree.remove("a"));
-  EXPECT_EQ(tree.open(version)->metadata().content_type, "second attempt");
-  ASSERT_TRUE(tree.remove(version));
-  EXPECT_TRUE(world.disk().list("/root/.godwit/meta")->empty());
-}
-
 TEST_F(FileTree, a_delete_that_is_not_durable_is_not_a_success) {
   ASSERT_TRUE(put("d/a"));
   world.disk().faults("/root/d").sync_error = 1;

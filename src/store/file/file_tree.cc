@@ -11,6 +11,7 @@
 #include "store/escaping/escaped_name.h"
 #include "store/file/file_beside.h"
 #include "store/file/file_key.h"
+#include "store/file/file_link.h"
 #include "store/permissions.h"
 
 namespace godwit::file {
@@ -76,7 +77,14 @@ bool may_escape(const Tree& tree, const std::string& key) {
 /// beside its destination, because that call syncs only the root's file system.
 bool needs_own_sync(const Tree& tree, const StagingFile& staged) {
   const Fsync fsync = tree.options().fsync;
-  return fsync == Fsync::always || (fsync == Fsync::batch && staged.is_beside);
+  return fsync == Fsync::always ||
+         (fsync == Fsync::batch && (staged.is_beside || staged.link != nullptr));
+}
+
+/// Returns true if `staged` is a link to the file `existing`.
+bool is_same_file(const StagingFile& staged, const Result<FileStat>& existing) {
+  return staged.link != nullptr && existing && existing->inode == staged.link->stat.inode &&
+         existing->device == staged.link->stat.device;
 }
 
 /// Returns true if a regular file has exactly the path `key`.
@@ -162,37 +170,6 @@ Result<void> sync_removal(const Tree& tree, std::string directory) {
   }
 }
 
-/// Implements `Tree::link` from an older version to its key. Reads of a key trust the file's
-/// attribute, so the version's own record first moves to a sidecar. The reserve never refuses this
-/// step, which follows the delete of a version.
-Result<PutResult> link_as_current(const Tree& tree, const CopySource& version,
-                                  const std::string& key, PutOptions options,
-                                  std::uint64_t random) {
-  GODWIT_ASSERT(may_be_link(version.key));
-  GODWIT_CHECK(tree.stat(version.key));  // the sidecar must be named after the actual path
-  GODWIT_TRY(OpenedFile opened, tree.open(version.key));
-  const FileStat& file = opened.stat;
-  const bool is_intact =
-      opened.record && opened.record->size == file.size && opened.record->modified == file.modified;
-  if (!is_intact || (!version.if_match.empty() && version.if_match != opened.etag())) {
-    return fail(Code::precondition_failed, "the source has a different version");
-  }
-  const Result<OpenedFile> current = tree.open(key);
-  if (!current && !is_missing(current)) return std::unexpected(current.error());
-  if (current && current->stat.inode == file.inode) {
-    return fail(Code::unsupported, "a link cannot replace itself atomically");
-  }
-  GODWIT_CHECK(tree.records().ensure_sidecar(version.key, file, *opened.record));
-  GODWIT_CHECK(tree.sync_names(tree.own_path("meta")));
-  GODWIT_CHECK(Records::clear_attribute(*opened.file));
-  StagingFile staged;
-  staged.disk = &tree.disk();
-  staged.file = std::move(opened.file);
-  staged.spare_path = tree.own_path(fmt::format("tmp/link-{:016x}", random));
-  options.modified.reset();  // the sidecar is tied to the file's mtime
-  return tree.commit(staged, key, options);
-}
-
 }  // namespace
 
 StagingFile::StagingFile(StagingFile&& other) noexcept
@@ -204,7 +181,11 @@ StagingFile::StagingFile(StagingFile&& other) noexcept
       synced(other.synced),
       is_beside(other.is_beside),
       model_tree(other.model_tree),
-      permissions(other.permissions) {}
+      permissions(other.permissions),
+      content(other.content),
+      packed_at(other.packed_at),
+      link(other.link),
+      is_replacement(other.is_replacement) {}
 
 StagingFile::~StagingFile() {
   if (!path.empty()) (void)disk->remove_file(path);
@@ -269,12 +250,13 @@ Result<FileStat> Tree::stat(const std::string& key) const {
   return found;
 }
 
-Result<ObjectInfo> Tree::info(const std::string& key) const {
+Result<ObjectInfo> Tree::info(const std::string& key, FileStat* file) const {
+  const auto operation = root_->begin_operation();
   const std::uint64_t moves = own_names_.moves();
-  Result<ObjectInfo> found = read_info(key);
+  Result<ObjectInfo> found = read_info(key, file);
   if (is_missing(found) && may_escape(*this, key)) {
-    Result<ObjectInfo> escaped = read_info(escaping::escaped_name(key));
-    if (moves != own_names_.moves()) return info(key);
+    Result<ObjectInfo> escaped = read_info(escaping::escaped_name(key), file);
+    if (moves != own_names_.moves()) return info(key, file);
     if (escaped) {
       escaped->key = key;
       escaping::remove_tail(escaped->metadata);
@@ -284,7 +266,7 @@ Result<ObjectInfo> Tree::info(const std::string& key) const {
   return check_root_on_error(std::move(found));
 }
 
-Result<ObjectInfo> Tree::read_info(const std::string& key) const {
+Result<ObjectInfo> Tree::read_info(const std::string& key, FileStat* stat) const {
   const std::string path = path_of(key);
   const std::array<std::string, 1> name = {path.substr(path.find_last_of('/') + 1)};
   GODWIT_TRY(Inspection found, disk_.inspect(parent_of(path), name, kAttribute));
@@ -297,10 +279,13 @@ Result<ObjectInfo> Tree::read_info(const std::string& key) const {
   file.stat = facts.stat;
   GODWIT_TRY(file.record, records_.read(key, facts.stat, facts.attribute));
   GODWIT_TRY(file.trust, trust(facts.stat, file.record));
+  if (file.record && file.record->packed_at) GODWIT_CHECK(packs_.data_of(key, file));
+  if (stat != nullptr) *stat = facts.stat;
   return file.info(key);
 }
 
 Result<OpenedFile> Tree::open(const std::string& key) const {
+  const auto operation = root_->begin_operation();
   const std::uint64_t moves = own_names_.moves();
   Result<OpenedFile> opened = open_path(key);
   if (!may_escape(*this, key)) return opened;
@@ -312,6 +297,7 @@ Result<OpenedFile> Tree::open(const std::string& key) const {
   Result<OpenedFile> escaped = open_path(escaping::escaped_name(key));
   if (moves != own_names_.moves()) return open(key);
   if (is_missing(escaped)) return opened;
+  if (escaped) escaped->is_escaped = true;
   if (escaped && escaped->record) escaping::remove_tail(escaped->record->metadata);
   return escaped;
 }
@@ -460,8 +446,10 @@ Result<void> Tree::move(StagingFile& staged, const std::string& to, OnExisting o
   }
   if (on_existing == OnExisting::replace) {
     const Result<FileStat> existing = disk_.stat(to);
-    if (existing && existing->type == FileType::regular)
-      GODWIT_CHECK(prepare_replacement(staged, *existing));
+    staged.is_replacement = existing && existing->type == FileType::regular;
+    // A rename between two links of one file would leave both.
+    if (is_same_file(staged, existing)) return disk_.remove_file(staged.path);
+    if (staged.is_replacement) GODWIT_CHECK(prepare_replacement(staged, *existing));
   }
   return disk_.rename(staged.path, to, on_existing);
 }
@@ -598,6 +586,7 @@ Result<void> Tree::describe(StagingFile& staged, const PutOptions& options, Byte
 
 Result<PutResult> Tree::commit(StagingFile& staged, const std::string& key,
                                const PutOptions& options) const {
+  const auto operation = root_->begin_operation();
   if (!may_escape(*this, key)) {
     GODWIT_TRY(PutResult stored, commit_path(staged, key, options));
     if (options_.collisions == OnCollision::escape)
@@ -631,7 +620,8 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
     return fail(Code::unsupported, "a file store does not support If-Match on a put");
   }
   const bool durable = needs_own_sync(*this, staged);
-  GODWIT_TRY(FileStat stat, staged.file->stat());
+  // The record of a link must not vouch for an edit since the source was checked.
+  GODWIT_TRY(FileStat stat, staged.link != nullptr ? staged.link->stat : staged.file->stat());
   GODWIT_TRY(const bool is_with_root, is_on_root_device(stat));
   if (!is_with_root && options_.fsync == Fsync::batch && !durable)
     return commit_beside(staged, key, options);
@@ -644,7 +634,8 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
                 .content_etag = options.content_etag,
                 .size = stat.size,
                 .modified = stat.modified,
-                .synced = staged.synced};
+                .synced = staged.synced,
+                .packed_at = staged.packed_at};
   if (worth_keeping(record) && options.modified) {
     // The record must have the time that the file system keeps, which may be less precise.
     GODWIT_CHECK(staged.file->set_modified(record.modified));
@@ -653,10 +644,12 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
     record.modified = stat.modified = kept.modified;
   }
   RecordPlace place = RecordPlace::attribute;
-  if (worth_keeping(record) && !staged.described) {
+  if (staged.link != nullptr) {
+    GODWIT_TRY(place, describe_link(*this, staged, key, record));
+  } else if (worth_keeping(record) && !staged.described) {
     GODWIT_TRY(place, records_.write(*staged.file, key, stat, record, durable));
-    if (durable && place == RecordPlace::sidecar) GODWIT_CHECK(sync_names(own_path("meta")));
   }
+  if (durable && place == RecordPlace::sidecar) GODWIT_CHECK(sync_names(own_path("meta")));
   if (options.permissions) {
     staged.permissions = without_setuid(*options.permissions);
     const bool changes = *staged.permissions != stat.permissions;
@@ -671,14 +664,18 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   const bool exclusive = options.condition == Condition::absent;
   const auto published = publish(staged, key, exclusive ? OnExisting::fail : OnExisting::replace);
   const bool is_unpublished = !published && published.error().outcome() == Outcome::not_applied;
-  if (is_unpublished) records_.forget(key, stat.inode);
-  if (is_unpublished && published.error().code() == Code::unsupported && !staged.is_beside) {
+  const bool was_linked = is_same_file(staged, replaced);
+  if (is_unpublished && !was_linked) records_.forget(key, stat.inode);
+  if (is_unpublished && published.error().code() == Code::unsupported && !staged.is_beside &&
+      staged.link == nullptr) {
     writing.unlock();
     return commit_beside(staged, key, options);
   }
-  if (!is_unpublished) records_.copies().replace(key, record, place);
+  if (!is_unpublished)
+    records_.copies().replace(key, record, place,
+                              {*staged.file, staged.content, staged.is_replacement});
   GODWIT_CHECK(published);
-  if (replaced) forget_record(*this, key, replaced->inode);
+  if (replaced && !was_linked) forget_record(*this, key, replaced->inode);
   return PutResult{etag_of(stat, &record)};
 }
 
@@ -687,6 +684,7 @@ Result<PutResult> Tree::commit_beside(StagingFile& staged, const std::string& ke
                                       const PutOptions& options) const {
   for (int attempt = 0; attempt < kMaxPublishAttempts; ++attempt) {
     Result<StagingFile> copy = stage_beside(*this, *staged.file, key, options);
+    if (copy) copy->packed_at = staged.packed_at;
     if (copy) return commit_path(*copy, key, options);
     if (!is_missing(copy)) return std::unexpected(copy.error());
     GODWIT_CHECK(check_free(*this, key));
@@ -694,37 +692,6 @@ Result<PutResult> Tree::commit_beside(StagingFile& staged, const std::string& ke
     if (!is_missing(made)) GODWIT_CHECK(made);
   }
   return fail(Code::unavailable, parent_of(path_of(key)) + " was removed concurrently");
-}
-
-Result<PutResult> Tree::link(const CopySource& source, const std::string& key,
-                             const PutOptions& options, std::uint64_t random) const {
-  if (!may_be_link(key)) return link_as_current(*this, source, key, options, random);
-  GODWIT_CHECK(options_.reserve->take(SpaceUse::deletes, 0));
-  GODWIT_TRY(OpenedFile opened, open(source.key));
-  if (!source.if_match.empty() && source.if_match != opened.etag()) {
-    return fail(Code::precondition_failed, "the source has a different version");
-  }
-  const FileStat& file = opened.stat;
-  const Record record{.metadata = options.metadata,
-                      .content_etag = options.content_etag,
-                      .size = file.size,
-                      .modified = file.modified};
-  // An earlier attempt may have left an object under `key`. A link gets only the new metadata,
-  // because a rename between two links of one file has no effect.
-  const Result<FileStat> existing = stat(key);
-  const bool is_linked = existing && existing->inode == file.inode;
-  StagingFile staged;
-  staged.disk = &disk_;
-  staged.file = std::move(opened.file);
-  staged.spare_path = own_path(fmt::format("tmp/link-{:016x}", random));
-  Result<void> linked = records_.write_for_link(key, file, record);
-  if (linked) linked = sync_names(own_path("meta"));
-  if (linked && !is_linked) linked = publish(staged, key, OnExisting::replace);
-  const bool is_unpublished = !linked && linked.error().outcome() == Outcome::not_applied;
-  if (is_unpublished && !is_linked) records_.forget(key, file.inode);
-  GODWIT_CHECK(linked);
-  records_.copies().replace(key, record, RecordPlace::sidecar);
-  return PutResult{etag_of(file, &record)};
 }
 
 void Tree::forget_root() const {
@@ -740,6 +707,7 @@ void Tree::forget_durable_dirs(const std::string& directory) const {
 }
 
 Result<void> Tree::remove(const std::string& key) const {
+  const auto operation = root_->begin_operation();
   if (may_escape(*this, key)) {
     const std::string name = escaping::escaped_name(key);
     OwnNames::Lock lock = own_names_.lock();
@@ -752,6 +720,8 @@ Result<void> Tree::remove(const std::string& key) const {
   }
   GODWIT_CHECK(remove_path(key));
   if (options_.collisions == OnCollision::escape) own_names_.after_removal(key);
+  Result<void> released = packs_.release(Packs::name_for(key));
+  if (!released) return fail(std::move(released).error().with(Outcome::applied));
   return {};
 }
 

@@ -10,6 +10,7 @@
 #include "store/disk_reserve.h"
 #include "store/file/file_metadata.h"
 #include "store/file/file_own_names.h"
+#include "store/file/file_packs.h"
 #include "store/file/file_records.h"
 #include "store/file/file_unflushed.h"
 #include "store/store.h"
@@ -69,6 +70,10 @@ struct StagingFile {
   /// null, the umask applies.
   const Tree* model_tree = nullptr;
   std::optional<Permissions> permissions;  ///< the source's permissions, if the source is a file
+  std::optional<ByteSpan> content;         ///< all of the file, if that is in memory
+  std::optional<Bytes> packed_at;          ///< see `Record`
+  const LinkSource* link = nullptr;        ///< set if the file is an object already
+  bool is_replacement = false;             ///< the commit has found a file under the key
 
   StagingFile() = default;
   StagingFile(StagingFile&& other) noexcept;
@@ -81,6 +86,7 @@ struct OpenedFile {
   FileStat stat;
   std::optional<Record> record;
   Trust trust = Trust::sound;
+  bool is_escaped = false;  ///< a collision has put the file under its escaped name
 
   [[nodiscard]] std::string etag() const {
     return etag_of(stat, record ? &*record : nullptr, trust);
@@ -110,6 +116,7 @@ class Tree {
   /// Discards what was learned about the root, which may now be another directory. Does no I/O.
   void forget_root() const;
   [[nodiscard]] const Records& records() const { return records_; }
+  [[nodiscard]] Packs& packs() const { return packs_; }
   /// Returns whether a power loss may have corrupted the file (never, if the file was fsynced).
   [[nodiscard]] Result<Trust> trust(const FileStat& file,
                                     const std::optional<Record>& record) const;
@@ -125,7 +132,8 @@ class Tree {
   /// Returns the stat of a regular file. Errors: not_found, also for other file types; see also
   /// `check_root`.
   [[nodiscard]] Result<FileStat> stat(const std::string& key) const;
-  [[nodiscard]] Result<ObjectInfo> info(const std::string& key) const;
+  /// Describes an object, and sets `*file`, if given, to the stat of its file.
+  [[nodiscard]] Result<ObjectInfo> info(const std::string& key, FileStat* file = nullptr) const;
   /// Opens a regular file. Errors: not_found, also for other file types; permission_denied.
   [[nodiscard]] Result<OpenedFile> open(const std::string& key) const;
 
@@ -145,11 +153,6 @@ class Tree {
   /// change.
   [[nodiscard]] Result<PutResult> commit(StagingFile& staged, const std::string& key,
                                          const PutOptions& options) const;
-  /// Publishes the file `source.key` as `key` too, as a hard link with the metadata of `options`.
-  /// Needs no space for the data. REQUIRES: `may_be_link` holds for one of the keys.
-  /// Errors: as for `open` and `commit`; precondition_failed if the source's ETag does not match.
-  [[nodiscard]] Result<PutResult> link(const CopySource& source, const std::string& key,
-                                       const PutOptions& options, std::uint64_t random) const;
   /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
   /// one per ancestor on the first call for a directory.
   [[nodiscard]] Result<void> sync_names(std::string directory) const;
@@ -174,7 +177,7 @@ class Tree {
                                                 const PutOptions& options) const;
   template <class T>
   [[nodiscard]] Result<T> check_root_on_error(Result<T> result) const;
-  [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key) const;
+  [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key, FileStat* stat) const;
   /// Detects, once, whether names are case-insensitive, by probing `path` in the opposite case.
   void learn_case(const std::string& path) const;
   [[nodiscard]] Result<void> claim_path(StagingFile& staged, const std::string& key,
@@ -203,6 +206,7 @@ class Tree {
   Records records_;
   Unflushed unflushed_;
   OwnNames own_names_{*this};
+  mutable Packs packs_{*this};
   enum class Case : std::uint8_t { unknown, kept, folded };
   mutable std::atomic<Case> case_ = Case::unknown;
   mutable std::atomic<bool> has_unnamed_ = true;

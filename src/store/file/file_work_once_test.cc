@@ -1,0 +1,237 @@
+// Tests the shortcuts of a directory: linked versions, packed parts and cached reads.
+#include <gtest/gtest.h>
+
+#include "store/file/file_store.h"
+#include "store/objects.h"
+#include "support/run_task.h"
+#include "support/sim/sim_world.h"
+
+namespace godwit::file {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr const char* kOlder = ".godwit/versions/k/~1";
+constexpr const char* kHeld = ".godwit/cut/held/1";
+constexpr Bytes kLargeSize = 256 * kKiB + 1;
+
+/// A directory store of a group, on a simulated disk.
+struct GroupDirectory {
+  explicit GroupDirectory(std::uint64_t seed = 1) : world(seed) { restart(); }
+
+  void restart() {
+    disk.on_call(nullptr);
+    disk.restart();
+    const auto spec = parse_store_url("file:///d?escape_keys=yes&metadata_copies=yes", "/");
+    store = file_scheme().open(world, spec.value()).value();
+    store->mount_point()->bind("d");
+  }
+  void lose_power_at(std::uint64_t call) {
+    disk.on_call([this, call]() mutable {
+      if (call-- == 0) disk.crash(Crash::power);
+    });
+  }
+  template <class T>
+  Result<T> run(Task<T> task) {
+    return test::run_task(world, std::move(task));
+  }
+  bool put(const std::string& key, const std::string& data, const std::string& type = "") {
+    MemoryBody body(data);
+    const PutOptions options{.metadata = {.content_type = type}};
+    return run(store->put(context, key, {&body, data.size()}, options)).has_value();
+  }
+  bool copy(const std::string& from, const std::string& to, const std::string& type) {
+    const CopySource source{.store = store.get(), .key = from, .metadata = MetadataFrom::options};
+    return run(store->copy(context, to, source, {.metadata = {.content_type = type}})).has_value();
+  }
+  bool remove(const std::string& key) { return run(remove_one(context, *store, key)).has_value(); }
+  std::string type_of(const std::string& key) {
+    const auto info = run(store->head(context, key));
+    return info ? info->metadata.content_type : "absent";
+  }
+  std::string read(const std::string& key) {
+    const auto got = run(store->get(context, key, {}));
+    return got ? run(read_all(*got->body, kGiB)).value() : "absent";
+  }
+  std::uint64_t inode_of(const std::string& key) { return disk.stat("/d/" + key).value().inode; }
+  std::unique_ptr<File> edit(const std::string& key) {
+    return disk.open("/d/" + key, OpenMode::write_existing).value();
+  }
+  void wait() { run(context.sleep(2s)).value(); }
+
+  static std::string part(const std::string& name) { return ".godwit/parts/u." + name; }
+  /// Assembles the object "k" as a replica does.
+  Result<PutResult> complete(const std::vector<std::string>& names) {
+    Multipart& uploads = *store->multipart();
+    GODWIT_TRY(const UploadId draft, run(uploads.create(context, "k", {})));
+    std::vector<PartInfo> parts;
+    for (PartPosition at{0, PartPosition::kAnyOffset}; const std::string& name : names) {
+      ++at.number;
+      const CopySource source{.store = store.get(), .key = part(name)};
+      GODWIT_TRY(parts.emplace_back(), run(uploads.copy_part(context, draft, at, source)));
+    }
+    return run(uploads.complete(context, draft, parts, {}));
+  }
+
+  SimWorld world;
+  SimDisk& disk = world.disk();
+  Context context{world};
+  std::unique_ptr<Store> store;
+  const std::string a = std::string(kLargeSize, 'a');
+  const std::string b = std::string(kLargeSize, 'b');
+};
+
+class LinkedVersion : public testing::Test, public GroupDirectory {};
+
+TEST_F(LinkedVersion, keeps_its_file_and_has_metadata_for_each_name) {
+  ASSERT_TRUE(put("k", a, "current"));
+  const std::uint64_t inode = inode_of("k");
+  ASSERT_TRUE(copy("k", kOlder, "first attempt") && copy("k", kOlder, "older"));
+  EXPECT_EQ(type_of("k"), "current");
+  ASSERT_TRUE(remove("k") && copy(kOlder, kHeld, "held") && copy(kHeld, "k", "again"));
+  EXPECT_EQ(inode_of("k"), inode);
+  EXPECT_EQ(type_of("k"), "again");
+  EXPECT_EQ(type_of(kHeld), "held");
+  EXPECT_EQ(type_of(kOlder), "older");
+  EXPECT_TRUE(disk.list("/d/.godwit/tmp")->empty());
+}
+
+TEST_F(LinkedVersion, is_copied_if_another_program_can_still_write_the_file) {
+  ASSERT_TRUE(put("k", "text"));
+  auto writer = edit("k");
+  ASSERT_TRUE(copy("k", kOlder, "older"));
+  EXPECT_NE(inode_of("k"), inode_of(kOlder));
+  ASSERT_TRUE(disk.link(*writer, "/elsewhere"));
+  writer.reset();
+  ASSERT_TRUE(copy("k", kOlder, "older"));
+  EXPECT_NE(inode_of("k"), inode_of(kOlder));
+}
+
+TEST_F(LinkedVersion, loses_its_metadata_if_the_key_is_edited_in_place) {
+  ASSERT_TRUE(put("k", a, "current") && copy("k", kOlder, "older"));
+  wait();
+  ASSERT_TRUE(edit("k")->write_at(kLargeSize / 2, as_bytes("edit")));
+  EXPECT_EQ(type_of(kOlder), "");
+  EXPECT_EQ(type_of("k"), "current");
+}
+
+TEST(LinkedVersionAndPowerLoss, leave_the_state_before_or_after_each_step) {
+  const std::vector<std::string> states = {"old absent", "old kept",   "new kept",
+                                           "again kept", "again anew", "again anew"};
+  for (const bool has_attributes : {true, false}) {
+    for (std::uint64_t call = 0, steps = 0; steps < 4; ++call) {
+      GroupDirectory d(call);
+      d.disk.faults("/d").attributes = has_attributes;
+      ASSERT_TRUE(d.put("k", d.a, "old"));
+      d.lose_power_at(call);
+      steps = d.copy("k", kOlder, "kept") ? 1 : 0;
+      if (d.put("k", "text", "new")) ++steps;
+      if (d.copy(kOlder, "k", "again")) ++steps;
+      if (d.copy("k", kOlder, "anew")) ++steps;
+      d.disk.crash(Crash::power);
+      d.restart();
+      const std::string state = d.type_of("k") + " " + d.type_of(kOlder);
+      ASSERT_TRUE(state == states[steps] || state == states[steps + 1]) << call << ": " << state;
+      ASSERT_TRUE(d.read(steps == 0 ? "k" : kOlder) == d.a) << call;
+    }
+  }
+}
+
+class PackedParts : public testing::Test, public GroupDirectory {
+ protected:
+  PackedParts() { EXPECT_TRUE(put(part("1.a"), a) && put(part("2.b"), b)); }
+  const std::string pack = ".godwit/packs/godwit+parts+u";
+};
+
+TEST_F(PackedParts, become_the_object_and_outlive_it) {
+  ASSERT_TRUE(put(part("3.c"), "end") && complete({"1.a", "2.b", "3.c"}));
+  ASSERT_TRUE(put(part("3.late"), a) && copy("k", kOlder, "older"));
+  EXPECT_TRUE(read("k") == a + b + "end");
+  EXPECT_EQ(inode_of(kOlder), inode_of(pack));
+  ASSERT_TRUE(remove("k") && remove(part("1.a")) && remove(part("3.c")) && remove(part("3.late")));
+  EXPECT_TRUE(read(part("2.b")) == b);
+  ASSERT_TRUE(remove(part("2.b")));
+  EXPECT_FALSE(disk.stat("/d/" + pack));
+}
+
+TEST_F(PackedParts, survive_completions_that_replace_or_omit_them) {
+  ASSERT_TRUE(put(part("1.again"), b) && complete({"1.again", "2.b"}));
+  EXPECT_TRUE(read("k") == b + b);
+  ASSERT_TRUE(complete({"1.a"}));
+  EXPECT_TRUE(read("k") == a);
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    ASSERT_TRUE(complete({"1.a", "2.b"}));
+    EXPECT_TRUE(read("k") == a + b);
+  }
+}
+
+TEST_F(PackedParts, reuse_the_place_of_a_failed_part) {
+  MemoryBody too_long(b + "!");
+  ASSERT_FALSE(run(store->put(context, part("3.x"), {&too_long, kLargeSize}, {})));
+  ASSERT_TRUE(put(part("3.y"), a) && complete({"1.a", "2.b", "3.y"}));
+  EXPECT_TRUE(read("k") == a + b + a);
+  EXPECT_EQ(inode_of("k"), inode_of(pack));
+}
+
+TEST_F(PackedParts, are_lost_with_their_pack) {
+  ASSERT_TRUE(disk.remove_file("/d/" + pack));
+  restart();
+  ASSERT_TRUE(put(part("1.again"), b) && put(part("3.c"), a));
+  EXPECT_EQ(type_of(part("2.b")), "absent");
+  EXPECT_TRUE(read(part("1.a")) == "absent");
+}
+
+TEST(PackedPartsAndPowerLoss, keep_what_was_acknowledged_and_leak_nothing) {
+  bool is_complete = false;
+  for (std::uint64_t call = 0; !is_complete; ++call) {
+    SCOPED_TRACE(call);
+    GroupDirectory d(call);
+    const std::string first = GroupDirectory::part("1.a");
+    const std::string last = GroupDirectory::part("2.b");
+    d.lose_power_at(call);
+    const bool has_part = d.put(first, d.a);
+    is_complete = d.put(last, "end") && d.complete({"1.a", "2.b"});
+    d.disk.crash(Crash::power);
+    d.restart();
+    const auto leftovers = d.run(d.store->multipart()->list(d.context, "")).value();
+    for (const UploadId& each : leftovers)
+      ASSERT_TRUE(d.run(d.store->multipart()->abort(d.context, each)));
+    const bool has_pack = d.disk.stat("/d/.godwit/packs/godwit+parts+u").has_value();
+    ASSERT_TRUE(d.read(first) == (has_part || has_pack ? d.a : "absent"));
+    ASSERT_TRUE(d.read("k") == d.a + "end" || (!is_complete && d.read("k") == "absent"));
+  }
+}
+
+class CachedRead : public testing::Test, public GroupDirectory {
+ protected:
+  int calls_to_read(const std::string& key, const std::string& expected) {
+    int calls = 0;
+    disk.on_call([&calls] { ++calls; });
+    EXPECT_EQ(read(key), expected);
+    disk.on_call(nullptr);
+    return calls;
+  }
+};
+
+TEST_F(CachedRead, takes_one_call_and_sees_the_changes_of_other_programs) {
+  ASSERT_TRUE(put("k", "old", "type"));
+  for (int i = 0; i < 2; ++i) EXPECT_GT(calls_to_read("k", "old"), 1) << "the ctime is too recent";
+  wait();
+  EXPECT_GT(calls_to_read("k", "old"), 1);
+  EXPECT_EQ(calls_to_read("k", "old"), 1);
+  EXPECT_EQ(type_of("k"), "type");
+  disk.faults("/d").cache_miss = 1;
+  EXPECT_GT(calls_to_read("k", "old"), 1);
+  disk.faults("/d").cache_miss = 0;
+  ASSERT_TRUE(replace_file(disk, "/d/k", as_bytes("new")));
+  EXPECT_EQ(type_of("k"), "");
+}
+
+TEST_F(CachedRead, never_answers_a_health_check) {
+  ASSERT_TRUE(put(".godwit/group", "marker"));
+  wait();
+  for (int i = 0; i < 2; ++i) EXPECT_GT(calls_to_read(".godwit/group", "marker"), 1);
+}
+
+}  // namespace
+}  // namespace godwit::file
