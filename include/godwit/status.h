@@ -118,7 +118,7 @@ struct TargetStatus {
   /// primary never had. Such a store is not promoted automatically.
   bool is_torn = false;
   std::uint32_t voided_cuts = 0;  ///< cuts that were abandoned since the last complete cut
-  /// With a primary and a node per store, the smoothed round trip between the target's node and the
+  /// With a primary and several nodes, the smoothed round trip between the target's node and the
   /// primary's node. Otherwise from this node to the store's node, or to a local store. 0: unknown.
   Duration round_trip{};
   std::uint64_t workers = 0;   ///< maximum number of concurrent copies
@@ -219,6 +219,7 @@ struct GroupStatus {
   bool failover_is_paused = false;            ///< an operator has disabled automatic failover
   /// The number of stores that receive a new write before it is acknowledged, if the mode requires
   /// targets. 1 means that only the primary does. Absent in `async` mode and without a primary.
+  /// With several nodes, the other stores of the primary's node do not count.
   std::optional<std::size_t> copies_written;
   std::string coordinator_error;  ///< why this node cannot use etcd or the witness; usually empty
   std::vector<EtcdMember> etcd_members;  ///< empty without etcd

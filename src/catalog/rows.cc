@@ -19,6 +19,9 @@ BOOST_DESCRIBE_STRUCT(Hole, (), (cause, leftover, since, tries, next_try))
 
 namespace {
 
+/// A flag in the field that holds an intent's firmness.
+constexpr std::uint64_t kIntentHasMark = 4;
+
 constexpr std::uint64_t kComplete = 1;
 constexpr std::uint64_t kNewcomer = 2;
 constexpr std::uint64_t kSynced = 4;
@@ -167,7 +170,8 @@ std::string encode(const Entry& entry) {
 std::string encode(const Intent& intent) {
   Packer packer;
   pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}),
-            static_cast<std::uint64_t>(intent.firmness));
+            static_cast<std::uint64_t>(intent.firmness) | (intent.mark ? kIntentHasMark : 0));
+  if (intent.mark) pack_into(packer, intent.mark);
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.stored_dot);
   const StoredObject& expected_object = intent.expected_object;
@@ -228,10 +232,11 @@ Result<Intent> decode_intent(std::string_view text) {
   Dot own;
   std::uint64_t firmness = 0;
   const bool is_read = unpack_from(row, intent.key, intent.number, own, firmness) &&
+                       ((firmness & kIntentHasMark) == 0 || unpack_from(row, intent.mark)) &&
                        read_versions(row, intent.change.versions) &&
                        unpack_from(row, intent.change.context, intent.stored_dot);
   if (own.counter > 0) intent.own = own;
-  intent.firmness = static_cast<Firmness>(firmness);
+  intent.firmness = static_cast<Firmness>(firmness & ~kIntentHasMark);
   read_epochs(row, intent.change.versions);
   const bool has_rest = !has_more(row) || unpack_from(row, intent.expected_object.etag,
                                                       intent.expected_object.part_sizes);

@@ -177,6 +177,7 @@ enum class Firmness : std::uint8_t {
 };
 
 /// Marks a row whose latest change is a client's write that this replica executed as the primary.
+/// The primary's siblings copy the mark, because their copies commit nothing (decision 0080).
 struct OwnWrite {
   Dot id;
   /// The row can be rolled back without loss to any state that includes this write: the write that
@@ -225,6 +226,7 @@ struct Intent {
   /// A cache of the key's catalog row, dropped if the row changes. Not persisted.
   std::optional<Entry> entry = {};
   Firmness firmness = Firmness::internal;
+  std::optional<OwnWrite> mark = {};  ///< of a copy; see CatalogTables::take
 };
 
 [[nodiscard]] std::string encode(const ReplicaState& self, std::uint32_t format = kFormat);

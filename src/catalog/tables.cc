@@ -43,14 +43,16 @@ std::optional<OwnWrite> own_after_write(const Entry& old, const Intent& intent) 
                   old.record.versions.empty() ? Dot() : old.record.versions.back().dot};
 }
 
-/// Returns the mark of the row `old` if its write is still in effect in the merged state `next`.
-/// A later epoch replaces a delete as it replaces a put, so a marked row has its write's epoch.
-std::optional<OwnWrite> own_after_merge(const Entry& old, const Record& next) {
-  if (!old.own) return std::nullopt;
-  const bool is_delete = !holds(old.record.versions, old.own->id);
-  const bool remains = is_delete ? next.versions.empty() && !predates(old.record, epoch_of(next))
-                                 : holds(next.versions, old.own->id);
-  return remains ? old.own : std::nullopt;
+/// Returns `mark`, which belongs to `old`, if its write is still in effect in the merged state
+/// `next`. A later epoch replaces a delete as it replaces a put, so a marked row has its write's
+/// epoch.
+std::optional<OwnWrite> own_after_merge(const Record& old, const std::optional<OwnWrite>& mark,
+                                        const Record& next) {
+  if (!mark) return std::nullopt;
+  const bool is_delete = !holds(old.versions, mark->id);
+  const bool remains = is_delete ? next.versions.empty() && !predates(old, epoch_of(next))
+                                 : holds(next.versions, mark->id);
+  return remains ? mark : std::nullopt;
 }
 
 /// Deletes the change feed rows that list `key` at `position`.
@@ -170,8 +172,8 @@ Result<Intent> CatalogTables::begin(RowBatch& changes, const std::string& key,
 }
 
 void CatalogTables::begin_copy(RowBatch& changes, const std::string& key, Record offer,
-                               const Dot& stored_dot) {
-  Intent intent{.own = {}, .change = std::move(offer), .stored_dot = stored_dot};
+                               const Dot& stored_dot, const std::optional<OwnWrite>& mark) {
+  Intent intent{.own = {}, .change = std::move(offer), .stored_dot = stored_dot, .mark = mark};
   (void)open(changes, key, std::move(intent));
 }
 
@@ -204,7 +206,7 @@ Result<void> CatalogTables::finish(RowBatch& changes, const std::string& key,
   pending_.push_back({key, std::nullopt});
   if (!intent.own) {
     if (!stored) return {};
-    GODWIT_CHECK(take(changes, key, intent.change));
+    GODWIT_CHECK(take(changes, key, intent.change, intent.mark));
     return set_stored(changes, key, *stored);
   }
   GODWIT_ASSERT(intent.own->replica != self_.id || in_flight_.contains(intent.own->counter));
@@ -252,7 +254,8 @@ Result<void> CatalogTables::set_stored(RowBatch& changes, const std::string& key
   return put_entry(changes, key, old, entry);
 }
 
-Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, const Record& offer) {
+Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, const Record& offer,
+                                 const std::optional<OwnWrite>& mark) {
   GODWIT_TRY(const Entry old, find(changes, key));
   Merged merged = merge(old.record, seen(old.record, self_.clock), offer);
   for (const Version& version : offer.versions) cover(version.dot);
@@ -268,7 +271,8 @@ Result<void> CatalogTables::take(RowBatch& changes, const std::string& key, cons
   if (!is_news) return {};
   Record next{std::move(merged.versions), old.record.context, std::move(merged.hidden)};
   next.context.join(offer.context);
-  const std::optional<OwnWrite> own = own_after_merge(old, next);
+  std::optional<OwnWrite> own = own_after_merge(offer, mark, next);
+  if (!own) own = own_after_merge(old.record, old.own, next);
   return replace(changes, key, old, std::move(next), old.stored, own);
 }
 
@@ -418,7 +422,7 @@ void CatalogTables::cover(const Dot& dot) {
 
 Result<void> CatalogTables::keep(RowBatch& changes, const std::string& key, Record record) {
   GODWIT_TRY(const Entry old, find(changes, key));
-  const std::optional<OwnWrite> own = own_after_merge(old, record);
+  const std::optional<OwnWrite> own = own_after_merge(old.record, old.own, record);
   return replace(changes, key, old, std::move(record), old.stored, own);
 }
 

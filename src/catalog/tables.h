@@ -69,7 +69,8 @@ class CatalogTables {
       StoredObject expected_object = {}, const SharedContent& content = {},
       Firmness firmness = Firmness::internal, std::optional<std::uint32_t> origin_epoch = {});
   /// Logs the intent to copy version `stored_dot` of a peer's change `offer` to the store.
-  void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot);
+  void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot,
+                  const std::optional<OwnWrite>& mark = {});
   /// Sets the checksums in the Content of the key's pending local put. Only `finish` stores them.
   void amend(const std::string& key, std::string attributes, std::uint32_t crc);
   /// Ends the key's pending write (intent). `stored` describes the object that the store now holds,
@@ -78,8 +79,10 @@ class CatalogTables {
                                     const std::optional<StoredObject>& stored);
   /// Merges `offer`, a peer's state of the key, into the local state of the key.
   /// If the key has a pending write, reconcile the key with the store after that write ends.
+  /// The row gets `mark`, the peer's Entry::own, if that write is in effect after the merge.
   /// REQUIRES: `offer.context` has all write IDs the peer has seen.
-  [[nodiscard]] Result<void> take(RowBatch& changes, const std::string& key, const Record& offer);
+  [[nodiscard]] Result<void> take(RowBatch& changes, const std::string& key, const Record& offer,
+                                  const std::optional<OwnWrite>& mark = {});
   /// Records the size and ETag of the key's object, without changing the key's versions.
   [[nodiscard]] Result<void> set_stored(RowBatch& changes, const std::string& key,
                                         const StoredObject& stored);

@@ -106,19 +106,22 @@ region = "fra"
   expect_error(config(bucket + catalog, ""), "needs etcd");
 }
 
-TEST_F(SharedConfig, each_node_serves_one_store_of_a_group_with_a_primary) {
-  const auto with_third_store_at = [](const std::string& node) {
+TEST_F(SharedConfig, a_node_serves_several_stores_but_counts_as_one_copy) {
+  const auto with_third_store_at = [](const std::string& node, const std::string& two = "") {
     return kSharedConfig + fmt::format(R"([stores.three]
 node = "{}"
 url = "/three"
 [groups.h]
+mode = "semi_sync"
 primary = "one"
-targets = [{{ store = "two" }}, {{ store = "three" }}]
+targets = [{{ store = "two"{} }}, {{ store = "three" }}]
 )",
-                                       node);
+                                       node, two);
   };
-  expect_error(with_third_store_at("b"), "this node serves 2 stores");
-  expect_error(with_third_store_at("a"), "each store needs its own node");
+  EXPECT_EQ(parse("b", with_third_store_at("b")).value().groups.back().remote_stores().size(), 1U);
+  EXPECT_EQ(parse("b", with_third_store_at("a")).value().groups.back().remote_stores().size(), 2U);
+  expect_error(with_third_store_at("b") + "min_sync_replicas = 2", "would count as two copies");
+  expect_error(with_third_store_at("a", ", is_read_replica = true"), "only a copy at another node");
 }
 
 TEST_F(SharedConfig, replicas_are_found_at_their_nodes) {

@@ -37,7 +37,9 @@ struct MemberState {
   Standing standing = Standing::joining;
   bool is_leaving = false;  ///< the primary's config no longer lists the store
   bool is_paused = false;   ///< by an operator, through another node than the store's own
-  bool is_former = false;   ///< the primary that the last failover replaced, until it is in sync
+  /// The primary that the last failover replaced, or a sibling that was replaced with that primary
+  /// (primary/role/promotion.h), until the store is in sync.
+  bool is_former = false;
   /// The store may have held commits at a failover, and no primary has read all its changes since.
   bool is_unmerged = false;
   /// A primary that failed or stopped, until it is promoted again or an operator switches over.
@@ -55,7 +57,7 @@ struct GroupState {
   std::vector<MemberState> members = {};  ///< ordered by name; includes the primary
   FailoverCount failovers = {};
   bool failover_is_paused = false;  ///< an operator has disabled automatic failover
-  LeaseId lease = 0;                ///< held by the primary's node, if each store has a node
+  LeaseId lease = 0;                ///< held by the primary's node, if the group has several
   std::uint64_t changes = 0;        ///< change counter; orders states within one epoch
   /// A target that offers to replace the primary, because the primary's node has become silent.
   std::string successor = {};

@@ -20,12 +20,11 @@ asio::awaitable<void> find_feed_end(const Context& context, const Member& primar
 /// Returns the voters that the roster counts, of which a commit needs `wanted`.
 Voters counted_voters(const ReplicaSet& replicas, const Member& primary, std::size_t wanted) {
   const Roster& roster = replicas.roster();
-  const bool is_sync = replicas.options().mode == Mode::sync;
   Voters voters;
   std::size_t counted = 0;
   for (const auto& [name, seat] : roster.seats) {
-    if (!seat.is_counted || name == primary.name()) continue;
-    if (!is_sync && replicas.role_of(name).is_read_replica) continue;
+    if (!seat.is_counted) continue;
+    if (!may_acknowledge(replicas, name, primary.name(), replicas.options().mode)) continue;
     ++counted;
     if (const replica::Peer* const peer = replicas.peer(name)) voters.targets.push_back(peer);
   }
@@ -53,10 +52,10 @@ Voters voters_of(const ReplicaSet& replicas, const Member& primary, Mode mode) {
   for (const replica::Peer* const peer : replicas.peers()) {
     const Seat seat = roster.of(peer->name());
     if (!seat.is_counted && roster.keeper == nullptr) continue;
-    const bool is_omitted = mode == Mode::sync
-                                ? peer->self().is_paused || (seat.is_former && !seat.is_counted)
-                                : replicas.role_of(peer->name()).is_read_replica;
-    if (peer != primary.replica.get() && !is_omitted) voters.targets.push_back(peer);
+    const bool is_absent = peer->self().is_paused || (seat.is_former && !seat.is_counted);
+    if (mode == Mode::sync && is_absent) continue;
+    if (may_acknowledge(replicas, peer->name(), primary.name(), mode))
+      voters.targets.push_back(peer);
   }
   voters.needed = mode == Mode::sync ? voters.targets.size() : options.min_sync_replicas;
   return voters;

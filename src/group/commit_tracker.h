@@ -21,7 +21,7 @@ struct Voters {
 
 /// Returns the voters in `mode`. In the group's own mode, they are the stores that the roster
 /// counts. A write that asks for another mode waits for the stores that are behind as well, except
-/// that `sync` omits paused stores and a former primary. `semi_sync` always omits read replicas.
+/// that `sync` omits paused stores and a former primary. See also `may_acknowledge`.
 [[nodiscard]] Voters voters_of(const ReplicaSet& replicas, const Member& primary, Mode mode);
 
 /// Returns a lower bound of the position up to which `target` has applied the primary's feed.

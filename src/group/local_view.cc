@@ -22,7 +22,7 @@ bool knows_records(const Member* member) {
 struct CatalogExcerpt {
   catalog::VersionVector clock;
   std::map<std::string, catalog::Record> rows = {};
-  bool has_unshared_write = false;  ///< a tentative write that no other store is known to hold
+  bool has_unshared_write = false;  ///< a tentative write without a known second copy
 
   [[nodiscard]] catalog::Record state_of(const std::string& key) const {
     const auto row = rows.find(key);
@@ -32,14 +32,20 @@ struct CatalogExcerpt {
   }
 };
 
-bool is_unshared(const catalog::Entry& entry, const catalog::ReplicaState& state) {
-  const auto has_read = [&entry](const auto& reader) { return reader.second >= entry.position; };
+bool is_unshared(const ReplicaSet& replicas, const catalog::Entry& entry,
+                 const catalog::ReplicaState& state) {
+  const auto id_of = [](const Member* member) { return member->replica->self().id; };
+  const auto has_read = [&](const auto& reader) {
+    const bool is_sibling = !replicas.options().remote.empty() &&
+                            std::ranges::count(replicas.members(), reader.first, id_of) > 0;
+    return reader.second >= entry.position && !is_sibling;
+  };
   return entry.own && entry.own->is_tentative() && !state.read_by.empty() &&
          std::ranges::none_of(state.read_by, has_read);
 }
 
-Task<CatalogExcerpt> read_excerpt(const Context& context, const replica::Replica& source,
-                                  const std::string& prefix) {
+Task<CatalogExcerpt> read_excerpt(const Context& context, const ReplicaSet& replicas,
+                                  const replica::Replica& source, const std::string& prefix) {
   // Read the version vector before the rows, so that a new record never appears deleted.
   CatalogExcerpt excerpt{.clock = source.self().clock};
   for (std::string after;;) {
@@ -48,7 +54,7 @@ Task<CatalogExcerpt> read_excerpt(const Context& context, const replica::Replica
     if (rows.empty()) co_return excerpt;
     after = rows.back().key;
     for (catalog::CatalogRow& row : rows) {
-      excerpt.has_unshared_write |= is_unshared(row.entry, source.self());
+      excerpt.has_unshared_write |= is_unshared(replicas, row.entry, source.self());
       excerpt.rows[row.key] = std::move(row.entry.record);
     }
   }
@@ -76,7 +82,8 @@ Task<std::vector<SystemRecord>> LocalView::records(const Context& context,
     if (has_primary_records && member->replica->is_target() &&
         member->replica->has_remote_catalog())
       continue;
-    GODWIT_CO_TRY(auto excerpt, co_await read_excerpt(context, *member->replica, prefix));
+    GODWIT_CO_TRY(auto excerpt,
+                  co_await read_excerpt(context, replicas_, *member->replica, prefix));
     // Another primary may roll such a write back, and the value that it has replaced is gone.
     const bool may_be_deposed =
         member->replica->is_target() || (has_primary() && !replicas_.options().remote.empty());

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/suggest.h"
@@ -33,6 +34,15 @@ bool was_forgotten(const Member& member, const std::vector<Member*>& members) {
     const catalog::ReplicaState& state = other->replica->self();
     return other != &member && state.may_vote && !state.read_by.contains(id);
   });
+}
+
+/// Returns the URL of the node of `store`: empty for this node, and nullopt for an unknown store.
+std::optional<std::string_view> node_url_of(const ReplicaSet& replicas, const std::string& store) {
+  for (const replica::RemoteReplica* const remote : replicas.options().remote) {
+    if (remote->name() == store) return remote->node_url();
+  }
+  if (std::ranges::count(replicas.members(), store, &Member::name) > 0) return "";
+  return std::nullopt;
 }
 
 auto is_follower_of(const Member& member, const replica::Peer& peer) {
@@ -138,7 +148,7 @@ Task<void> ReplicaSet::close() {
 
 Task<Member*> ReplicaSet::add(const Context& context, ReplicaStore store, TargetRole role) {
   const std::string name = store.name;
-  if (find(name)) {
+  if (peer(name) != nullptr) {
     co_return fail(Code::invalid_argument, fmt::format("'{}' is already in the group", name));
   }
   GODWIT_CO_CHECK(check_metadata(store));
@@ -221,6 +231,20 @@ replica::Peer* ReplicaSet::peer(const std::string& store) const {
   return found == all.end() ? nullptr : *found;
 }
 
+bool are_siblings(const ReplicaSet& replicas, const std::string& store, const std::string& other) {
+  if (replicas.options().remote.empty() || store == other) return false;
+  const std::optional<std::string_view> node = node_url_of(replicas, store);
+  return node && node == node_url_of(replicas, other);
+}
+
+bool may_acknowledge(const ReplicaSet& replicas, const std::string& store,
+                     const std::string& writer, Mode mode) {
+  if (store == writer) return false;
+  // Read and write quorums must count the same stores, wherever those are.
+  if (mode == Mode::sync || replicas.options().topology == Topology::leaderless) return true;
+  return !replicas.role_of(store).is_read_replica && !are_siblings(replicas, store, writer);
+}
+
 bool is_awaited(const ReplicaSet& replicas, const replica::Peer& peer) {
   return peer.self().id == 0 && replicas.roster().of(peer.name()).standing == Standing::joining;
 }
@@ -272,9 +296,12 @@ Task<void> ReplicaSet::forget_former_peers() {
   if (has_forgotten_ || !std::ranges::all_of(options_.remote, has_id)) co_return Result<void>();
   has_forgotten_ = true;
   const std::vector<Member*> members = members_;
+  // Among several nodes, this check can follow a renewal of the IDs, and the standings replace it.
+  const bool has_standings = roles_.has_primary && !options_.remote.empty();
   for (Member* const member : members) {
     Result<void> result;
-    if (was_forgotten(*member, members_)) result = co_await member->replica->trust().stop_voting();
+    if (!has_standings && was_forgotten(*member, members_))
+      result = co_await member->replica->trust().stop_voting();
     if (result) result = co_await member->replica->applier().forget_former_peers();
     if (result) continue;
     has_forgotten_ = false;  // the next call tries again
@@ -331,7 +358,8 @@ std::vector<Member*> ReplicaSet::nearest(const std::string& region) const {
            member.is_paused();
   };
   std::ranges::stable_sort(order, {}, [&](const Member* member) {
-    return std::pair(comes_last(*member), member->replica->region() != preferred);
+    return std::tuple(comes_last(*member), role_of(member->name()).is_read_replica,
+                      member->replica->region() != preferred);
   });
   return order;
 }

@@ -84,7 +84,7 @@ class ReplicaSet {
   /// Returns this node's replicas in config order.
   [[nodiscard]] const std::vector<Member*>& members() const { return members_; }
   /// Returns the members in order of preference: those in `region` (default: this node's) first,
-  /// then in config order. Unhealthy members come last.
+  /// then in config order. Read replicas follow the others, and unhealthy members come last.
   [[nodiscard]] std::vector<Member*> nearest(const std::string& region) const;
   /// Returns the "home" member: the primary if it is local, and otherwise the nearest member.
   [[nodiscard]] Member& home() const;
@@ -146,6 +146,14 @@ class ReplicaSet {
 [[nodiscard]] asio::awaitable<void> renew_ids(const ReplicaSet& replicas,
                                               replica::Outdated outdated,
                                               const Member* except = nullptr);
+/// Returns true if the group has several nodes, and one of them serves both of two different
+/// stores. Such *siblings* can fail together. A store that this node's config omits has no sibling.
+[[nodiscard]] bool are_siblings(const ReplicaSet& replicas, const std::string& store,
+                                const std::string& other);
+/// Returns true if a write that `writer` accepts in `mode` can count on `store`. `sync` counts on
+/// every other store. The other modes omit read replicas and the writer's siblings.
+[[nodiscard]] bool may_acknowledge(const ReplicaSet& replicas, const std::string& store,
+                                   const std::string& writer, Mode mode);
 /// Returns true if `peer` is joining and has never responded. It has then acknowledged no write.
 [[nodiscard]] bool is_awaited(const ReplicaSet& replicas, const replica::Peer& peer);
 

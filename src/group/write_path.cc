@@ -404,12 +404,11 @@ Task<WritePath::Acks> WritePath::ask(const Context& context, const Member& write
 bool WritePath::is_hopeless(const Acks& acks) const {
   const Roster::Keeper* const keeper = replicas_.roster().keeper;
   if (keeper == nullptr || options_.on_insufficient_acks == OnInsufficientAcks::fail) return false;
-  const auto may_acknowledge = [&](const replica::Peer* target) {
+  const auto may_succeed = [&](const replica::Peer* target) {
     if (std::ranges::count(acks.holes, target->name()) > 0) return !acks.has_quorum();
     return !keeper->is_lost(*target) || std::ranges::count(acks.stores, target->name()) > 0;
   };
-  return std::cmp_less(std::ranges::count_if(acks.voters.targets, may_acknowledge),
-                       acks.voters.needed);
+  return std::cmp_less(std::ranges::count_if(acks.voters.targets, may_succeed), acks.voters.needed);
 }
 
 /// Returns the push of `written`, or of the key's current state if `written` has no write ID.

@@ -49,7 +49,20 @@ asio::awaitable<std::uint64_t> writes_only_at(const Context& context,
 
 }  // namespace
 
+Result<void> check_single_node(Session& session) {
+  GODWIT_CHECK(session.with_primary());
+  if (session.stores().options().remote.empty()) return {};
+  return fail(
+      Error(Code::unsupported, "the config lists the regions of a group with several nodes")
+          .with_hint("edit the config on all nodes, then run `godwit config reload --all`"));
+}
+
 Task<void> add_target(Session& session, const StoreConfig& target) {
+  GODWIT_CO_CHECK(check_single_node(session));
+  co_return co_await add_local_target(session, target);
+}
+
+Task<void> add_local_target(Session& session, const StoreConfig& target) {
   GODWIT_CO_TRY(auto* const group, session.with_primary());
   const Context context = session.context({});
   GODWIT_CO_TRY(const Member member, member_of(target));
@@ -64,6 +77,8 @@ Task<void> add_target(Session& session, const StoreConfig& target) {
       home_of(session.world(), options.data_dir, options.group, member, session.hosting()));
   group::ReplicaStore replica{target.name, target.region, std::move(store)};
   GODWIT_CO_CHECK(co_await group->add_target(context, std::move(replica), role_of(target)));
+  session.links().set_setting(read_replica_setting(target.name),
+                              fmt::to_string(target.is_read_replica));
   GODWIT_CO_TRY(const group::Member* const added, session.stores().replicas().find(target.name));
   co_await session.opener().try_create(context, member, added->replica->store());
   co_return Result<void>();
@@ -71,6 +86,7 @@ Task<void> add_target(Session& session, const StoreConfig& target) {
 
 Task<void> remove_target(Session& session, const std::string& target) {
   GODWIT_CO_TRY(auto* const group, session.with_primary());
+  GODWIT_CO_CHECK(check_single_node(session));
   co_return co_await group->remove_target(session.context({}), target);
 }
 

@@ -23,6 +23,11 @@ namespace godwit::node {
 [[nodiscard]] Task<std::uint64_t> check_replaceable(Session& session, const std::string& target);
 /// Declares the store of a local target new and empty. Returns the result of `check_replaceable`.
 [[nodiscard]] Task<std::uint64_t> replace_target(Session& session, const std::string& target);
+/// Checks that a command may change the targets. Errors: unsupported without a primary, and with
+/// several nodes, whose configs must all list the same stores.
+[[nodiscard]] Result<void> check_single_node(Session& session);
+/// Like `add_target`, but also for a reload in a group with several nodes.
+[[nodiscard]] Task<void> add_local_target(Session& session, const StoreConfig& target);
 /// Applies the failover priority and the limits of `target`. REQUIRES: `is_read_replica` is as
 /// before.
 [[nodiscard]] Result<void> set_role(Session& session, const StoreConfig& target);

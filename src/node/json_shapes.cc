@@ -75,7 +75,7 @@ Shape shape_of(const TargetStatus& target) {
        {"reads_locally", only_if(target.reads_locally, true),
         "the target's node now serves reads without asking another node"},
        {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip),
-        "with a primary and a node per store: to the primary's node; otherwise from this node"}}};
+        "with a primary and several nodes: to the primary's node; otherwise from this node"}}};
 }
 
 Shape shape_of(const Refusal& refusal) {

@@ -178,11 +178,11 @@ asio::awaitable<void> Membership::drop(std::string store) {
     co_return;
   departures_.erase(store);
   replicas().roster().seats.erase(store);
+  links_.set_setting(read_replica_setting(store), "");
   Result<void> forgotten;
   if (is_remote) {
     replicas().remove_remote((*node)->replica());
     links_.remove(store);
-    links_.set_setting(read_replica_setting(store), "");
     forgotten = co_await replicas().forget_former_peers();
   } else if (replicas().find(store)) {
     forgotten = co_await group_.with_primary->detach_target(store);

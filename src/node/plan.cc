@@ -139,6 +139,26 @@ Result<void> check_node_url(const std::string& name, const StoreConfig& store) {
                        "such as https://nyc3.example.com:7071");
 }
 
+/// Checks that each acknowledgement of a `semi_sync` write can and must come from another node.
+Result<void> check_second_copies(const GroupConfig& config) {
+  if (config.mode != Mode::semi_sync) return {};
+  std::set<std::string> nodes;
+  for (const StoreConfig& store : config.stores) {
+    if (store.is_read_replica || nodes.insert(store.node).second || config.min_sync_replicas == 1)
+      continue;
+    return invalid_setting(
+        "min_sync_replicas",
+        fmt::format("is {}, but '{}' and another store of its node would count as two copies",
+                    config.min_sync_replicas, store.name),
+        "set it to 1, or make one of these stores a read replica");
+  }
+  if (nodes.size() > 1) return {};
+  return invalid_setting(
+      "mode",
+      "is semi_sync, but only a copy at another node counts, and those stores are read replicas",
+      "remove is_read_replica from one of them");
+}
+
 /// Validates the settings for stores that other nodes serve.
 Result<void> check_nodes(const GroupConfig& config) {
   const std::string& listen = config.nodes.listen;
@@ -163,26 +183,18 @@ Result<void> check_nodes(const GroupConfig& config) {
     GODWIT_CHECK(in_field("etcd", http::parse_url(endpoint)));
   }
   for (const StoreConfig& store : remote) {
-    if (has_primary && std::ranges::count(remote, store.node, &StoreConfig::node) > 1) {
-      return invalid_value("targets", "two stores have the node " + store.node,
-                           "each store needs its own node");
-    }
     GODWIT_CHECK(check_node_url(field_of(config, store), store));
   }
-  const std::size_t local = config.stores.size() - remote.size();
-  if (!has_primary) {
-    if (local > 0) return {};
-    return invalid_value("replicas", "every store is served by another node",
-                         "give this node's store a `url`");
+  if (remote.size() == config.stores.size()) {
+    return invalid_value(has_primary ? "targets" : "replicas",
+                         "every store is served by another node", "give this node's store a `url`");
   }
+  if (!remote.empty()) GODWIT_CHECK(check_second_copies(config));
+  if (!has_primary) return {};
   if (remote.empty()) {
     if (listen.empty()) return {};
     return invalid_value("nodes.listen", "no store of the group has a `node`",
                          "set `node` on the remote stores, or remove nodes.listen");
-  }
-  if (local != 1) {
-    return invalid_value("targets", fmt::format("this node serves {} stores", local),
-                         "in a group with a primary, each node serves one store");
   }
   if (!listen.empty()) return {};
   return invalid_setting("nodes.listen",

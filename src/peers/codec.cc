@@ -78,7 +78,7 @@ GODWIT_MAP(GroupState, GroupState,
             is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
-           (store, state, store_is_reachable, coordinator_is_reachable, is_serving, follows,
+           (store, state, working, coordinator_is_reachable, is_serving, follows,
             finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams, time,
             reached, primary_round_trip, reads_locally, failover_hold));
 

@@ -164,8 +164,13 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
   const std::string from(head.headers.find(http::kFromHeader).value_or(""));
   const std::size_t space = from.find(' ');
   const auto& others = options_.known.others;
-  const auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
   if (space == std::string::npos) co_return Result<void>();
+  const std::string process = from.substr(space + 1);
+  auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
+  // The store that names a node may join or leave the group, while the node's other stores stay.
+  const auto process_of = [](const RemotePeer* peer) { return peer->node().process; };
+  if (caller == others.end() && !process.empty())
+    caller = std::ranges::find(others, process, process_of);
   if (caller == others.end()) {
     // A node that the config omits could promote itself, or accept writes that nobody copies.
     co_return fail(
@@ -178,7 +183,7 @@ Task<void> PeerServer::verify_caller(const Context& context, const http::Request
   if (affects_correctness && refusal && refusal->code() == Code::invalid_argument) {
     co_return fail(Code::unavailable, "the nodes have different settings");
   }
-  auto verified = co_await (*caller)->verify_process(context, from.substr(space + 1));
+  auto verified = co_await (*caller)->verify_process(context, process);
   const bool is_duplicate = !verified && verified.error().code() == Code::precondition_failed;
   if (is_duplicate || affects_correctness) co_return verified;
   co_return Result<void>();

@@ -102,7 +102,7 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
   }
   if (name == "records") co_return encoded(co_await group.record_changes(context, call.records));
   if (name == "progress") co_return encoded(co_await group.reads().progress(context, call.holder));
-  if (name == "probe") co_return encoded(co_await group.probe_candidate(context));
+  if (name == "probe") co_return encoded(co_await group.probe_candidate(context, call.holder));
   if (name == "move") co_return encoded(co_await group.move_primary(context, call.move));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return encoded(co_await listing->next(context));

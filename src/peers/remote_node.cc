@@ -67,7 +67,7 @@ Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
 }
 
 Task<void> RemoteNode::probe_candidate(const Context& context) {
-  return ask<void>(context, urgent_calls_, "probe", encode_call(context, {}));
+  return ask<void>(context, urgent_calls_, "probe", encode_call(context, {.holder = peer_.name()}));
 }
 
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,

@@ -15,6 +15,14 @@ constexpr Duration kWhoTimeout = std::chrono::seconds(2);
 /// How long a second process that claims a node's name stays reported after its last call.
 constexpr Duration kDuplicateRetention = std::chrono::seconds(30);
 
+/// Asks `node` to check `key`, and then removes the key from `pending`.
+asio::awaitable<void> request_recheck(Context context, const http::RpcClient& node, std::string key,
+                                      std::set<std::string>& pending) {
+  // A lost request is harmless: the next failed copy of the key sends another.
+  std::ignore = co_await ask<void>(context, node, "recheck", encode(KeyRequest{key}));
+  pending.erase(key);
+}
+
 }  // namespace
 
 RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo& own,
@@ -108,14 +116,9 @@ Task<T> RemotePeer::call(const Context& context, std::string name, std::string a
 
 void RemotePeer::recheck(const std::string& key) {
   const bool is_new = !stopped_.token().cancelled() && rechecking_.insert(key).second;
-  if (is_new) tasks_.spawn(request_recheck(key));
-}
-
-asio::awaitable<void> RemotePeer::request_recheck(std::string key) {
-  const Context context = Context(world_).with_cancel(stopped_.token());
-  // A lost request is harmless: the next failed copy of the key sends another.
-  std::ignore = co_await ask<void>(context, client_, "recheck", encode(KeyRequest{key}));
-  rechecking_.erase(key);
+  if (!is_new) return;
+  tasks_.spawn(
+      request_recheck(Context(world_).with_cancel(stopped_.token()), client_, key, rechecking_));
 }
 
 void RemotePeer::record_report(ReplicaReport report) {

@@ -46,6 +46,7 @@ class RemotePeer final : public replica::RemoteReplica {
 
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
+  [[nodiscard]] const std::string& node_url() const override { return node_url_; }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return self_; }
   [[nodiscard]] std::size_t uncommitted_writes() const override {
     return last_report_.uncommitted_writes;
@@ -109,10 +110,10 @@ class RemotePeer final : public replica::RemoteReplica {
   template <class T>
   [[nodiscard]] Task<T> call(const Context& context, std::string name, std::string arguments) const;
   void record_report(ReplicaReport report);
-  [[nodiscard]] asio::awaitable<void> request_recheck(std::string key);
 
   const NodeInfo& own_;
   const RemoteOptions options_;
+  const std::string node_url_ = options_.node.endpoint.to_string() + options_.path;
   http::RpcClient client_;
   bool is_unresponsive_ = false;  ///< the last poll timed out, and the node has not called since
   std::unique_ptr<RemoteStore> store_;

@@ -102,7 +102,7 @@ struct Forwarded {
   ListOptions list = {};
   MoveOptions move = {};
   group::RecordQuery records = {};
-  std::string holder = {};  ///< the store that asks for a read lease
+  std::string holder = {};  ///< the store that asks for a read lease, or is to be probed
   bool s3_etag = false;     ///< use the body's MD5 as the ETag; see transfer::Incoming
   std::string etag = {};
   ClockReading deadline = {};   ///< for the start of a write, on the receiver's clock

@@ -1,7 +1,7 @@
 godwit_add_library(primary
   SOURCES role/members.cc role/multi_node_lease.cc role/primary_lease.cc role/primary_role.cc
           role/landing.cc role/saved_epoch.cc role/single_node_lease.cc role/takeover.cc
-          role/epoch_claim.cc role/marker_keeper.cc role/write_fence.cc
+          role/epoch_claim.cc role/marker_keeper.cc role/promotion.cc role/write_fence.cc
           commit/bucket_guard.cc commit/commit_gate.cc commit/committer.cc commit/executor.cc
           commit/inherited_versions.cc commit/refused_writes.cc commit/rollback.cc
           outbox/outbox_record.cc outbox/outbox_table.cc outbox/primary_outbox.cc

@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "primary/role/promotion.h"
+
 namespace godwit::primary {
 namespace {
 
@@ -15,9 +17,13 @@ constexpr Duration kMaxRemovalWait = std::chrono::seconds(10);
 constexpr Duration kRemovalInterval = std::chrono::milliseconds(50);
 
 /// Returns TargetStatus::writes_at_risk, given that the primary's contents are known.
-std::optional<std::uint64_t> writes_at_risk(const TargetStatus& target, Mode mode) {
+std::optional<std::uint64_t> writes_at_risk(const TargetStatus& target, const ReplicaSet& replicas,
+                                            const std::string& primary) {
   if (!target.is_known || target.sync) return std::nullopt;
-  return mode != Mode::async && target.standing == Standing::in_sync ? 0 : target.tasks;
+  const Mode mode = replicas.options().mode;
+  const bool has_commits = mode == Mode::sync || (mode == Mode::semi_sync &&
+                                                  !are_siblings(replicas, target.name, primary));
+  return has_commits && target.standing == Standing::in_sync ? 0 : target.tasks;
 }
 
 /// Returns GroupStatus::copies_written.
@@ -27,8 +33,9 @@ std::size_t copies_written(const ReplicaSet& replicas, const PrimaryLease& lease
   const bool is_sync = options.mode == Mode::sync;
   const auto acknowledges = [&](const replica::Peer* peer) {
     const std::string& name = peer->name();
-    return name != primary && replicas.roster().of(name).is_counted &&
-           !is_lost(replicas, lease, *peer) && (is_sync || !replicas.role_of(name).is_read_replica);
+    return may_acknowledge(replicas, name, primary, options.mode) &&
+           !are_siblings(replicas, name, primary) && replicas.roster().of(name).is_counted &&
+           !is_lost(replicas, lease, *peer);
   };
   const auto targets =
       static_cast<std::size_t>(std::ranges::count_if(replicas.peers(), acknowledges));
@@ -51,11 +58,25 @@ void apply_pauses(const GroupState& state, ReplicaSet& replicas,
   if (has_changed) replicas.wake_followers();
 }
 
-Result<void> check_targets_may_change(const PrimaryLease& lease, const PrimaryRole& role) {
-  GODWIT_CHECK(lease.check_targets_may_change());
+Result<void> check_targets_may_change(const PrimaryRole& role) {
+  if (role.hold()) return fail(Error(*role.hold()));
   if (!role.is_reconfiguring()) return {};
   return fail(Code::precondition_failed,
               "a switchover, a failover or a change of targets is in progress");
+}
+
+/// Checks that a new local target cannot make this node acknowledge a write twice. A valid config
+/// can ask for that while one store replaces another.
+Result<void> check_one_vote(const ReplicaSet& replicas, const group::TargetRole& added) {
+  const group::GroupOptions& options = replicas.options();
+  const auto votes = [&replicas](const Member* store) {
+    return !replicas.role_of(store->name()).is_read_replica;
+  };
+  if (options.remote.empty() || options.mode != Mode::semi_sync || options.min_sync_replicas == 1 ||
+      added.is_read_replica || std::ranges::none_of(replicas.members(), votes))
+    return {};
+  return fail(Code::unsupported,
+              "requires a restart, because min_sync_replicas counts one store of each node");
 }
 
 PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const ReplicaSet& replicas,
@@ -68,7 +89,8 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const Re
                             .is_shared = options.has_shared_coordinator,
                             .may_hide_changes = commits_alone && !options.nodes.empty() &&
                                                 !options.has_shared_coordinator,
-                            .on_change = std::move(on_change)};
+                            .on_change = std::move(on_change),
+                            .promote = std::bind_front(record_promotion, std::cref(replicas))};
   for (const replica::Peer* const peer : replicas.peers()) role.stores.insert(peer->name());
   return role;
 }
@@ -121,7 +143,8 @@ void PrimaryReplica::apply_state(const GroupState& state) {
        .epoch = state.epoch,
        .is_known = true,
        .may_lack_commits = state.may_lack_commits,
-       .outdated = is_same_epoch ? replicas.roles().outdated : std::vector<std::string>()});
+       .outdated = is_same_epoch ? replicas.roles().outdated : std::vector<std::string>(),
+       .targets_are_siblings = !options_.nodes.empty() && replicas.find(state.primary)});
   members_.publish();
   apply_pauses(state, replicas, options_.nodes);
   for (Member* const member : replicas.members()) {
@@ -209,6 +232,11 @@ Heartbeat PrimaryReplica::receive(const Heartbeat& heartbeat) {
   return response;
 }
 
+Task<void> PrimaryReplica::probe_candidate(const Context& context, const std::string& store) {
+  GODWIT_CO_TRY(Member* const candidate, group_->replicas().find(store));
+  co_return co_await node_.probe_candidate(context, *candidate);
+}
+
 // Status and metrics.
 
 GroupStatus PrimaryReplica::status() const {
@@ -250,7 +278,7 @@ GroupStatus PrimaryReplica::status() const {
     target->caught_up = target->caught_up && are_contents_known && !primary_lacks_writes;
     if (local != nullptr && local->awaits_replay()) target->caught_up = false;
     if (are_contents_known)
-      target->writes_at_risk = writes_at_risk(*target, group_->options().mode);
+      target->writes_at_risk = writes_at_risk(*target, group_->replicas(), role_.primary());
   }
   if (gate_.is_enabled())
     status.copies_written = copies_written(group_->replicas(), *lease_, role_.primary());
@@ -348,26 +376,29 @@ Result<void> PrimaryReplica::remove_node(OtherNode& node) {
 
 Task<void> PrimaryReplica::add_target(const Context& context, group::ReplicaStore store,
                                       const group::TargetRole& role) {
-  GODWIT_CO_CHECK(check_targets_may_change(*lease_, role_));
+  GODWIT_CO_CHECK(check_targets_may_change(role_));
+  GODWIT_CO_CHECK(check_one_vote(group_->replicas(), role));
   const std::string name = store.name;
-  role_.add_store(name);
   role_.begin_reconfiguration();
   auto added = co_await group_->add_store(context, std::move(store), role);
+  if (added) role_.add_store(name);
   role_.end_reconfiguration();
-  if (added) members_.set_desired(name, true);
+  if (!added) co_return added;
+  members_.set_desired(name, true);
+  apply_pauses(role_.state(), group_->replicas(), options_.nodes);
   co_return added;
 }
 
 Result<void> PrimaryReplica::check_removable(const std::string& target) const {
-  GODWIT_CHECK(check_targets_may_change(*lease_, role_));
+  GODWIT_CHECK(check_targets_may_change(role_));
   const ReplicaSet& replicas = group_->replicas();
   GODWIT_CHECK(replicas.pair_of(target));
-  const auto can_acknowledge = [&](const Member* member) {
-    const std::string& name = member->name();
-    return name != target && name != role_.primary() && !replicas.role_of(name).is_read_replica &&
+  const auto can_acknowledge = [&](const replica::Peer* peer) {
+    const std::string& name = peer->name();
+    return name != target && may_acknowledge(replicas, name, role_.primary(), Mode::semi_sync) &&
            !replicas.roster().of(name).is_leaving;
   };
-  const auto remaining = std::ranges::count_if(replicas.members(), can_acknowledge);
+  const auto remaining = std::ranges::count_if(replicas.peers(), can_acknowledge);
   const std::size_t required = replicas.options().min_sync_replicas;
   if (replicas.options().mode == Mode::semi_sync && std::cmp_less(remaining, required)) {
     return fail(
@@ -403,6 +434,10 @@ Result<void> PrimaryReplica::check_released(const std::string& store) const {
 
 Task<void> PrimaryReplica::detach_target(const std::string& target) {
   GODWIT_CO_CHECK(check_released(target));
+  if (group_->replicas().members().size() == 1)
+    co_return fail(Code::precondition_failed,
+                   fmt::format("'{}' is this node's last store", target));
+  role_.remove_store(target);
   co_return co_await group_->remove_store(target);
 }
 

@@ -18,7 +18,7 @@ struct PrimaryReplicaOptions {
   ReadPreference read_preference = ReadPreference::primary;
   Duration max_staleness{};  ///< see GroupSettings
   FailoverConfig failover = {};
-  /// The other nodes, if each store has its own node. They must outlive the group.
+  /// The other nodes, once for each of their stores. They must outlive the group.
   std::vector<OtherNode*> nodes = {};
   bool has_shared_coordinator = false;  ///< required for automatic failover between nodes
   /// The `data_dir` of a shared replica holds an epoch, as after `godwit recover`.
@@ -40,7 +40,7 @@ struct PrimaryReplicaOptions {
 /// is lost even if two stores act as primary. primary_lease.h prevents that case, and takeover.h
 /// keeps reads fresh after a promotion.
 ///
-/// Either one node serves all stores, or each store has its own node. Any node accepts any call,
+/// Each of the nodes serves any number of the stores. Any node accepts any call,
 /// and forwards the call to the primary's node if it cannot serve it.
 class PrimaryReplica final : public group::GroupInterface {
  public:
@@ -126,10 +126,8 @@ class PrimaryReplica final : public group::GroupInterface {
   // Calls from other nodes (other_node.h).
 
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat);
-  /// Calls LocalNode::probe_candidate for this node's store.
-  [[nodiscard]] Task<void> probe_candidate(const Context& context) {
-    return node_.probe_candidate(context, group_->replicas().home());
-  }
+  /// Calls LocalNode::probe_candidate. Additional errors: not_found unless `store` is local.
+  [[nodiscard]] Task<void> probe_candidate(const Context& context, const std::string& store);
   /// Makes this node's epoch durable. Call before responding to a heartbeat. Errors: disk errors.
   [[nodiscard]] Task<void> save_epoch(const Context& context) { return saved_epoch_.save(context); }
   /// Tries once to execute a write that another node has forwarded, and never forwards the write.

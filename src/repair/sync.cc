@@ -158,7 +158,7 @@ class Sync {
 Task<SyncAllReport> sync(const Context& context, Group& stores, std::string only,
                          const ProgressSink& progress) {
   Sync sync(context, stores, progress);
-  // With a node per store, the primary's scan is a job of its own, because it runs on another node.
+  // With several nodes, the primary's scan is a job of its own, because it may run on another node.
   const bool is_scan = !stores.options().remote.empty() &&
                        only == stores.replicas().roles().primary && stores.replicas().find(only);
   if (!only.empty() && !is_scan) {

@@ -31,6 +31,10 @@ const std::string& first_primary(const Cluster::Options& cluster, const std::str
   return cluster.stores.at(group == Cluster::kHomeGroup ? 1 : 0);
 }
 
+const std::string& host_of(const Cluster::Options& cluster, const std::string& store) {
+  return cluster.hosts.contains(store) ? cluster.hosts.at(store) : store;
+}
+
 group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster::Node& node,
                                   const Cluster::GroupRunner& runner) {
   group::GroupOptions options{
@@ -49,6 +53,8 @@ group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster
       .remote = runner.links->peers(),
       .log = &cluster.log(runner.is_home() ? node.name + " (home)" : node.name)};
   options.max_kept_bytes = cluster.max_kept_bytes;
+  for (const std::string& store : cluster.read_replicas)
+    options.roles[store].is_read_replica = true;
   if (cluster.topology == Topology::primary_replica) {
     options.primary = options.configured_primary = first_primary(cluster, runner.group_name);
     options.remembers_state = !cluster.nodes && !cluster.is_shared;
@@ -66,10 +72,13 @@ GroupConfig remote_stores(const Cluster::Options& cluster, const Cluster::Node& 
   GroupConfig config{{.name = group}};
   const std::string port = group == Cluster::kHomeGroup ? ":" + std::to_string(kHomePort) : "";
   for (const std::string& name : stores) {
-    if (!cluster.nodes || name == node.name) continue;
+    if (!cluster.nodes || host_of(cluster, name) == node.name) continue;
     // Like the initial stores, an added store has no timeout besides that of the write.
-    config.stores.push_back(
-        {.name = name, .region = name, .sync_timeout = {}, .node = "http://" + name + port});
+    config.stores.push_back({.name = name,
+                             .region = name,
+                             .is_read_replica = cluster.read_replicas.contains(name),
+                             .sync_timeout = {},
+                             .node = "http://" + host_of(cluster, name) + port});
   }
   return config;
 }
@@ -237,7 +246,7 @@ Cluster::Cluster(SimWorld& world, Options options)
   for (const std::string& name : all) {
     stores_[name] = open_store(name, kGroup);
     if (has_home) home_stores_[name] = open_store(name, kHomeGroup);
-    if (!options_.nodes && !nodes_.empty()) continue;
+    if (options_.nodes ? options_.hosts.contains(name) : !nodes_.empty()) continue;
     nodes_.push_back({GroupRunner(), name, kv::SimEngine([&world] { return world.random(); }),
                       std::make_unique<NodeWorld>(world, options_.environment),
                       members.contains(name) ? members : Names()});
@@ -246,7 +255,8 @@ Cluster::Cluster(SimWorld& world, Options options)
 }
 
 Cluster::Node& Cluster::node_of(const std::string& store) {
-  return options_.nodes ? *std::ranges::find(nodes_, store, &Node::name) : nodes_.front();
+  return options_.nodes ? *std::ranges::find(nodes_, host_of(options_, store), &Node::name)
+                        : nodes_.front();
 }
 
 Cluster::Names Cluster::members(const Node& node, const std::string& group) const {
@@ -354,7 +364,8 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
   reached = with_shard_view(std::move(reached), options_.shard,
                             std::bind_front(replica::ensure_marker_names, names));
   if (options_.round_trip == 0s) return reached;
-  const bool is_local = node_of(store).name == store;
+  const bool is_local =
+      node_of(store).name == host_of(options_, store) && !options_.read_replicas.contains(store);
   return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);
 }
 
@@ -470,32 +481,39 @@ void Cluster::start_gateway(Node& node) {
 
 Task<void> Cluster::reconfigure(Node& node, Names stores) {
   if (node.is_up && options_.nodes) {
-    for (const std::string& group : groups_)
-      GODWIT_CO_CHECK(
-          node.runner(group).membership->change_to(remote_stores(options_, node, group, stores)));
+    const Names before = node.config;
+    for (const std::string& group : groups_) {
+      GroupRunner& runner = node.runner(group);
+      GODWIT_CO_CHECK(runner.membership->change_to(remote_stores(options_, node, group, stores)));
+      if (options_.hosts.empty()) continue;
+      const Result<void> changed = co_await change_targets(node, runner, stores);
+      node.config = before;
+      GODWIT_CO_CHECK(changed);
+    }
   } else if (node.is_up) {
-    GODWIT_CO_CHECK(co_await change_targets(node, stores));
+    GODWIT_CO_CHECK(co_await change_targets(node, node, stores));
   }
   node.config = std::move(stores);
   co_return Result<void>();
 }
 
-/// Adds and then removes targets of a single node, as the daemon's reload does.
-Task<void> Cluster::change_targets(Node& node, const Names& stores) {
+/// Adds and then removes the node's own targets, as the daemon's reload does.
+Task<void> Cluster::change_targets(Node& node, GroupRunner& runner, const Names& stores) {
   const Context context = Context(*node.world).with_timeout(options_.timeouts.call);
-  const group::TargetRole role;
+  const group::ReplicaSet& replicas = runner.stores().replicas();
   for (const std::string& name : stores) {
-    if (node.config.contains(name)) continue;
-    if (!node.membership->keep(name)) {
+    if (node.config.contains(name) || &node_of(name) != &node) continue;
+    if (!runner.membership->keep(name) && !replicas.find(name)) {
       away_[name] = false;
-      GODWIT_CO_CHECK(
-          co_await node.group->add_target(context, {name, name, reach(name, kGroup)}, role));
+      const group::TargetRole role = replicas.role_of(name);
+      GODWIT_CO_CHECK(co_await runner.group->add_target(
+          context, {name, name, reach(name, runner.group_name)}, role));
     }
     node.config.insert(name);
   }
   for (const std::string& name : Names(node.config)) {
-    if (stores.contains(name)) continue;
-    GODWIT_CO_CHECK(node.membership->retire(name));
+    if (stores.contains(name) || &node_of(name) != &node) continue;
+    if (replicas.find(name)) GODWIT_CO_CHECK(runner.membership->retire(name));
     node.config.erase(name);
   }
   co_return Result<void>();

@@ -21,7 +21,7 @@
 
 namespace godwit::sim {
 
-/// A simulated group and its etcd. One node serves all stores, or each store has its own node. The
+/// A simulated group and its etcd. One node serves all stores, or there are several nodes. The
 /// first store is the first primary. Await `close` before destroying the cluster.
 ///
 /// If `Options::s3` lists that group as a location, the nodes also run the home group, which holds
@@ -49,9 +49,12 @@ class Cluster {
     std::vector<std::string> stores = kStores;
     std::vector<std::string> spares = {};  ///< stores that can join later
     bool nodes = true;
-    bool etcd = true;        ///< the nodes coordinate through etcd
-    bool witness = false;    ///< with `etcd`: a witness takes the place of etcd
-    bool is_shared = false;  ///< each start of a node is a takeover by another machine
+    /// With `nodes`: the node of each store that has no node of its own name.
+    std::map<std::string, std::string> hosts = {};
+    Names read_replicas = {};  ///< hosted vaults, which are a round trip from their node
+    bool etcd = true;          ///< the nodes coordinate through etcd
+    bool witness = false;      ///< with `etcd`: a witness takes the place of etcd
+    bool is_shared = false;    ///< each start of a node is a takeover by another machine
     Shard shard = {};
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
@@ -203,7 +206,7 @@ class Cluster {
   [[nodiscard]] asio::awaitable<void> start_primary_role(Node& node, GroupRunner& runner,
                                                          std::unique_ptr<group::Group> stores);
   void start_gateway(Node& node);
-  [[nodiscard]] Task<void> change_targets(Node& node, const Names& stores);
+  [[nodiscard]] Task<void> change_targets(Node& node, GroupRunner& runner, const Names& stores);
   [[nodiscard]] asio::awaitable<void> end(Node& node);
 
   SimWorld& world_;

@@ -303,6 +303,10 @@ MUTANTS = [
     ("landing_skips_sealed_cut", HELD, "if (!change ||", "if ((BUG && !core_.is_target()) || !change ||"),
     ("landing_without_donor", LANDING, "if (!theirs || !theirs->timeline", "if (BUG || !theirs || !theirs->timeline"),
     ("landing_ignores_stamps", LANDING, "if (write.counter ==", "if (!BUG && write.counter =="),
+    ("sibling_acknowledges", "src/group/replica_set.cc", "!are_siblings(replicas, store, writer);",
+     "(BUG || !are_siblings(replicas, store, writer));"),
+    ("failover_waits_for_sibling", "src/primary/role/promotion.cc", "if (are_siblings(replicas, name,",
+     "if (!BUG && are_siblings(replicas, name,"),
     ("torn_store_promoted", MOVES, "if (target.self().cut.is_torn)", "if (!BUG && target.self().cut.is_torn)"),
 ]
 # The swarm simulation must find these mutants, with features that break no rule without a mutant.
@@ -340,8 +344,8 @@ VIOLATIONS = [
     ("delete_without_intent", "src/replica/write/applier.cc", "tables.begin_copy(changes, key, offer,",
      "if (!BUG || effect.after) tables.begin_copy(changes, key, offer,"),
     # write_path.cc: has_own_mode || roster.of(voter->name()).is_counted
-    ("uncounted_store_acknowledges", "src/group/commit_tracker.cc", "if (!seat.is_counted || name ==",
-     "if ((!BUG && !seat.is_counted) || name =="),
+    ("uncounted_store_acknowledges", "src/group/commit_tracker.cc", "if (!seat.is_counted) continue;",
+     "if (!BUG && !seat.is_counted) continue;"),
     # replica_set.cc: epoch >= roles_.epoch
     ("epoch_goes_back", "src/primary/role/primary_role.cc", "if (state.epoch == 0 ||",
      "if (!BUG || state.epoch == 0 || state.epoch == state_.epoch) if (state.epoch == 0 ||"),
@@ -351,6 +355,8 @@ VIOLATIONS = [
 MUTANTS += SWARM_MUTANTS + VIOLATIONS
 # Random runs do not find these mutants in minutes, so each has a test: (program, name of the test).
 DIRECTED_TESTS = {
+    "sibling_acknowledges": ("locations_test", "only_a_forced_failover_promotes_the_sibling"),
+    "failover_waits_for_sibling": ("locations_test", "the_group_survives_the_loss_of_each_node_in_turn"),
     "unsealed_dump_is_current": ("catalog_check_test", "a_process_that_kept_its_disk_unseals_the_stores"),
     "lost_object_is_deleted": ("catalog_check_test", "an_object_that_an_async_primary_has_lost_is_restored"),
     "one_look_suffices": ("replica_test", "a_store_is_incomplete_while_external_deletes_continue"),

@@ -116,6 +116,7 @@ Task<Reply> add_target(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
   GODWIT_CO_TRY(const StoreSpec store, store_of(call, on_disk, field(call, "store")));
+  GODWIT_CO_CHECK(co_await call_group(call, node::check_single_node));
   const auto entry = entry_of(on_disk, group->config->name, store.to_url());
   const StoreConfig target = entry.value_or(at_store({}, on_disk, field(call, "store"), store));
   GODWIT_CO_CHECK(co_await groups_of(call).add_target(*group, with_fields_of(call, target)));
@@ -185,11 +186,7 @@ Task<Reply> replace_target(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   const bool is_dry_run = call.body.value("dry_run", true);
   const bool is_in_place = field(call, "with").empty();
-  if (!is_in_place && !group->config->remote_stores().empty()) {
-    co_return fail(
-        Error(Code::unsupported, "the config lists the regions of a group with several nodes")
-            .with_hint("edit the config on all nodes, then run `godwit config reload --all`"));
-  }
+  if (!is_in_place) GODWIT_CO_CHECK(co_await call_group(call, node::check_single_node));
   const auto replace = is_in_place ? replace_in_place : replace_with_other;
   GODWIT_CO_TRY(const std::string note, co_await replace(call, *group, is_dry_run));
   if (!is_dry_run) log_action(call);

@@ -281,7 +281,7 @@ Result<void> Groups::check_location(const ServedGroup& group, const StoreConfig&
 Task<void> Groups::add_target(ServedGroup& group, StoreConfig target) {
   GODWIT_CO_CHECK(check_location(group, target));
   GODWIT_CO_TRY(StoreSpec spec, parse_store_url(target.url, "/"));
-  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::add_target, target));
+  if (group.host) GODWIT_CO_CHECK(co_await group.host->call(node::add_local_target, target));
   if (group.detector) group.detector->add_store(target.name, spec);
   group.detect.places[target.name] = std::move(spec);
   group.config = std::make_shared<GroupConfig>(with_store(*group.config, std::move(target)));

@@ -44,6 +44,17 @@ std::set<std::string> local_names(const GroupConfig& group) {
   return names;
 }
 
+/// Returns true unless this node's stores change in a group without a primary, or a store moves
+/// between this node and another one.
+bool may_change_local_stores(const GroupConfig& running, const GroupConfig& wanted) {
+  if (wanted.topology != Topology::primary_replica)
+    return local_names(running) == local_names(wanted);
+  return std::ranges::all_of(running.stores, [&](const StoreConfig& before) {
+    const StoreConfig* const after = wanted.find_store(before.name);
+    return after == nullptr || after->node.empty() == before.node.empty();
+  });
+}
+
 /// Returns why the new `primary` setting of `wanted` needs a restart, or an empty string.
 std::string why_primary_needs_restart(const ServedGroup& group, const GroupConfig& wanted) {
   const GroupConfig& running = *group.config;
@@ -396,7 +407,7 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const GroupConfi
   const bool is_reloadable = can_find_owners && running.topology == wanted.topology &&
                              wanted.topology != Topology::leaderless &&
                              running.nodes.listen == wanted.nodes.listen &&
-                             local_names(running) == local_names(wanted);
+                             may_change_local_stores(running, wanted);
   Result<void> set;
   if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
   std::vector<std::string> keys{path_of(wanted.name) + "replicas"};

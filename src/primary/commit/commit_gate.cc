@@ -93,10 +93,9 @@ std::vector<std::string> CommitGate::unavailable_targets(const Member& primary, 
   const group::Voters voters = group::voters_of(replicas, primary, mode);
   std::vector<std::string> unreachable;
   for (const replica::Peer* const target : replicas.peers()) {
-    const bool could_vote =
-        mode == Mode::sync
-            ? std::ranges::count(voters.targets, target) > 0
-            : target != primary.replica.get() && !replicas.role_of(target->name()).is_read_replica;
+    const bool could_vote = mode == Mode::sync
+                                ? std::ranges::count(voters.targets, target) > 0
+                                : may_acknowledge(replicas, target->name(), primary.name(), mode);
     if (could_vote && is_lost(replicas, lease_, *target)) unreachable.push_back(target->name());
   }
   return unreachable;

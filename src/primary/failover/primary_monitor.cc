@@ -161,9 +161,12 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
   const std::vector<MemberState>& members = role_.state().members;
-  const auto former = std::ranges::find_if(members, &MemberState::is_former);
+  // The siblings of a former primary are not displaced.
+  const auto former = std::ranges::max_element(members, {}, [](const MemberState& member) {
+    return std::pair(member.is_former, member.is_displaced);
+  });
   if (is_current()) status.last_move = last_move_;
-  if (!last_move_ && status.last_failover && former != members.end()) {
+  if (!last_move_ && status.last_failover && former != members.end() && former->is_former) {
     status.last_move = LastMove{MoveKind::failover, former->name, last_failover};
   }
   if (status.last_move) {
@@ -180,8 +183,7 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
 void PrimaryMonitor::check_primary(const Context& context) {
   Member* const local = lease_.locate_primary().local;
   if (role_.has_writes()) node_.detector.record_pending_write();
-  node_.detector.tick(context,
-                      local != nullptr ? *local : *node_.group.replicas().members().front());
+  node_.detector.tick(context, node_.watched_store());
   if (const auto result = lease_.assess_primary()) health_.record(*result);
   check_coordinator();
   check_blockage(local);

@@ -10,6 +10,7 @@
 #include "group/catch_up.h"
 #include "group/follower.h"
 #include "group/status_reporter.h"
+#include "primary/role/promotion.h"
 #include "replica/format/cut_record.h"
 
 namespace godwit::primary {
@@ -184,12 +185,15 @@ struct Succession {
 Succession succession_of(replica::Peer& to, const ReplicaSet& replicas, const GroupState& state,
                          const StoreNames& unreachable) {
   Succession succession{.epoch = state.epoch};
+  GroupState next = state;
+  // Another node may have promoted `to` in the meantime.
+  if (to.name() != state.primary) record_promotion(replicas, next, to.name(), MoveKind::failover);
   replica::Peer* newest = &to;
   bool lands_on_cut = to.self().cut.timeline.has_value();
   for (replica::Peer* const store : replicas.peers()) {
     const std::string& name = store->name();
-    if (store == &to || name == state.primary || unreachable.contains(name)) continue;
-    if (!state.member(name).is_in_sync()) continue;
+    if (store == &to || unreachable.contains(name)) continue;
+    if (!next.member(name).is_in_sync()) continue;
     if (has_newer_cut(*store, *newest)) newest = store;
     if (store->self().cut.timeline) continue;
     succession.suppliers.push_back(store);
@@ -344,8 +348,9 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
   if (options.automatic && role_.state().members != members) co_return members_changed();
   // A primary sends no heartbeats to a node that has left, and does not renew its lease for it.
+  const auto is_listed = [this](const Member* store) { return role_.state().has(store->name()); };
   if (options.automatic && lease_.locate_primary().remote != nullptr &&
-      !role_.state().has(replicas_.members().front()->name()))
+      std::ranges::none_of(replicas_.members(), is_listed))
     co_return fail(Code::precondition_failed, "this node's store is not a member of the group");
   GODWIT_ASSERT(is_failover || role_.blocks_writes());
   GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
@@ -440,7 +445,8 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   // Some nodes may not know a store that joins or leaves, so such a store is the last resort.
   const auto is_alternative = [&](const MemberState& other) {
     return other.name != role_.primary() && other.is_in_sync() && !other.is_leaving &&
-           !replicas_.role_of(other.name).is_read_replica;
+           !replicas_.role_of(other.name).is_read_replica &&
+           !are_siblings(replicas_, other.name, role_.primary());
   };
   if (std::ranges::any_of(role_.state().members, is_alternative)) {
     if (state.is_leaving) return "is leaving the group";
@@ -452,6 +458,12 @@ std::string PrimaryMover::objection_to(const replica::Peer& target, const MoveOp
   if (!node.can_use_coordinator) return "cannot use the coordinator";
   if (node.is_stopping) return "is stopping";
   if (!options.automatic) return "";
+  if (options.kind == MoveKind::failover &&
+      are_siblings(replicas_, target.name(), role_.primary())) {
+    if (node.remote != nullptr) return "is at the lost primary's node";
+    if (replicas_.options().mode != Mode::sync)
+      return "is at the primary's node, and may lack acknowledged writes";
+  }
   // A former primary cannot know how many writes its successor has acknowledged without it.
   if (state.is_former) return "has not caught up since it was replaced";
   if (state.is_behind()) return "is behind: it may lack acknowledged writes";
@@ -581,7 +593,9 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
   replica::Replica& primary = *location.local->replica;
   const Succession succession = succession_of(to, replicas_, role_.state(), unreachable);
   const Context limited = context.with_deadline(lease_.query_deadline());
-  const bool has_commits = replicas_.options().mode != Mode::async && !report.sync &&
+  const Mode mode = replicas_.options().mode;
+  const bool has_commits = mode != Mode::async && !report.sync &&
+                           may_acknowledge(replicas_, to.name(), role_.primary(), mode) &&
                            are_commits_reachable(role_.state(), to.name(), unreachable);
   for (const auto& [key, changed] : unread) {
     if (!catalog::kind_of(key).is_user_data) continue;

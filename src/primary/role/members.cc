@@ -191,7 +191,7 @@ Task<void> Members::drop_all(const Context& context) {
   StoreNames targets;
   bool is_needed = false;
   for (const auto& [store, seat] : replicas_.roster().seats) {
-    if (store == state_.primary || !votes(store)) continue;
+    if (!votes(store)) continue;
     targets.insert(store);
     is_needed = is_needed || seat.is_counted || seat.standing == Standing::in_sync;
   }
@@ -260,7 +260,8 @@ bool Members::grant_read_lease(const std::string& store) {
   if (is_lost(store) || lease_.node_of(store).is_stopping) return false;
   // A store that has gone silent may be about to take over, and would not know of the lease.
   const auto is_silent = [&](const std::string& target) {
-    return now - lease_.node_of(target).clock.arrival > kMaxSilenceForLeases;
+    return !are_siblings(replicas_, target, state_.primary) &&
+           now - lease_.node_of(target).clock.arrival > kMaxSilenceForLeases;
   };
   if (std::ranges::any_of(in_sync(state_), is_silent)) return false;
   // Commits of old changes do not require a store in initial sync.
@@ -305,7 +306,7 @@ std::size_t Members::wanted() const {
 }
 
 bool Members::votes(const std::string& store) const {
-  return replicas_.options().mode == Mode::sync || !replicas_.role_of(store).is_read_replica;
+  return may_acknowledge(replicas_, store, state_.primary, replicas_.options().mode);
 }
 
 /// Returns the in-sync targets that vote.
@@ -413,7 +414,7 @@ StoreNames Members::unwanted() const {
   const StoreNames all = in_sync(state_);
   const auto count = [this](const auto& stores, auto condition) {
     return static_cast<std::size_t>(std::ranges::count_if(stores, [&](const std::string& store) {
-      return store != state_.primary && votes(store) && condition(store);
+      return votes(store) && !are_siblings(replicas_, store, state_.primary) && condition(store);
     }));
   };
   const auto works = [this](const std::string& store) { return !is_lost(store); };
@@ -563,8 +564,9 @@ GroupState Members::next_state() const {
   std::erase_if(state.members, [this](const MemberState& member) {
     if (!member.is_leaving || (state_.member(member.name).is_in_sync() && votes(member.name)))
       return false;
-    // A failover must consult a store that is behind for as long as commits are inherited.
-    if (state_.inherits_commits && member.is_behind()) return false;
+    // A failover must consult a sibling, or a store that is behind, while commits are inherited.
+    const bool is_sibling = are_siblings(replicas_, member.name, state_.primary);
+    if (state_.inherits_commits && (member.is_behind() || is_sibling)) return false;
     // The store may have the only copy of the primary's holes.
     const bool has_holes = replicas_.peer(state_.primary)->self().holes > 0;
     return is_lost(member.name) || (is_merged(member.name) && !has_holes);

@@ -23,6 +23,9 @@ namespace godwit::primary {
 /// the writes that it has acknowledged. In an `async` group, only protections commit, on one
 /// target. There, a target also falls behind while it lacks more than `max_failover_lag` of writes.
 ///
+/// These rules count only the targets that can acknowledge (group::may_acknowledge). Any other
+/// target is in sync from the moment at which it has caught up.
+///
 /// A target that every commit requires may hold a read lease (LocalReads). A change that ends the
 /// requirement is recorded only after that lease has expired.
 ///

@@ -5,7 +5,9 @@
 #include <tuple>
 #include <utility>
 
+#include "primary/role/neighbour.h"
 #include "primary/role/primary_lease.h"
+#include "primary/role/promotion.h"
 
 namespace godwit::primary {
 namespace {
@@ -39,40 +41,11 @@ constexpr Duration kMaxOfferInterval = std::chrono::minutes(1);
 /// Returns true if no primary of the group has ever acquired a lease.
 bool is_first_start(const GroupState& state) { return state.epoch <= 1 && state.lease == 0; }
 
-/// The state of another node, according to the heartbeats.
-struct Neighbour {
-  OtherNode* node = nullptr;
-  Heartbeat response = {};  ///< the last response that arrived
-  /// The error of the last exchange, if it failed.
-  std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
-  MonoTime responded{};  ///< when `response` arrived
-  MonoTime called{};     ///< when the node's last heartbeat request arrived
-  MovingAverage round_trip = {};
-  MonoTime reachable_until{};
-  MonoTime vouches_until{};  ///< until when the node cannot find this node dead
-  MonoTime follows_until{};  ///< until when the node has promised not to start a failover
-  int refusals = 0;          ///< consecutive refused connections
-  bool is_removed = false;
-  ClockReading newest = {};       ///< of the node's newest heartbeat, whether request or response
-  bool is_reconfiguring = false;  ///< according to that heartbeat
-  std::uint64_t restarts = 0;     ///< see NodeView
+bool is_served_here(const ReplicaSet& replicas, const std::string& store) {
+  return std::ranges::count(replicas.members(), store, &Member::name) > 0;
+}
 
-  void observe(const Heartbeat& heartbeat) {
-    if (heartbeat.clock.process == newest.process && heartbeat.clock.time < newest.time) return;
-    if (heartbeat.clock.process != newest.process) ++restarts;
-    newest = heartbeat.clock;
-    is_reconfiguring = heartbeat.is_reconfiguring;
-  }
-  /// Extrapolates the node's hybrid clock.
-  [[nodiscard]] HybridTime time_at(MonoTime now) const {
-    return response.time == HybridTime() ? response.time
-                                         : HybridTime::at(response.time.wall() + (now - responded));
-  }
-  [[nodiscard]] const std::string& store() const { return node->replica().name(); }
-  [[nodiscard]] bool reports_store() const { return !failure && response.store_is_reachable; }
-};
-
-/// The lease for groups with one node per store. `make_multi_node_lease` describes the protocol.
+/// The lease for groups with several nodes. `make_multi_node_lease` describes the protocol.
 class MultiNodeLease final : public PrimaryLease {
  public:
   MultiNodeLease(const LocalNode& node, const Cluster& cluster)
@@ -80,7 +53,6 @@ class MultiNodeLease final : public PrimaryLease {
         node_(node),
         role_(node.role),
         replicas_(node.group.replicas()),
-        own_(*replicas_.members().front()),
         coordinator_(cluster.coordinator),
         has_shared_coordinator_(cluster.has_shared_coordinator),
         expects_takeover_(cluster.expects_takeover),
@@ -111,12 +83,12 @@ class MultiNodeLease final : public PrimaryLease {
 
   PrimaryLocation locate_primary() const override {
     if (const Neighbour* const other = find(role_.primary())) return {.remote = other->node};
-    return {.local = &own_};
+    return {.local = &node_.watched_store()};
   }
 
   NodeView node_of(const std::string& store) const override {
     const Neighbour* const other = find(store);
-    if (other == nullptr) return {};
+    if (other == nullptr) return {.is_stopping = is_stopping_ && is_primary()};
     return {.remote = other->node,
             .is_reachable = world_.mono_now() < other->reachable_until,
             .knows_epoch = !other->failure && other->response.state.epoch == role_.epoch(),
@@ -140,10 +112,12 @@ class MultiNodeLease final : public PrimaryLease {
 
   Heartbeat receive(const Heartbeat& heartbeat) override {
     learn(heartbeat);
-    const auto sender = std::ranges::find(others_, heartbeat.store, &Neighbour::store);
-    if (sender != others_.end()) {
-      sender->observe(heartbeat);
-      sender->called = world_.mono_now();
+    for (Neighbour& other : others_) {
+      if (other.store() != heartbeat.store &&
+          !are_siblings(replicas_, other.store(), heartbeat.store))
+        continue;
+      other.observe(heartbeat);
+      other.called = world_.mono_now();
     }
     const bool is_from_primary = heartbeat.store == role_.primary();
     if (is_from_primary) last_primary_heartbeat_ = world_.mono_now();
@@ -175,14 +149,14 @@ class MultiNodeLease final : public PrimaryLease {
 
   bool is_confirmed(MonoTime time) const override {
     // Only an operator can promote a store that is behind, which is not worth a billed request.
-    const auto is_in_sync = [this](const MemberState& member) {
-      return member.is_in_sync() && member.name != own_.name();
+    const auto may_take_over = [this](const MemberState& member) {
+      return member.is_in_sync() && !is_served_here(replicas_, member.name) &&
+             !replicas_.role_of(member.name).is_read_replica;
     };
-    if (coordinator_.is_billed() && std::ranges::none_of(role_.state().members, is_in_sync))
+    if (coordinator_.is_billed() && std::ranges::none_of(role_.state().members, may_take_over))
       return true;
-    const auto may_find_dead = [&](const Neighbour& other) { return time >= other.vouches_until; };
-    return time <= confirmed_ ||
-           2 * std::ranges::count_if(others_, may_find_dead) <= std::ssize(others_);
+    const auto vouches = [&](const Neighbour& other) { return time < other.vouches_until; };
+    return time <= confirmed_ || 2 * count_nodes(others_, vouches) >= count_nodes(others_);
   }
 
   Task<void> confirm(const Context& context, MonoTime time) override {
@@ -205,7 +179,7 @@ class MultiNodeLease final : public PrimaryLease {
     co_return fail(
         Error(Code::unavailable,
               fmt::format("the primary {} reaches too few nodes and cannot confirm its lease: {}",
-                          own_.name(), held.error().message()))
+                          node_.watched_store().name(), held.error().message()))
             .caused_by(held.error()));
   }
 
@@ -224,13 +198,18 @@ class MultiNodeLease final : public PrimaryLease {
 
   std::optional<Result<void>> assess_primary() override {
     const std::optional<Result<void>> checked = node_.detector.last_result();
-    const Health health = own_.health.health();
-    // The first health check includes the store's first scan, during which a primary serves.
-    const bool is_usable = health == Health::unknown ? is_primary() : !own_.health.is_broken();
     // A slow store remains the primary, but is not promoted.
     const bool is_too_slow = !is_primary() && node_.detector.is_slow();
-    store_is_reachable_ =
-        checked && *checked && is_usable && !is_too_slow && !node_.detector.catalog_failure();
+    const bool passes_probes =
+        checked && *checked && !is_too_slow && !node_.detector.catalog_failure();
+    working_.clear();
+    for (const Member* const store : replicas_.members()) {
+      const bool is_watched = store == &node_.watched_store();
+      // The first health check includes the store's first scan, during which a primary serves.
+      const bool is_usable = store->health.health() == Health::unknown ? is_watched && is_primary()
+                                                                       : !store->health.is_broken();
+      if (is_usable && (passes_probes || !is_watched)) working_.insert(store->name());
+    }
     std::optional<Result<void>> result = check_primary();
     // Ignore failures at first, because nodes need a moment to connect.
     const bool is_early = world_.mono_now() < role_.since() + node_.failover.check_timeout;
@@ -284,30 +263,9 @@ class MultiNodeLease final : public PrimaryLease {
   Result<void> check_quorum(const StoreNames& unreachable,
                             const std::string& successor) const override {
     const Neighbour* const other = find(successor);
-    const StoreNames reached = other == nullptr ? reached_stores() : other->response.reached;
-    const group::GroupOptions& options = replicas_.options();
-    const GroupState& state = role_.state();
-    StoreNames missing;
-    std::size_t targets = 0;
-    for (const MemberState& member : state.members) {
-      const std::string& name = member.name;
-      const bool may_hold_commits =
-          member.is_in_sync() || (state.inherits_commits && member.is_behind());
-      const bool votes = options.mode == Mode::sync || !replicas_.role_of(name).is_read_replica;
-      if (name == state.primary || !may_hold_commits || !votes) continue;
-      ++targets;
-      if (unreachable.contains(name) || !reached.contains(name)) missing.insert(name);
-    }
-    // In an `async` group, a protection commits on one target.
-    const std::size_t acks = options.mode == Mode::async ? 1 : options.min_sync_replicas;
-    const bool may_hide_writes = options.mode != Mode::sync && missing.size() >= acks;
-    // Only the node that decides needs a majority, unless the targets may lack earlier commits.
-    const bool lacks_majority =
-        (successor.empty() || state.inherits_commits) && 2 * missing.size() >= targets;
-    if (missing.empty() || (!lacks_majority && !may_hide_writes)) return {};
-    return fail(
-        Code::unavailable,
-        *missing.begin() + " is also unreachable and may hold writes that no other store has");
+    StoreNames readable = other == nullptr ? reached_stores() : other->response.reached;
+    for (const std::string& store : unreachable) readable.erase(store);
+    return check_readable(replicas_, role_.state(), readable, successor);
   }
 
   MonoTime query_deadline() const override { return world_.mono_now() + kQueryTimeout; }
@@ -332,12 +290,6 @@ class MultiNodeLease final : public PrimaryLease {
     }
   }
 
-  Result<void> check_targets_may_change() const override {
-    return fail(
-        Error(Code::unsupported, "the config lists the regions of a group with several nodes")
-            .with_hint("edit the config on all nodes, then run `godwit config reload --all`"));
-  }
-
   asio::awaitable<void> leave(const Context& context,
                               std::function<asio::awaitable<void>()> switch_over) override {
     is_stopping_ = true;
@@ -354,7 +306,7 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
  private:
-  /// Returns the node that serves `store`, or null for this node's store.
+  /// Returns the node that serves `store`, or null for this node's stores.
   const Neighbour* find(const std::string& store) const {
     const auto other = std::ranges::find(others_, store, &Neighbour::store);
     return other == others_.end() ? nullptr : &*other;
@@ -409,9 +361,9 @@ class MultiNodeLease final : public PrimaryLease {
 
   Heartbeat own_heartbeat() const {
     return {
-        .store = own_.name(),
+        .store = node_.watched_store().name(),
         .state = role_.state(),
-        .store_is_reachable = store_is_reachable_,
+        .working = working_,
         .coordinator_is_reachable = !coordinator_error_,
         .is_serving = may_serve(),
         .finds_primary_dead = finds_primary_dead(),
@@ -425,7 +377,8 @@ class MultiNodeLease final : public PrimaryLease {
 
   /// Returns Heartbeat::reached. A node reaches only the stores that its config lists.
   StoreNames reached_stores() const {
-    StoreNames stores{own_.name()};
+    StoreNames stores;
+    for (const Member* const store : replicas_.members()) stores.insert(store->name());
     for (const Neighbour& other : others_) {
       if (!other.failure) stores.insert(other.store());
     }
@@ -437,7 +390,9 @@ class MultiNodeLease final : public PrimaryLease {
 
   // The primary's side: keeping the right to serve (rule 1 in primary_lease.h).
 
-  bool is_primary() const { return role_.epoch() > 0 && role_.primary() == own_.name(); }
+  bool is_primary() const {
+    return role_.epoch() > 0 && is_served_here(replicas_, role_.primary());
+  }
   bool has_lease() const { return lease_ != 0 && lease_ == role_.state().lease && !is_replaced(); }
   bool is_replaced() const {
     return replaced_ && replaced_->epoch == role_.epoch() &&
@@ -464,7 +419,7 @@ class MultiNodeLease final : public PrimaryLease {
     if (replicas_.options().mode == Mode::async) return true;
     if (world_.mono_now() >= role_.since() + kReadLeasePeriod) return true;
     return std::ranges::all_of(role_.state().members, [this](const MemberState& member) {
-      if (!member.is_in_sync() || member.name == own_.name()) return true;
+      if (!member.is_in_sync() || is_served_here(replicas_, member.name)) return true;
       const Neighbour* const other = find(member.name);
       return other != nullptr && other->response.state.epoch == role_.epoch();
     });
@@ -489,7 +444,7 @@ class MultiNodeLease final : public PrimaryLease {
     if (has_work && !coordinator_error_) return MonoTime::min();
     if (!may_rest() || has_work) return called_ + kBilledRenewalInterval;
     return called_ + (coordinator_error_ ? kBilledRetryInterval
-                                         : kBilledPollInterval * (1 + std::ssize(others_)));
+                                         : kBilledPollInterval * (1 + count_nodes(others_)));
   }
 
   /// Exchanges the group state with the coordinator. The primary also renews or acquires its lease.
@@ -551,7 +506,7 @@ class MultiNodeLease final : public PrimaryLease {
     const PrimaryRole::Edit record_lease = [&](GroupState& state) -> Result<void> {
       if (has_shared_coordinator_ && is_first_start(state)) node_.group.replicas().set_new_group();
       if (!wants_lease()) return {};
-      GODWIT_ASSERT(state.primary == own_.name());
+      GODWIT_ASSERT(is_served_here(replicas_, state.primary));
       state.lease = lease;
       state.successor.clear();
       return {};
@@ -585,7 +540,7 @@ class MultiNodeLease final : public PrimaryLease {
     const auto cannot_call = [&](const Neighbour& other) {
       return now < other.reachable_until && now - std::max(other.called, role_.since()) >= ttl_ / 2;
     };
-    return 2 * std::ranges::count_if(others_, cannot_call) > std::ssize(others_) + 1;
+    return 2 * count_nodes(others_, cannot_call) > count_nodes(others_) + 1;
   }
 
   /// Returns true if this node reaches enough nodes for writes to commit with the primary
@@ -599,12 +554,13 @@ class MultiNodeLease final : public PrimaryLease {
     for (const MemberState& member : role_.state().members) {
       const std::string& name = member.name;
       const replica::Peer* const peer = replicas_.peer(name);
+      const bool is_former = is_deposed(replicas_, name, former, primary);
       // In `semi_sync`, a store that is behind acknowledges writes as soon as it is needed.
-      const bool is_omitted = options.mode == Mode::sync ? !member.is_in_sync() || name == former
-                                                         : replicas_.role_of(name).is_read_replica;
-      if (name == primary || is_omitted || (peer != nullptr && peer->self().is_paused)) continue;
+      if (options.mode == Mode::sync && (!member.is_in_sync() || is_former)) continue;
+      if (!may_acknowledge(replicas_, name, primary, options.mode)) continue;
+      if (peer != nullptr && peer->self().is_paused) continue;
       ++voters;
-      if (name != former && peer != nullptr && node_of(name).is_reachable) ++reachable;
+      if (!is_former && peer != nullptr && node_of(name).is_reachable) ++reachable;
     }
     return reachable >= (options.mode == Mode::sync ? voters : options.min_sync_replicas);
   }
@@ -638,7 +594,7 @@ class MultiNodeLease final : public PrimaryLease {
     const bool is_eligible = find(from.successor) != nullptr && !from.failover_is_paused &&
                              !from.member(from.successor).is_paused &&
                              from.member(from.successor).is_in_sync();
-    const bool is_cut_off = !could_commit(own_.name()) || is_unreachable_for_most();
+    const bool is_cut_off = !could_commit(from.primary) || is_unreachable_for_most();
     if (is_eligible && is_cut_off && !role_.is_reconfiguring()) {
       role_.begin_reconfiguration();
       const MoveOptions options{.kind = MoveKind::failover, .automatic = true};
@@ -666,10 +622,10 @@ class MultiNodeLease final : public PrimaryLease {
       if (const auto error = node_.detector.catalog_failure()) {
         return Result<void>(std::unexpected(*error));
       }
-      return node_.assess(own_);
+      return node_.assess(node_.watched_store());
     }
     const Heartbeat& reported = primary->response;
-    if (reported.is_serving && reported.store_is_reachable) return Result<void>();
+    if (reported.is_serving && reported.working.contains(role_.primary())) return Result<void>();
     return Result<void>(fail(Code::unavailable, reported.is_serving
                                                     ? "the primary's store is not healthy"
                                                     : "the primary has no lease"));
@@ -709,9 +665,8 @@ class MultiNodeLease final : public PrimaryLease {
       return !other.failure && other.response.state == role_.state() &&
              other.response.finds_primary_dead;
     };
-    // `others_` includes the primary but not this node, so its size is the number of targets.
-    return finds_primary_dead() &&
-           2 * (1 + std::ranges::count_if(others_, agrees)) > std::ssize(others_);
+    // `others_` includes the primary's node but not this one, and so counts the targets' nodes.
+    return finds_primary_dead() && 2 * (1 + count_nodes(others_, agrees)) > count_nodes(others_);
   }
 
   /// Returns true if a check of the primary's lease is worthwhile. A primary whose heartbeats
@@ -763,7 +718,6 @@ class MultiNodeLease final : public PrimaryLease {
   const LocalNode& node_;
   PrimaryRole& role_;
   const ReplicaSet& replicas_;
-  Member& own_;  ///< the store that this node serves
   Coordinator& coordinator_;
   const bool has_shared_coordinator_;
   const std::function<bool(const std::string&)> expects_takeover_;
@@ -786,14 +740,13 @@ class MultiNodeLease final : public PrimaryLease {
   /// The state whose primary this node has tried to replace, or from which it has stepped down.
   std::optional<GroupState> replaced_;
   std::optional<Error> coordinator_error_;  ///< the error of the last `renew`, if it failed
-  bool store_is_reachable_ = false;
+  StoreNames working_;                      ///< see Heartbeat
   bool is_stopping_ = false;
 };
 
 }  // namespace
 
 std::unique_ptr<PrimaryLease> make_multi_node_lease(const LocalNode& node, const Cluster& cluster) {
-  GODWIT_ASSERT(node.group.replicas().members().size() == 1);
   return std::make_unique<MultiNodeLease>(node, cluster);
 }
 

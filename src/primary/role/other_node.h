@@ -13,9 +13,9 @@ namespace godwit::primary {
 
 /// The message that the nodes of a primary-replica group exchange several times per second.
 struct Heartbeat {
-  std::string store;  ///< the store that the sender serves
-  GroupState state;   ///< the newest state that the sender knows
-  bool store_is_reachable = false;
+  std::string store;                   ///< the sender's LocalNode::watched_store
+  GroupState state;                    ///< the newest state that the sender knows
+  std::set<std::string> working = {};  ///< the sender's stores that work
   bool coordinator_is_reachable = false;
   bool is_serving = false;  ///< the sender is the primary and may accept writes
   /// In a response to the primary: a promise not to start a failover for one lease period.
@@ -62,7 +62,8 @@ struct FeedProgress {
   bool is_leased = false;  ///< the caller has been granted a read lease; see LocalReads
 };
 
-/// The interface to another node of a primary-replica group. Implemented in src/peers.
+/// The interface to another node of a primary-replica group. Implemented in src/peers. A node
+/// that serves several stores has one such object for each store.
 ///
 /// Errors of all calls: those of the remote PrimaryReplica; unavailable or timed_out if the node
 /// does not respond, with Outcome::unknown if it may have received a write.
@@ -71,13 +72,13 @@ class OtherNode {
  public:
   virtual ~OtherNode() = default;
 
-  /// Returns the replica that the node serves.
+  /// Returns the replica that this object stands for.
   [[nodiscard]] virtual replica::RemoteReplica& replica() = 0;
   /// Sends this node's heartbeat and returns the response.
   [[nodiscard]] virtual Task<Heartbeat> exchange(const Context& context, const Heartbeat& own) = 0;
   /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
   [[nodiscard]] virtual bool refuses_connections() const = 0;
-  /// Calls LocalNode::probe_candidate for the store that the node serves.
+  /// Calls LocalNode::probe_candidate for `replica`.
   [[nodiscard]] virtual Task<void> probe_candidate(const Context& context) = 0;
   /// Sets whether the replica counts as paused, whatever its node reports. See MemberState.
   virtual void set_paused_by_group(bool is_paused) = 0;

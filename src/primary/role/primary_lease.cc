@@ -14,6 +14,17 @@ asio::awaitable<void> record_if_unreachable(Context context, Member& member, Dur
 
 }  // namespace
 
+Member& LocalNode::watched_store() const {
+  const ReplicaSet& replicas = group.replicas();
+  const std::vector<Member*>& stores = replicas.members();
+  const auto primary = std::ranges::find(stores, role.primary(), &Member::name);
+  if (primary != stores.end()) return **primary;
+  return *std::ranges::min(stores, {}, [&replicas](const Member* store) {
+    const group::TargetRole settings = replicas.role_of(store->name());
+    return std::pair(settings.is_read_replica, settings.priority);
+  });
+}
+
 asio::awaitable<StoreNames> LocalNode::ping_targets(const Context& context,
                                                     std::string only) const {
   StoreNames unreachable;

@@ -102,7 +102,7 @@ class PrimaryLease {
       const Context& context, const MoveOptions& options) = 0;
   /// Checks that a failover to `successor` cannot hide acknowledged writes. The successor can read
   /// neither the `unreachable` targets nor those that its own node does not reach. An empty
-  /// `successor` stands for this node's store. Errors: unavailable.
+  /// `successor` stands for this node. Errors: unavailable.
   [[nodiscard]] virtual Result<void> check_quorum(const StoreNames& unreachable,
                                                   const std::string& successor) const = 0;
   /// Returns the deadline for a failover, starting now, to ask the targets which keys they hold.
@@ -114,8 +114,6 @@ class PrimaryLease {
   /// Replaces the other nodes. A removed node must still outlive the lease.
   /// REQUIRES: `run` has started, and the group has several nodes before and after.
   virtual void set_nodes(const std::vector<OtherNode*>& nodes) = 0;
-  /// Checks that local targets can be added and removed at run time. Errors: unsupported.
-  [[nodiscard]] virtual Result<void> check_targets_may_change() const = 0;
   /// Prepares a planned shutdown. Calls `switch_over` if another node should take over the primary.
   [[nodiscard]] virtual asio::awaitable<void> leave(
       const Context& context, std::function<asio::awaitable<void>()> switch_over) = 0;
@@ -126,12 +124,14 @@ struct LocalNode {
   World& world;
   group::Group& group;
   PrimaryRole& role;
-  /// Checks the primary's store if it is local, and otherwise this node's own store.
-  group::FailureDetector& detector;
+  group::FailureDetector& detector;  ///< checks `watched_store`
   const FailoverConfig& failover;
   /// See PrimaryReplicaOptions.
   std::function<bool(bool is_failing)> offer_to_region = [](bool) { return false; };
 
+  /// Returns the primary if it is local, and otherwise the local store that is first in line to
+  /// become the primary.
+  [[nodiscard]] Member& watched_store() const;
   /// Pings the local targets, or just the target `only`, and returns those that do not respond.
   [[nodiscard]] asio::awaitable<StoreNames> ping_targets(const Context& context,
                                                          std::string only = {}) const;
@@ -145,7 +145,7 @@ struct LocalNode {
 /// Returns the IDs of all writes that `store` has seen or begun.
 [[nodiscard]] catalog::VersionVector begun_writes(const Member& store);
 
-/// The rest of a group with one node per store. The referenced objects must outlive the lease.
+/// The rest of a group with several nodes. The referenced objects must outlive the lease.
 struct Cluster {
   std::vector<OtherNode*> nodes;
   Coordinator& coordinator;
@@ -158,7 +158,7 @@ struct Cluster {
 /// are in use (group::is_served).
 [[nodiscard]] std::unique_ptr<PrimaryLease> make_single_node_lease(const LocalNode& node);
 
-/// Creates the lease for a group with one node per store. Two rules prevent two primaries:
+/// Creates the lease for a group with several nodes. Two rules prevent two primaries:
 ///
 /// 1. The primary serves while it holds a lease, or while every other node has acknowledged one of
 ///    its heartbeats within the last lease period. It therefore survives an etcd outage.
@@ -191,8 +191,10 @@ struct Cluster {
 /// Without a shared coordinator, each node has a local coordinator that always grants the lease. A
 /// primary that was stopped or frozen still contacts the other nodes before it serves again.
 ///
+/// Each majority is one of nodes, however many stores a node serves.
+///
 /// Source: Gray, Cheriton: "Leases", SOSP 1989. The second half of rule 1 is Patroni's failsafe
-/// mode. REQUIRES: the node has exactly one store.
+/// mode.
 [[nodiscard]] std::unique_ptr<PrimaryLease> make_multi_node_lease(const LocalNode& node,
                                                                   const Cluster& cluster);
 

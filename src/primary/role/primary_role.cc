@@ -170,7 +170,7 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
     if (is_failback && (state.failover_is_paused || !state.member(to).is_displaced))
       return fail(Code::precondition_failed, "an operator has stopped the failback");
     track_failback(state, options, world_.wall_now());
-    state.promote(to, options.kind);
+    options_.promote(state, to, options.kind);
     if (options.kind == MoveKind::failover) {
       count_failover(state.failovers, world_.wall_now());
       if (options_.may_hide_changes) state.record_force();

@@ -29,6 +29,8 @@ class PrimaryRole {
     /// The primary's node can record a target as behind without the other nodes learning of it.
     bool may_hide_changes = false;
     std::function<void(const GroupState&)> on_change = {};  ///< runs before waiters are woken
+    /// Edits the state for `move`.
+    std::function<void(GroupState&, const std::string&, MoveKind)> promote = &GroupState::promote;
   };
   /// The epoch is 0 until `sync` or `learn`. `coordinator` must outlive this object.
   PrimaryRole(World& world, Coordinator& coordinator, Options options);

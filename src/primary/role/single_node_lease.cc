@@ -87,7 +87,6 @@ class SingleNodeLease final : public PrimaryLease {
     return node_.role.move(context, node_.role.state(), to, options);
   }
   void set_nodes(const std::vector<OtherNode*>& /*nodes*/) override {}
-  Result<void> check_targets_may_change() const override { return check_serving(); }
   asio::awaitable<void> leave(const Context& /*context*/,
                               std::function<asio::awaitable<void>()> /*switch_over*/) override {
     co_return;

@@ -147,7 +147,7 @@ Task<void> HeldChanges::apply(const Context& context, std::string key,
   GODWIT_CO_TRY(std::optional<HeldChange> change, co_await log_.find(context, key));
   if (!change || !core_.catalog.self().cut.is_sealed) co_return Result<void>();
   // The mark and the ETag are the primary's, and this replica is now the source.
-  change->offer.own.reset();
+  if (!core_.copies_marks()) change->offer.own.reset();
   if (!change->offer.stored.is_hole()) change->offer.stored.etag.clear();
   if (change->staged_etag) log_.expect_objects();
   const Result<Applied> applied = co_await install(context, *change);

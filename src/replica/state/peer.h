@@ -130,6 +130,8 @@ class Peer {
 /// A replica on another node. The remote node itself pulls changes from this node's replicas.
 class RemoteReplica : public Peer {
  public:
+  /// Returns the URL of the replica's node, which is the same for all replicas of that node.
+  [[nodiscard]] virtual const std::string& node_url() const = 0;
   /// Returns the last report received. `last_error` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
   /// Returns the smoothed round trip to the node, or 0 before the first measurement.

@@ -68,6 +68,8 @@ struct ReplicaCore {
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;
   }
+  /// Returns true if this replica's copy of a write keeps its catalog::OwnWrite.
+  [[nodiscard]] bool copies_marks() const { return roles.targets_are_siblings && is_target(); }
   /// Returns true if this target may apply a peer's `change` only as part of a cut.
   [[nodiscard]] bool defers(const catalog::FeedEntry& change) const {
     const catalog::ReplicaState& self = catalog.self();
@@ -156,6 +158,11 @@ struct ReplicaCore {
 template <class T>
 [[nodiscard]] bool is_not_found(const Result<T>& result) {
   return !result && result.error().code() == Code::not_found;
+}
+
+template <class T>
+[[nodiscard]] bool is_out_of_space(const Result<T>& result) {
+  return !result && result.error().code() == Code::no_space;
 }
 
 }  // namespace godwit::replica

@@ -63,6 +63,8 @@ struct Roles {
   std::vector<std::string> cut_followers = {};  ///< see catalog::FeedPage
   /// The stores whose rebuilt catalogs cannot tell which of their rows the primary will roll back.
   std::vector<std::string> outdated = {};
+  /// This node's targets are the primary's siblings, and so keep catalog::OwnWrite in their copies.
+  bool targets_are_siblings = false;
 };
 
 /// State shared by the replicas of one node. All referents outlive the replicas.

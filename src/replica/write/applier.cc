@@ -19,7 +19,7 @@ std::optional<catalog::Dot> write_to_judge(const ReplicaCore& core, const Peer& 
                                            const catalog::FeedEntry& offer) {
   const Roles& roles = core.roles;
   if (!predates(offer.record, roles.epoch) || peer.name() == roles.primary) return std::nullopt;
-  if (offer.own) return offer.own->id;
+  if (offer.own && peer.name() != core.options.name) return offer.own->id;  // not in a sealed cut
   const bool is_outdated = core.is_target() && std::ranges::count(roles.outdated, peer.name()) > 0;
   if (!is_outdated || offer.record.versions.empty()) return std::nullopt;
   return offer.record.versions.back().dot;
@@ -123,11 +123,6 @@ bool overwrites_cut(const catalog::CutState& cut, const catalog::FeedEntry& chan
          !is_ahead_of(*cut.timeline, change.key, *before);
 }
 
-template <class T>
-bool is_out_of_space(const Result<T>& result) {
-  return !result && result.error().code() == Code::no_space;
-}
-
 /// Archives the store's object if the inferred delete `offer` is about to remove that object.
 Task<void> archive_before_delete(const Context& context, const ReplicaCore& core, Fetcher& fetcher,
                                  const catalog::FeedEntry& offer) {
@@ -196,6 +191,7 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   const std::uint32_t epoch = core_.roles.epoch;
   const bool has_primary = core_.roles.has_primary;
   const bool is_primary = has_primary && !core_.is_target();
+  const bool copies_marks = core_.copies_marks();
   std::set<std::string> skippable;
   for (const FeedEntry& offer : offers) {
     core_.catalog.will_read(offer.key);
@@ -224,7 +220,8 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
             is_primary && is_outdated_echo(offer.record, old.record, tables.self().clock);
         if (has_primary && repeats_version(offer.record, old.record, tables.self().clock))
           offer.record.context = old.record.context;
-        if (!is_echo) GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
+        const auto mark = copies_marks ? offer.own : std::nullopt;
+        if (!is_echo) GODWIT_CHECK(tables.take(changes, offer.key, offer.record, mark));
       } else {
         remaining.push_back(std::move(offer));
       }
@@ -496,6 +493,7 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
   const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
   const bool is_target = core_.is_target();
   const bool may_hold_lost_commit = is_target && core_.roles.may_lack_commits;
+  const auto mark = core_.copies_marks() ? change.own : std::nullopt;
   auto step = [&](CatalogTables& tables, RowBatch& changes) -> Result<Effect> {
     if (tables.intents().contains(key)) return Effect{.is_unknown = true};
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
@@ -527,9 +525,9 @@ Task<Applier::Effect> Applier::begin_apply(const Held& held, const FeedEntry& ch
     } else if (effect.loser && effect.loser != archived) {
       effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
     } else if (effect.before == effect.after) {
-      GODWIT_CHECK(tables.take(changes, key, offer));
+      GODWIT_CHECK(tables.take(changes, key, offer, mark));
     } else {
-      tables.begin_copy(changes, key, offer, effect.after ? effect.after->dot : kNoObject);
+      tables.begin_copy(changes, key, offer, effect.after ? effect.after->dot : kNoObject, mark);
     }
     return effect;
   };

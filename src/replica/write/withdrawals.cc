@@ -64,6 +64,7 @@ Task<void> Withdrawals::check_offer(const Context& context, const Held& held, Pe
                                     const catalog::FeedEntry& offer) const {
   GODWIT_ASSERT(held.key() == offer.key);
   if (!has_renounced(offer)) co_return Result<void>();
+  if (peer.name() == core_.options.name) co_return Result<void>();  // a sealed cut is decided
   GODWIT_CO_TRY(const catalog::FeedEntry row, co_await peer.read_key(context, offer.key));
   if (!row.is_withdrawn && holds(row.record.versions, offer.own->id)) co_return Result<void>();
   co_return fail(Code::not_found, peer.name() + " has withdrawn or replaced the write");

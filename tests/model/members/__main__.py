@@ -17,6 +17,7 @@ from members.lease import Lease  # noqa: E402
 from members.mutants import MUTANTS  # noqa: E402
 from members.read_lease import ReadLease  # noqa: E402
 from members.search import first_failure, first_violation  # noqa: E402
+from members.siblings import Siblings  # noqa: E402
 from members.standings import SYNC, Standings  # noqa: E402
 from members.undo import Undo  # noqa: E402
 
@@ -27,6 +28,7 @@ def main():
     models += [Standings(stores, ks, degrades)
                for stores, ks in [("ab", (1, SYNC)), ("abc", (1, 2, SYNC)), ("abcd", (1, 2, SYNC))]
                for degrades in (False, True)]
+    models += [Siblings("ac b", degrades=False)] + [Siblings(nodes) for nodes in ("ac b", "ac bd", "ac b d")]
     return runner.run(f"all states of {len(models)} setups", map(first_failure, models), MUTANTS,
                       lambda mutant: first_violation(mutant.protocol(*mutant.setup), {}))
 

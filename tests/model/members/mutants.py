@@ -6,6 +6,7 @@ from .lag import LIMIT, Lag
 from .lease import PERIOD, Lease
 from .read_lease import PERIOD as READ_PERIOD
 from .read_lease import ReadLease
+from .siblings import Siblings
 from .standings import NONE, SYNC, Standings
 from .undo import Undo
 
@@ -155,6 +156,40 @@ class RaisesKWithoutWaiting(Standings):
 class RaisesKBeforeSettling(Standings):
     def may_raise_k(self, state, record):
         return record.is_held(self.caught_up(state))
+
+
+@breaks("N1", "ac b")
+class SiblingAcknowledges(Siblings):
+    def uncounted(self, primary):
+        return NONE
+
+    def may_promote(self, record, store, reachable):
+        return super().may_promote(record, store, reachable | self.node_of[record.primary])
+
+
+@breaks("N1", "ac b")
+class PromotesSibling(Siblings):
+    def may_promote(self, record, store, reachable):
+        is_sibling = store in self.node_of[record.primary] and record.targets <= reachable
+        return is_sibling or super().may_promote(record, store, reachable)
+
+
+@breaks("N2", "ac b")
+class FailoverWaitsForSibling(Siblings):
+    def may_promote(self, record, store, reachable):
+        siblings = self.node_of[record.primary] & record.targets
+        return siblings <= reachable and super().may_promote(record, store, reachable)
+
+
+@breaks("N2", "a bc")
+class SuccessorSkipsItsSibling(Siblings):
+    def skipped(self, record, successor):
+        return self.node_of[successor]
+
+
+@breaks("N3", "a bc d", True, 2)
+class CountsOneNodeTwice(Siblings):
+    pass
 
 
 @breaks("6", "abc")

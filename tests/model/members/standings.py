@@ -236,11 +236,11 @@ class Standings:
                 lambda s: s.holders and not s.record.is_settled and any(self.failovers(s)))
         return goals
 
-    def key(self, state):
+    def key(self, state, stores=None):
         """Ignores the names of the stores."""
         records = [each for each in (state.record, state.view, state.in_flight) if each]
         sets = [state.holders, state.unread, state.required, state.uncounted,
                 {state.record.primary}]
-        sets += [stores for each in records for stores in (each.in_sync, each.behind)]
-        roles = sorted(tuple([store in each for each in sets]) for store in self.stores)
+        sets += [group for each in records for group in (each.in_sync, each.behind)]
+        roles = sorted(tuple([store in each for each in sets]) for store in stores or self.stores)
         return state.is_outdated, *[(each.k, each.is_settled) for each in records], *roles

@@ -20,7 +20,8 @@ godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc recor
 godwit_add_test(after_failover_test SOURCES after_failover_test.cc protections_test.cc
                 script_fixture.cc DEPS swarm_client)
 godwit_add_test(billing_test SOURCES billing_test.cc script_fixture.cc DEPS swarm_client)
-godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc DEPS swarm_client)
+godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc siblings_test.cc
+                DEPS swarm_client)
 godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc catalog_dumps_test.cc DEPS swarm_client)
 
 godwit_add_program(godwit_swarm

@@ -24,15 +24,25 @@ Request probe_of(Verb verb, std::size_t number) {
 
 asio::awaitable<std::optional<Violation>> Disaster::strike(Duration time) {
   if (!co_await write_until(time)) co_return Violation{"all is well, but a write fails"};
-  victim_ = choose_victim();
+  const std::string victim = choose_victim();
+  const bool loses_node =
+      !plan_.has(Ingredient::target_hangs) && plan_.has_node_per_store && !dice_.chance(20);
+  victims_ = {victim};
+  for (const std::string& store : cluster_.nodes().front().config) {
+    if (loses_node && &cluster_.node_of(store) == &cluster_.node_of(victim)) victims_.insert(store);
+  }
   for (const std::string& group : cluster_.groups()) {
-    if (!cluster_.members(cluster_.nodes().front(), group).contains(victim_)) continue;
+    if (!cluster_.members(cluster_.nodes().front(), group).contains(victim)) continue;
     permits_writes_ &= loss_in(group).permits_writes();
   }
   const Loss loss = loss_in(sim::Cluster::kGroup);
   const Duration start = now();
   world_.mark(loss.is_primary ? "the primary is lost for good" : "a target is lost for good");
-  co_await destroy_victim();
+  if (loses_node) {
+    co_await destroy_node(cluster_.node_of(victim));
+  } else {
+    destroy_store(victim);
+  }
   co_return judge_outage(loss, co_await measure_outage(loss, start));
 }
 
@@ -45,26 +55,33 @@ std::string Disaster::choose_victim() {
 }
 
 Loss Disaster::loss_in(const std::string& group) const {
+  sim::Cluster::Names copies;
+  for (const std::string& store : cluster_.members(cluster_.nodes().front(), group)) {
+    if (victims_.contains(store) || cluster_.options().read_replicas.contains(store)) continue;
+    copies.insert(plan_.has_node_per_store ? cluster_.node_of(store).name : store);
+  }
   return {.mode = plan_.mode,
           .on_insufficient_acks = cluster_.options().on_insufficient_acks,
-          .survivors = cluster_.members(cluster_.nodes().front(), group).size() - 1,
-          .is_primary = cluster_.primary(group) == victim_,
+          .survivors = copies.size(),
+          .is_primary = victims_.contains(cluster_.primary(group)),
           .awaits_takeover = plan_.has(Ingredient::takeover),
           .has_slow_witness = plan_.has(Ingredient::slow_witness)};
 }
 
-asio::awaitable<void> Disaster::destroy_victim() {
+void Disaster::destroy_store(const std::string& store) {
   if (plan_.has(Ingredient::target_hangs)) {
-    story_.add(fmt::format("the writes of {} hang for good", victim_));
-    cluster_.set_stalled(victim_, true);
-  } else if (!plan_.has_node_per_store || dice_.chance(20)) {
-    story_.add(fmt::format("the store {} is lost for good", victim_));
-    cluster_.set_away(victim_, true);
+    story_.add(fmt::format("the writes of {} hang for good", store));
+    cluster_.set_stalled(store, true);
   } else {
-    const bool is_silent = dice_.chance(70);
-    story_.add(fmt::format("the {} {} is lost for good", is_silent ? "site" : "daemon", victim_));
-    co_await cluster_.kill(cluster_.node_of(victim_), is_silent ? Crash::power : Crash::process);
+    story_.add(fmt::format("the store {} is lost for good", store));
+    cluster_.set_away(store, true);
   }
+}
+
+asio::awaitable<void> Disaster::destroy_node(Node& node) {
+  const bool is_silent = dice_.chance(70);
+  story_.add(fmt::format("the {} {} is lost for good", is_silent ? "site" : "daemon", node.name));
+  co_await cluster_.kill(node, is_silent ? Crash::power : Crash::process);
 }
 
 /// Sends new requests without waiting for the earlier ones, as independent clients do.

@@ -25,8 +25,8 @@ class Disaster {
   /// primary, and starts the targets. Returns a violation if one of them takes over.
   [[nodiscard]] asio::awaitable<std::optional<Violation>> leave_only_stale_sites();
 
-  /// Returns the store that `strike` has destroyed, or "".
-  [[nodiscard]] const std::string& victim() const { return victim_; }
+  /// Returns the stores that `strike` has destroyed.
+  [[nodiscard]] const sim::Cluster::Names& victims() const { return victims_; }
   /// Returns true if the survivors satisfy the mode of every group.
   [[nodiscard]] bool permits_writes() const { return permits_writes_; }
 
@@ -35,7 +35,8 @@ class Disaster {
 
   [[nodiscard]] std::string choose_victim();
   [[nodiscard]] Loss loss_in(const std::string& group) const;
-  [[nodiscard]] asio::awaitable<void> destroy_victim();
+  [[nodiscard]] asio::awaitable<void> destroy_node(Node& node);
+  void destroy_store(const std::string& store);
   [[nodiscard]] asio::awaitable<Outage> measure_outage(const Loss& loss, Duration start);
   [[nodiscard]] asio::awaitable<void> probe(Request request, Duration start,
                                             std::optional<Duration>& outage);
@@ -50,7 +51,7 @@ class Disaster {
   Story& story_;
   Client client_{world_, cluster_, story_};
   Dice dice_{plan_.seed, "disaster"};
-  std::string victim_;
+  sim::Cluster::Names victims_;
   bool permits_writes_ = true;
 };
 

@@ -11,11 +11,12 @@
 /// and never consults godwit's status.
 namespace godwit::swarm {
 
-/// The permanent loss of one store, in a group whose stores had all recovered from earlier faults.
+/// The permanent loss of one store or node, in a group whose stores had all recovered from earlier
+/// faults.
 struct Loss {
   Mode mode = Mode::semi_sync;
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
-  std::size_t survivors = 1;  ///< stores
+  std::size_t survivors = 1;  ///< stores, without read replicas; siblings count as one
   bool is_primary = true;
   bool awaits_takeover = false;  ///< another machine of the lost region is expected to start
   bool has_slow_witness = false;

@@ -22,7 +22,8 @@ MemberChange::MemberChange(World& world, const Plan& plan, sim::Cluster& cluster
   is_complete_ = false;
   start_ = dice.between(Plan::kStart, (Plan::kStart + plan.end) / 2);
   // The first primary of each group stays, because every config names that store.
-  const std::string chosen = dice.chance(50) && !plan.has(Ingredient::locations) ? "b" : "c";
+  const bool needs_b = plan.has(Ingredient::locations) || plan.has(Ingredient::siblings);
+  const std::string chosen = dice.chance(50) && !needs_b ? "b" : "c";
   if (plan.has(Ingredient::leaving)) leaving_ = chosen;
   wanted_.erase(leaving_);
   if (plan.has(Ingredient::joining)) wanted_.insert(kJoiningStore);
@@ -69,9 +70,11 @@ asio::awaitable<void> MemberChange::advance() {
     Node& node = cluster_.node_of(leaving_);
     const auto is_dropped = std::bind_front(&MemberChange::is_dropped_everywhere, this);
     if (!std::ranges::all_of(cluster_.groups(), is_dropped) || node.world->is_frozen()) co_return;
-    story_.add("the operator retires the node " + node.name);
-    if (node.is_up) co_await cluster_.stop(node);
-    node.config.clear();
+    if (node.name == leaving_) {
+      story_.add("the operator retires the node " + node.name);
+      if (node.is_up) co_await cluster_.stop(node);
+      node.config.clear();
+    }
   }
   if (!std::ranges::all_of(cluster_.nodes(), [](const Node& node) {
         return node.takes_clients || node.config.empty();
@@ -147,8 +150,7 @@ asio::awaitable<void> MemberChange::reload(Node& node) {
 bool MemberChange::is_dropped_everywhere(const std::string& group) const {
   return std::ranges::all_of(cluster_.nodes(), [&](const Node& node) {
     if (node.name == leaving_ || node.config.empty()) return true;
-    return node.is_up && std::ranges::count(node.runner(group).links->peers(), leaving_,
-                                            &replica::Peer::name) == 0;
+    return node.is_up && node.runner(group).stores().replicas().peer(leaving_) == nullptr;
   });
 }
 

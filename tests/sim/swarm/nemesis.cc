@@ -133,6 +133,12 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
   Node& node = cluster_.node_of(store);
   std::vector<std::string> others = member_change_.running_stores();
   std::erase(others, store);
+  // A failover that replaces a whole node needs a successor elsewhere.
+  std::erase_if(others, [&](const std::string& each) {
+    return cluster_.options().read_replicas.contains(each) ||
+           (plan_.has_node_per_store && fault != Ingredient::switchover &&
+            &cluster_.node_of(each) == &node);
+  });
   const std::string other = dice.any_of(others);
   switch (fault) {
     case Ingredient::switchover: co_await move_primary(node, {.to = other, .patience = 2s}); break;
@@ -186,7 +192,8 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
 asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
                                                      const std::string& target, Dice& dice) {
   const std::vector<std::string> stores = member_change_.running_stores();
-  for (const std::string& each : stores) set_isolated(each, each != primary);
+  for (const std::string& each : stores) set_isolated(each, true);
+  set_isolated(primary, false);
   co_await wait_until(now() + dice.between(5s, 8s));
   story_.add("the targets return");
   for (const std::string& each : stores) set_isolated(each, false);
@@ -214,7 +221,7 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
 
 void Nemesis::set_isolated(const std::string& store, bool is_isolated) {
   if (!plan_.has_node_per_store) return cluster_.set_away(store, is_isolated);
-  cluster_.network().cut(store, is_isolated);
+  cluster_.network().cut(cluster_.node_of(store).name, is_isolated);
   cluster_.node_of(store).reaches_etcd = !is_isolated;
 }
 
@@ -246,7 +253,8 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
   co_await wait_until(now() + reign);
   Node* const successor = running_node_of(cluster_.primary());
   if (now() >= end || successor == nullptr || third == cluster_.primary()) co_return;
-  if (running_node_of(third) == nullptr) co_return;
+  if (running_node_of(third) == nullptr || (crashes && running_node_of(third) == successor))
+    co_return;
   // The store may have fallen behind during the reign. Only `catch_up_failover` promotes it then.
   if (crashes && successor->group->role().state().member(third).is_behind()) co_return;
   world_.mark("a successor is replaced before the former primary returns");

@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 enum Needs : std::uint8_t {
   kAnyGroup = 0,
   kPrimary = 1,
-  kNodes = 2,  ///< a node per store
+  kNodes = 2,  ///< several nodes
   kEtcd = kPrimary | kNodes,
   kThreeStores = 4,
   kChangingMembers = 8,  ///< the stores can change without a restart
@@ -48,6 +48,8 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"joining", 12, kChangingMembers},
     {"leaving", 12, kChangingMembers | kThreeStores},
     {"witness", 45, kEtcd},
+    {"siblings", 15, kEtcd | kThreeStores},
+    {"vault", 35, kEtcd | kThreeStores},
     {"degrade", 40, kPrimary},
     {"failback", 25, kPrimary},
     {"stale_reads", 15, kEtcd},
@@ -290,6 +292,8 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
     if (is_episode(each) && plan.drawn.insert(each).second) plan.episodes.back().fault = each;
   }
   prepare_lossy_failovers(plan);
+  if (required.contains(Ingredient::vault)) plan.drawn.insert(Ingredient::siblings);
+  if (!plan.drawn.contains(Ingredient::siblings)) plan.drawn.erase(Ingredient::vault);
   if (required.contains(Ingredient::slow_witness)) plan.drawn.insert(Ingredient::witness);
   if (plan.drawn.contains(Ingredient::takeover)) plan.drawn.erase(Ingredient::witness);
   if (!plan.drawn.contains(Ingredient::witness)) plan.drawn.erase(Ingredient::slow_witness);
@@ -314,6 +318,7 @@ std::string Plan::shape() const {
   if (has_primary()) kind = to_string(mode);
   if (topology == Topology::multi_primary) kind += fmt::format(" {}", to_string(mode));
   if (drawn.contains(Ingredient::owners)) return fmt::format("{}, {} regions", kind, stores);
+  if (has(Ingredient::siblings)) return fmt::format("{}, {} stores on 2 nodes", kind, stores);
   return fmt::format("{}, {} {}", kind, stores,
                      has_node_per_store ? "nodes" : "stores on one node");
 }

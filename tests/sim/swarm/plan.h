@@ -35,6 +35,8 @@ enum class Ingredient : std::uint8_t {
   joining,
   leaving,
   witness,         ///< a witness takes the place of etcd, also in the faults that name etcd
+  siblings,        ///< the node "a" or "b" also serves "c", and perhaps the joining store
+  vault,           ///< with `siblings`: "c" is a read replica
   degrade,         ///< writes go on without lost targets
   failback,        ///< the role returns to the first primary after a second in sync
   stale_reads,     ///< the group has `max_staleness`

@@ -57,6 +57,12 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::joining)) options.spares = {MemberChange::kJoiningStore};
   if (plan.has(Ingredient::shards)) options.shard = kSimulatedShard;
   options.is_shared = plan.has(Ingredient::takeover);
+  if (plan.has(Ingredient::siblings)) {
+    Dice dice(plan.seed, "hosts");
+    options.hosts["c"] = dice.chance(60) ? "a" : "b";
+    if (dice.chance(50)) options.hosts[MemberChange::kJoiningStore] = dice.chance(50) ? "a" : "b";
+    if (plan.has(Ingredient::vault)) options.read_replicas = {"c"};
+  }
   options.witness = plan.has(Ingredient::witness);
   if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (plan.has(Ingredient::failback)) options.failover.failback = Failback::automatic;
@@ -262,6 +268,8 @@ class Run {
 
   asio::awaitable<void> set_up() {
     if (plan_.has(Ingredient::refusals)) story_.add(refusal_.to_string());
+    for (const auto& [store, host] : cluster_.options().hosts)
+      story_.add(fmt::format("the node of {} is {}", store, host));
     co_await outsider_.prefill();
     for (Store* const store : cluster_.stores()) {
       if (!plan_.has(Ingredient::shards)) break;
@@ -422,7 +430,8 @@ class Run {
         std::ranges::any_of(failovers(), std::bind_front(&Run::may_land_on_hole, this, request)))
       return true;
     // The only good copy can be unreadable, or can have been in a store that is gone.
-    const bool is_holder_lost = !disaster_.victim().empty() && disaster_.victim() != refusal_.store;
+    const bool is_holder_lost =
+        disaster_.victims().size() > disaster_.victims().count(refusal_.store);
     return refusal_.calls == RefusalRule::Calls::reads || is_holder_lost;
   }
 
@@ -482,7 +491,7 @@ class Run {
   /// Reads the stores directly, and describes a key on which they differ. Returns "" if none does.
   asio::awaitable<std::string> find_difference(const std::string& group) {
     Cluster::Names members = cluster_.members(cluster_.nodes().front(), group);
-    members.erase(disaster_.victim());
+    for (const std::string& victim : disaster_.victims()) members.erase(victim);
     std::map<std::string, std::map<std::string, std::string>> digests;  // by key and store
     for (const std::string& name : members) {
       const auto neighbour = co_await test::read_object(context_, cluster_.store(name), kNeighbour);

@@ -24,6 +24,8 @@ Cluster::Options options_of(const Variant& variant, Story& story) {
   options.etcd = variant.coordination != Coordination::none;
   options.witness = variant.coordination == Coordination::witness;
   if (variant.degrades) options.on_insufficient_acks = OnInsufficientAcks::degrade;
+  if (!variant.host.empty()) options.hosts["c"] = variant.host;
+  if (variant.has_vault) options.read_replicas = {"c"};
   if (variant.has_spare) options.spares = {"d"};
   if (!variant.lifecycle_day.empty())
     options.environment = {{test::require_hook(TestHook::lifecycle_day), variant.lifecycle_day}};
@@ -55,6 +57,7 @@ bool is_settled(const GroupStatus& status, const std::string& primary) {
 std::ostream& operator<<(std::ostream& out, const Variant& variant) {
   out << to_string(variant.mode) << "_" << variant.stores
       << (variant.has_node_per_store ? "_nodes" : "_stores_on_one_node");
+  if (!variant.host.empty()) out << (variant.has_vault ? "_vault_at_" : "_c_at_") << variant.host;
   if (variant.degrades) out << "_degrade";
   if (variant.coordination == Coordination::witness) out << "_witness";
   if (variant.coordination == Coordination::none) out << "_manual";

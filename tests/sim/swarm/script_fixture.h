@@ -27,6 +27,8 @@ struct Variant {
   bool has_spare = false;          ///< the store "d" can join
   bool is_location = false;        ///< the home group holds the names of the buckets
   std::string lifecycle_day = {};  ///< a duration such as "10m"; empty for a real day
+  std::string host = {};           ///< if set, the node that also serves "c"
+  bool has_vault = false;          ///< "c" is a read replica
 };
 
 /// Prints a name such as "semi_sync_3_nodes".

@@ -1,0 +1,130 @@
+// Two nodes, "a" and "b", one of which also serves the store "c".
+
+#include <gmock/gmock.h>
+
+#include "sim/swarm/script_fixture.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+class SiblingsTest : public ScriptedTest {
+ protected:
+  GroupStatus status() { return primary_node().group->status(); }
+  const GroupState& state() { return primary_node().group->role().state(); }
+  void lose_node(const std::string& name) {
+    run(cluster_.kill(cluster_.node_of(name), Crash::power));
+  }
+  void start_node(const std::string& name) { run(cluster_.start(cluster_.node_of(name))); }
+  [[nodiscard]] bool becomes_primary(const std::string& store) {
+    return until([&] { return cluster_.node_of(store).group->primary() == store; }, 10s);
+  }
+};
+
+Variant with_c_at(const std::string& host, Variant variant = {.degrades = true}) {
+  variant.host = host;
+  variant.coordination = Coordination::witness;
+  return variant;
+}
+
+class AnySibling : public SiblingsTest {};
+INSTANTIATE_TEST_SUITE_P(, AnySibling,
+                         testing::Values(with_c_at("a"),
+                                         with_c_at("a", {.mode = Mode::sync, .degrades = true}),
+                                         with_c_at("a", {.mode = Mode::async}),
+                                         with_c_at("b", {.degrades = true, .has_vault = true})),
+                         testing::PrintToStringParamName());
+
+TEST_P(AnySibling, the_group_survives_the_loss_of_each_node_in_turn) {
+  for (const std::string lost : {"a", "b"}) {
+    put("before the loss of " + lost);
+    if (GetParam().mode == Mode::async) settle();
+    lose_node(lost);
+    ASSERT_TRUE(until([&] { return primary_node().name != lost; }, 8s));
+    EXPECT_EQ(read(), "before the loss of " + lost);
+    put("without " + lost);
+    start_node(lost);
+    settle();
+    EXPECT_TRUE(holds("c", "docs/k", "without " + lost));
+  }
+}
+
+TEST_P(AnySibling, a_stopping_node_hands_over_to_the_other_node) {
+  cluster_.node_of("a").stores().replicas().set_role("b", {.priority = 2});
+  run(cluster_.stop(cluster_.node_of("a")));
+  EXPECT_EQ(cluster_.primary(), "b");
+}
+
+class TwoDisks : public SiblingsTest {};
+INSTANTIATE_TEST_SUITE_P(, TwoDisks, testing::Values(with_c_at("a"), with_c_at("a", {})),
+                         testing::PrintToStringParamName());
+
+TEST_P(TwoDisks, a_write_that_reaches_only_the_sibling_fails_and_needs_no_review) {
+  put("committed");
+  set_reachable("a", false);
+  EXPECT_NE(send({Verb::put, "docs", "k", "", "failed"}, "a").status, Status::ok);
+  ASSERT_TRUE(until([&] { return holds("c", "docs/k", "failed"); }));
+  ASSERT_TRUE(becomes_primary("b"));
+  bring_back();
+  EXPECT_EQ(read(), "committed");
+  EXPECT_TRUE(holds("c", "docs/k", "committed"));
+  EXPECT_EQ(status().set_aside + status().conflicts, 0U);
+}
+
+TEST_P(TwoDisks, the_second_disk_acknowledges_after_the_first_has_failed) {
+  cluster_.set_away("a", true);
+  ASSERT_TRUE(becomes_primary("b"));
+  ASSERT_TRUE(until([&] { return state().member("c").is_in_sync(); }));
+  put("two copies");
+  EXPECT_TRUE(holds("c", "docs/k", "two copies"));
+  const MoveOptions back{.to = "c"};
+  ASSERT_TRUE(result_of(primary_node().group->move_primary(context_, back)));
+  ASSERT_TRUE(becomes_primary("c"));
+  put("at home");
+  EXPECT_TRUE(holds("b", "docs/k", "at home"));
+}
+
+TEST_P(TwoDisks, a_sibling_that_an_operator_promotes_reads_the_commits_from_the_other_node) {
+  cluster_.rejected("c")["docs/"] = Code::unavailable;
+  put("committed");
+  cluster_.set_away("a", true);
+  cluster_.rejected("c").clear();
+  force_failover("c");
+  EXPECT_FALSE(state().is_forced);
+  EXPECT_TRUE(until([&] { return read() == "committed"; }));
+}
+
+class TwoDisksAlone : public SiblingsTest {};
+INSTANTIATE_TEST_SUITE_P(, TwoDisksAlone, testing::Values(with_c_at("a")),
+                         testing::PrintToStringParamName());
+
+TEST_P(TwoDisksAlone, only_a_forced_failover_promotes_the_sibling) {
+  lose_node("b");
+  put("one copy");
+  EXPECT_EQ(status().copies_written, 1U);
+  wait(1s);
+  cluster_.set_away("a", true);
+  EXPECT_FALSE(becomes_primary("c"));
+  EXPECT_THAT(status().failover_hold.value_or(FailoverHold()).why,
+              testing::HasSubstr("c is at the primary's node"));
+  force_failover("c");
+  EXPECT_EQ(state().forced_epoch, state().epoch);
+  EXPECT_EQ(read(), "one copy");
+}
+
+class RemoteVault : public SiblingsTest {};
+INSTANTIATE_TEST_SUITE_P(, RemoteVault,
+                         testing::Values(with_c_at("b", {.degrades = true, .has_vault = true})),
+                         testing::PrintToStringParamName());
+
+TEST_P(RemoteVault, requests_do_not_wait_for_the_witness_once_the_other_site_is_behind) {
+  lose_node("b");
+  put("one copy");
+  const MonoTime begun = world_.mono_now();
+  EXPECT_EQ(read(), "one copy");
+  EXPECT_LT(world_.mono_now() - begun, cluster_.options().round_trip);
+}
+
+}  // namespace
+}  // namespace godwit::swarm
