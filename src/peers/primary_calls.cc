@@ -111,11 +111,13 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
 /// The timeouts of heartbeats and renewals are too short for the bytes of `http::serve_call`.
 constexpr bool kSendsNoKeepAlive = true;
 
-/// Returns true if a member claims the primary role in an epoch that has ended.
+/// Returns true if a member claims the primary role, which has since moved to another node.
 bool is_from_former_primary(const primary::Heartbeat& heartbeat, PrimaryReplica& group) {
+  const auto& replicas = group.stores().replicas();
   return heartbeat.store == heartbeat.state.primary && heartbeat.store != group.primary() &&
          heartbeat.state.epoch < group.role().epoch() &&
-         group.stores().replicas().peer(heartbeat.store) != nullptr;
+         replicas.peer(heartbeat.store) != nullptr &&
+         !are_siblings(replicas, heartbeat.store, group.primary());
 }
 
 Task<std::string> answer_heartbeat(const Context& context, http::Exchange& exchange,

@@ -404,6 +404,19 @@ TEST_F(AsyncFirewallTest, a_primary_does_not_step_down_for_a_target_beyond_max_f
   EXPECT_EQ(cluster_.primary(), "a");
 }
 
+TEST_F(AsyncFirewallTest, a_primary_stays_if_a_partition_heals_in_one_direction_first) {
+  for (int round = 0; round < 5; ++round) {
+    block(true);
+    cluster_.network().cut("a", true);
+    wait(6s);
+    cluster_.network().cut("a", false);
+    wait(300ms);
+    block(false);
+    wait(4s);
+  }
+  EXPECT_EQ(node("a").status().epoch, 1U);
+}
+
 class DegradingFirewallTest : public FirewallTest {
  protected:
   DegradingFirewallTest() : FirewallTest({.on_insufficient_acks = OnInsufficientAcks::degrade}) {}

@@ -34,9 +34,10 @@ Result<Reply> decode_reply(const std::string& text) {
 }
 
 Task<std::string> send_to_node(node::Session& session, const std::string& store,
-                               const http::Envelope& envelope, const std::string& body) {
+                               const http::Envelope& envelope, const std::string& body,
+                               const std::shared_ptr<WritePermit>& permit) {
   // The receiver applies the operation's own timeout, and the link detects a silent node.
-  const Context context = session.streaming_context({}, "forward");
+  const Context context = session.streaming_context({}, "forward").with_permit(permit);
   co_return co_await session.links().admin(context, store, envelope, body);
 }
 
@@ -44,8 +45,9 @@ Task<Reply> try_forward(const Call& call, const NodeRef& node) {
   GODWIT_CO_TRY(ServedGroup * group, groups_of(call).find(node.group));
   const http::Envelope envelope = envelope_of(call, node.group);
   const std::string body = call.body.is_null() ? "" : dump(call.body);
+  const std::shared_ptr<WritePermit> permit = call.exchange.permit();
   GODWIT_CO_TRY(const std::string response,
-                co_await group->host->call(send_to_node, node.store, envelope, body));
+                co_await group->host->call(send_to_node, node.store, envelope, body, permit));
   co_return decode_reply(response);
 }
 

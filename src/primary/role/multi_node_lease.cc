@@ -345,6 +345,7 @@ class MultiNodeLease final : public PrimaryLease {
       other.failure.reset();
       other.response = *std::move(response);
       other.observe(other.response);
+      if (world_.mono_now() - other.responded >= ttl_ / 2) other.returned = world_.mono_now();
       other.responded = world_.mono_now();
       other.round_trip.add(other.responded - sent);
       other.reachable_until = other.responded + ttl_;
@@ -538,6 +539,9 @@ class MultiNodeLease final : public PrimaryLease {
   bool is_unreachable_for_most() const {
     const MonoTime now = world_.mono_now();
     const auto cannot_call = [&](const Neighbour& other) {
+      // When a partition heals, the node's heartbeats resume only after its last one has timed out.
+      if (other.responded - other.returned < node_.failover.check_timeout + 2 * kHeartbeatInterval)
+        return false;
       return now < other.reachable_until && now - std::max(other.called, role_.since()) >= ttl_ / 2;
     };
     return 2 * count_nodes(others_, cannot_call) > count_nodes(others_) + 1;

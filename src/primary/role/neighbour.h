@@ -18,6 +18,7 @@ struct Neighbour {
   std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
   MonoTime responded{};  ///< when `response` arrived
   MonoTime called{};     ///< when the node's last heartbeat request arrived
+  MonoTime returned{};   ///< when the node last responded after a pause
   MovingAverage round_trip = {};
   MonoTime reachable_until{};
   MonoTime vouches_until{};  ///< until when the node cannot find this node dead
