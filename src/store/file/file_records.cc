@@ -13,6 +13,15 @@ constexpr Bytes kLargestRecord = 64 * kKiB;
 /// The value of an attribute that holds no record.
 constexpr const char* kClearedAttribute = "-";
 
+/// A file with one name and its old size may only have been touched, and so keeps its record like
+/// any other file. A restored backup may have rounded the mtime.
+bool is_edited_link(const LinkedRecords& linked, const FileStat& file) {
+  if (linked.size != file.size) return true;
+  const WallTime rounded = std::chrono::floor<std::chrono::seconds>(linked.modified);
+  const bool has_old_time = file.modified == linked.modified || file.modified == rounded;
+  return file.links > 1 && (linked.is_edited(file) || !has_old_time);
+}
+
 }  // namespace
 
 Records::Records(Disk& disk, const std::string& root, MetadataCopies copies)
@@ -28,7 +37,7 @@ Result<std::optional<Record>> Records::read(const std::string& key, const FileSt
   std::optional<std::string> own;
   if (may_be_link(key)) {
     // A file that was edited through another name must not pass for the version.
-    if (linked->is_edited(file)) return read_sidecar(key, file);
+    if (is_edited_link(*linked, file)) return read_sidecar(key, file);
     if (linked->of_internal_keys.contains(key)) own = linked->of_internal_keys.at(key);
   } else if (!linked->of_user_key.empty()) {
     own = linked->of_user_key;

@@ -115,6 +115,12 @@ TEST_F(LinkedVersion, loses_its_metadata_if_the_key_is_edited_in_place) {
   EXPECT_EQ(type_of("k"), "current");
 }
 
+TEST_F(LinkedVersion, keeps_its_metadata_if_it_is_touched_in_the_history) {
+  ASSERT_TRUE(put("k", "text") && copy("k", kOlder, "older") && remove("k"));
+  ASSERT_TRUE(edit(kOlder)->set_modified(world.wall_now() + 1h));
+  EXPECT_EQ(type_of(kOlder), "older");
+}
+
 TEST(LinkedVersionAndPowerLoss, leave_the_state_before_or_after_each_step) {
   const std::vector<std::string> states = {"old absent", "old kept",   "new kept",
                                            "again kept", "again anew", "again anew"};
