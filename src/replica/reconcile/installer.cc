@@ -50,9 +50,11 @@ Task<StoredObject> Installer::install(const Context& context, const Held& held,
   if (version) {
     const Fetcher::CopyRequest request{key, *version, key, replaced};
     const bool is_older = kind_of(key).is_in_history;
+    // A repair repeats the key's own row, and the history may share the damaged data.
+    const bool is_repair = core_.catalog.pending().at(key).change.context.empty();
     // After an attempt without a definite response, the store may be unable to read its own copy.
-    const bool is_promoted =
-        kind_of(key).is_user_data && is_moved(*version) && !intents_.was_abandoned(key);
+    const bool is_promoted = kind_of(key).is_user_data && is_moved(*version) && !is_repair &&
+                             !intents_.was_abandoned(key);
     const bool may_be_local = (is_older || is_promoted) && !source.is_only;
     if (may_be_local) {
       auto copying =

@@ -769,6 +769,13 @@ TEST_F(CodedTest, a_version_moves_as_ciphertext_and_seals_its_metadata_anew) {
     return field.substr(0, field.rfind(':'));
   };
   EXPECT_NE(sealed_text("k"), sealed_text(older));
+
+  const std::string other = ".godwit/versions/k/~2";
+  const PutOptions stolen{.metadata = run(raw()->head(context_, older))->metadata};
+  ASSERT_TRUE(run(put_object(context_, *raw(), other, ciphertext, stolen)));
+  EXPECT_EQ(run(store->head(context_, other)).error().code(), Code::corrupted);
+  ASSERT_TRUE(run(put_object(context_, *raw(), older, ciphertext, {})));
+  EXPECT_TRUE(run(read_object(context_, *store, older)).value() == text);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checksum.h"
 #include "store/errors.h"
 #include "store/etag.h"
 
@@ -73,6 +74,22 @@ bool needs_index(const EncodingInfo& encoding) {
   return encoding.compression != Compression::none && (!encoding.size || encoding.etag.empty());
 }
 
+/// Returns true if an encrypted object was written or copied to its present key.
+bool is_at_its_key(const DecodedInfo& decoded) {
+  const std::string& key = decoded.info.key;
+  Salt binding = decoded.encoding->encryption->salt;
+  if (const std::string& text = decoded.encoding->copy_nonce; !text.empty()) {
+    // A copy has the salt of its source. Decrypting its metadata has authenticated the nonce.
+    const std::string nonce = from_base64(text).value_or("");
+    if (nonce.size() != binding.size()) return false;
+    std::ranges::copy(as_bytes(nonce), binding.begin());
+  } else if (decoded.info.metadata.user.empty() && is_bound_to(binding, bound_name(key))) {
+    return true;  // an older version without any metadata counts only if a catalog knows its bytes
+  }
+  // The copy tool binds its objects to "", and a group can adopt those under any key.
+  return is_bound_to(binding, key) || is_bound_to(binding, "");
+}
+
 }  // namespace
 
 std::string etag_from_stored(const std::string& stored_etag) {
@@ -104,12 +121,8 @@ Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo st
     co_return fail(Error(Code::corrupted, "the store is encrypted, but this object is not")
                        .with_hint("delete the object from the store, or set plain_objects=accept"));
   }
-  if (is_encrypted && spec_.binds_keys) {
-    const Salt& salt = decoded.encoding->encryption->salt;
-    // The copy tool binds its objects to "", and a group can adopt those under any key.
-    if (!is_bound_to(salt, bound_name(decoded.info.key)) && !is_bound_to(salt, ""))
-      co_return damaged("it was encrypted under another name");
-  }
+  if (is_encrypted && spec_.binds_keys && !is_at_its_key(decoded))
+    co_return damaged("it was encrypted under another name");
   if (!decoded.encoding) co_return decoded;
   decoded.info.parts.reset();
   decoded.info.part_size.reset();

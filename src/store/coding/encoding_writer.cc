@@ -65,7 +65,7 @@ Coding EncodingWriter::new_coding(const std::string& key) {
     coding.key = keys_->active_key();
     coding.encryption = EncryptionParams{.key_id = coding.key.id};
     world_.fill_secure_random(coding.encryption->salt);
-    bind_salt(coding.encryption->salt, spec_.binds_keys ? bound_name(key) : "");
+    bind_salt(coding.encryption->salt, spec_.binds_keys ? key : "");
     world_.fill_secure_random(coding.prefix);
   }
   return coding;
@@ -153,8 +153,9 @@ Task<PutResult> EncodingWriter::copy(const Context& context, const std::string& 
   stored.store = &inner_;
   stored.if_match = original.stored_etag;
   if (!encoding) co_return co_await inner_.copy(context, key, stored, here);
-  std::array<std::byte, 12> nonce{};
+  Salt nonce{};
   world_.fill_secure_random(nonce);
+  bind_salt(nonce, spec_.binds_keys ? key : "");
   encoding->copy_nonce = to_base64(nonce);
   write_encoding(*encoding, keys_, here.metadata);
   const bool has_content_etag =
