@@ -19,7 +19,8 @@ asio::awaitable<void> PortWatch::run(Context context, std::function<void()> on_c
   std::uint64_t silent = 0;    // rounds since the last ping arrived
   std::uint64_t answered = 0;  // those of them in which another node has responded
   while (co_await context.sleep(until_next(context.world(), kPingInterval))) {
-    ++silent;
+    // Of two nodes that cannot reach each other, as with different tokens, either may be at fault.
+    silent = others_.size() > 1 ? silent + 1 : 0;
     if (std::exchange(has_response_, false)) ++answered;
     if (received != received_() || others_.empty()) silent = answered = 0;
     received = received_();

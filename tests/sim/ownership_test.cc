@@ -163,6 +163,16 @@ TEST_P(OwnershipTest, an_owner_that_no_node_can_call_leaves_its_shards_until_its
   }
 }
 
+TEST_P(OwnershipTest, two_nodes_that_cannot_reach_each_other_keep_their_shards) {
+  nodes_[2].world.freeze_for(30s);
+  wait(15s);
+  const std::size_t settled = claims_;
+  nodes_[1].has_port = nodes_[1].can_call = false;
+  wait(12s);
+  EXPECT_EQ(claims_, settled);
+  EXPECT_EQ(nodes_[0].directory.candidates_in("fra").size(), 2U);
+}
+
 TEST_P(OwnershipTest, the_silence_of_the_other_nodes_does_not_withdraw_the_survivor) {
   nodes_[1].world.freeze_for(10s);
   nodes_[2].world.freeze_for(10s);
