@@ -1,0 +1,89 @@
+"""Holds the system calls and the written bytes of common requests, so that no feature erodes them.
+
+A count is the lower quartile of sequential requests, because background work only adds calls.
+`scripts/bench servers --only calls bytes` counts every call, with concurrent clients.
+"""
+import collections
+import os
+import re
+import subprocess
+
+import pytest
+
+from support.gateway import MIB, Gateway, client_of, noise
+from support.work import bytes_written_for_version
+
+KEYS = [f"folder/{number}" for number in range(24)]
+# The numbers of these calls depend on timers, the scheduler, the network and the allocator.
+UNSTEADY_CALLS = "/futex|poll|timerfd|clock|gettime|statfs|sched_|recv|map$|madvise|mprotect|brk"
+SLACK = 2  # On a slow machine, every request also checks the free space.
+
+
+@pytest.fixture
+def gateway(daemon):
+    file_system = subprocess.check_output(["stat", "-f", "-c", "%T", daemon.home], text=True)
+    kernel = [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]]
+    if not file_system.startswith(("ext", "xfs", "btrfs")) or kernel < [6, 5]:
+        pytest.skip("the counts are those of ext4, XFS or btrfs on Linux 6.5 or later")
+    gateway = Gateway(daemon)
+    gateway.stores = {"dir": gateway.stores["dir"]}
+    gateway.configure(group="", s3='new_buckets_in = "g"\n')
+    gateway.s3 = client_of(gateway.endpoint)
+    return gateway
+
+
+def enable_versioning(s3):
+    s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+
+
+def calls_of(trace, request):
+    """Calls `request` for each key, and returns a typical request's system calls by name."""
+    start = trace.stat().st_size
+    for key in KEYS:
+        request(key)
+    between_responses = trace.read_text()[start:].split('"HTTP/1.1 2')[1:-1]
+    assert len(between_responses) >= len(KEYS) - 2
+    calls = [re.findall(r"(?m)^\d+ +(\w+)\(", text) for text in between_responses]
+    return +collections.Counter({name: sorted(each.count(name) for each in calls)[len(calls) // 4]
+                                 for name in set().union(*calls)})
+
+
+@pytest.mark.tools
+def test_small_requests_keep_their_numbers_of_system_calls(gateway):
+    trace, s3 = gateway.home / "trace", gateway.s3
+    gateway.daemon.start(under=("strace", "-D", "-f", "-e", f"trace=!{UNSTEADY_CALLS}", "-o", trace))
+    s3.create_bucket(Bucket="bucket")
+    gateway.put("folder/stays")
+
+    def put(key):
+        gateway.put(key, noise(4096))
+
+    def delete(key):
+        s3.delete_object(Bucket="bucket", Key=key)
+
+    def check(request, expected, fsyncs=0):
+        calls = calls_of(trace, request)
+        assert calls.total() <= expected + SLACK, calls
+        assert calls["fsync"] + calls["fdatasync"] <= fsyncs, calls
+
+    check(put, 27, fsyncs=3)
+    check(gateway.get, 13)
+    calls_of(trace, gateway.get)  # The first read may have come too early to be remembered.
+    check(gateway.get, 9)
+    check(gateway.head, 4)
+    check(delete, 24, fsyncs=2)
+    enable_versioning(s3)
+    check(put, 32, fsyncs=3)
+    check(put, 80, fsyncs=7)
+    check(delete, 85, fsyncs=8)
+
+
+def test_an_upload_is_written_once_and_its_version_is_never_copied(gateway):
+    gateway.daemon.start()
+    gateway.s3.create_bucket(Bucket="bucket")
+    enable_versioning(gateway.s3)
+    written = bytes_written_for_version(gateway.daemon.process.pid, gateway.s3, "bucket",
+                                        noise(5 * MIB), 3)
+    assert 15 * MIB <= written["upload"] <= 1.1 * 15 * MIB
+    assert written["delete"] < MIB
+    assert written["undelete"] < MIB
