@@ -110,6 +110,25 @@ class CheckedCatalog {
     }
   }
 
+  [[nodiscard]] catalog::ReplicaId id() const { return self_.id; }
+
+  [[nodiscard]] bool has_skipped_write_of(const CheckedCatalog& writer) const {
+    std::uint64_t first_missing = writer.self_.counter;
+    std::uint64_t last_applied = 0;
+    for (const auto& [key, entry] : writer.entries_) {
+      if (!entry.own || entry.own->id.replica != writer.id()) continue;
+      const catalog::Dot write = entry.own->id;
+      const auto copy = entries_.find(key);
+      if (self_.clock.covers(write) ||
+          (copy != entries_.end() && copy->second.record.context.covers(write))) {
+        last_applied = std::max(last_applied, write.counter);
+      } else {
+        first_missing = std::min(first_missing, write.counter);
+      }
+    }
+    return first_missing < last_applied;
+  }
+
  private:
   using IndexRows = std::set<std::pair<std::string, std::string>>;
 
@@ -178,6 +197,16 @@ std::vector<Violation> check_catalogs(const Catalogs& catalogs, MemberSet member
     for (const CheckedCatalog& other : all) each.check_against(other, members);
   }
   return violations;
+}
+
+bool has_skipped_write(const Catalogs& catalogs, catalog::ReplicaId target) {
+  std::vector<Violation> unused;
+  std::vector<CheckedCatalog> all;
+  for (const auto& [directory, rows] : catalogs) all.emplace_back(directory, rows, unused);
+  const auto own = std::ranges::find(all, target, &CheckedCatalog::id);
+  return own != all.end() && std::ranges::any_of(all, [&own](const CheckedCatalog& writer) {
+           return own->has_skipped_write_of(writer);
+         });
 }
 
 }  // namespace godwit::swarm

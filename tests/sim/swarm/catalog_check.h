@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "catalog/rows.h"
 #include "sim/swarm/judge.h"
 #include "support/sim/sim_engine.h"
 
@@ -27,5 +28,9 @@ enum class MemberSet : std::uint8_t { fixed, changing };
 ///
 /// REQUIRES: no catalog was damaged or restored from a backup.
 [[nodiscard]] std::vector<Violation> check_catalogs(const Catalogs& catalogs, MemberSet members);
+
+/// Returns true if `target` lacks a write of another replica, but has a later write of that
+/// replica.
+[[nodiscard]] bool has_skipped_write(const Catalogs& catalogs, catalog::ReplicaId target);
 
 }  // namespace godwit::swarm

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/swarm/catalog_check.h"
 #include "sim/swarm/operation.h"
 
 namespace godwit::swarm {
@@ -17,6 +18,19 @@ namespace {
 bool leaves_store_readable(Ingredient fault) {
   return fault == Ingredient::cut_from_etcd || fault == Ingredient::store_stalls ||
          fault == Ingredient::catalog_errors || fault == Ingredient::catalog_full;
+}
+
+/// Returns true if `target` follows no cuts, and a later write has overtaken one of its copies.
+bool is_out_of_order(sim::Cluster& cluster, const std::string& target) {
+  Catalogs catalogs;
+  catalog::ReplicaState state;
+  for (sim::Cluster::Node& node : cluster.nodes()) {
+    catalogs.merge(node.engine.contents());
+    if (!node.is_up || !node.group) continue;
+    if (const auto member = node.stores().replicas().find(target))
+      state = (*member)->replica->self();
+  }
+  return !state.cut.timeline && has_skipped_write(catalogs, state.id);
 }
 
 }  // namespace
@@ -192,12 +206,16 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
 asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
                                                      const std::string& target, Dice& dice) {
   const std::vector<std::string> stores = member_change_.running_stores();
+  // G3 does not cover a target that lacks a write which another target has acknowledged.
+  const bool may_have_gap =
+      plan_.mode == Mode::semi_sync && stores.size() > 2 && is_out_of_order(cluster_, target);
   for (const std::string& each : stores) set_isolated(each, true);
   set_isolated(primary, false);
   co_await wait_until(now() + dice.between(5s, 8s));
   story_.add("the targets return");
   for (const std::string& each : stores) set_isolated(each, false);
   co_await until_changed(target, 1 + dice.below(16), 5s);
+  if (may_have_gap) co_return;
   // G3 does not cover an initial sync.
   if (cluster_.primary() != primary || target == MemberChange::kJoiningStore ||
       running_node_of(primary) == nullptr)
