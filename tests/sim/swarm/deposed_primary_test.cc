@@ -61,6 +61,17 @@ TEST_P(DeletedMarker, stays_deleted_if_the_primary_fails_before_it_removes_the_r
   settle();
   start({Verb::remove_version, "docs", "k", marker});
   while (!holds("b", "docs/k", "uncovered")) ASSERT_TRUE(until_changed("b"));
+  // The store copies the version from its own history, before it has the cut.
+  const catalog::ReplicaState& target =
+      cluster_.node_of("b").stores().replicas().home().replica->self();
+  const catalog::ReplicaState& source =
+      cluster_.node_of("a").stores().replicas().home().replica->self();
+  const catalog::Dot undelete{source.id, source.counter};
+  for (int waits = 0; !target.cut.timeline->includes(undelete); ++waits) {
+    ASSERT_LT(waits, 5000);
+    wait(200us);
+  }
+  ASSERT_EQ(source.counter, undelete.counter) << "the primary has removed the row";
   fail_over();
   finish();
   ASSERT_EQ(read(), "uncovered");
