@@ -18,8 +18,8 @@ enum class Linking : std::uint8_t {
 /// durable before the new name exists.
 ///
 /// A user's key shares the file only while the version is current, when an edit in place would
-/// destroy the version anyway. After such an edit, the other names have no metadata, so the group
-/// replaces them. Thread-safe; `link` blocks.
+/// destroy the version anyway. If such an edit changes the size, or the file is still shared, the
+/// other names have no metadata, so the group replaces them. Thread-safe; `link` blocks.
 class Linker {
  public:
   explicit Linker(std::shared_ptr<const Tree> tree) : tree_(std::move(tree)) {}
