@@ -20,12 +20,12 @@ struct EncodingInfo {
   std::optional<Bytes> size;
   std::string etag;  ///< empty if unknown
   /// Random text that follows another colon in the `godwit-sealed` of a copy. A copy has the salt
-  /// of its source, but may seal other values, and so needs its own key for them.
+  /// of its source, so this text varies the field's key, and binds the copy to its new name.
   std::string copy_nonce = {};
 };
 
-/// Returns the name to which a group binds the ciphertext at `key`. An older version has the name
-/// of its key, so that a version can move without being encrypted again.
+/// Returns the key under which the object at `key` is normally first encrypted: for an older
+/// version, the client's key, and otherwise `key` itself.
 [[nodiscard]] std::string_view bound_name(std::string_view key);
 
 /// Adds `encoding` to `metadata`. `keys` must contain the key named by `encoding.encryption`.
