@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, break_store
-from support.gateway import (KEY, KEY_SECTION, MIB, SECRET, Gateway, client_of, noise,
+from support.gateway import (KEY, KEY_SECTION, MIB, SECRET, Gateway, b64, client_of, noise,
                              raises_s3_error, with_each_primary)
 from support.regions import REGIONS, Regions
 from support.wait import DEFAULT_TIMEOUT, eventually
@@ -121,6 +121,44 @@ def test_a_linked_version_survives_an_edit_of_its_key_in_place(gateway):
         file.write(b"edited")
     gateway.put("k", b"next")
     assert gateway.get("k", VersionId=version) == body
+
+
+@pytest.mark.parametrize("change", ["touch", "cp -r"])
+@pytest.mark.parametrize("stores", ["plain", "encrypted", "two"])
+def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, stores, change):
+    names = ["dir", "dir2"] if stores == "two" else ["dir"]
+    gateway.stores = {name: gateway.stores[name] for name in names}
+    if stores == "encrypted":
+        keys = gateway.home / "keys"
+        keys.touch(mode=0o600)
+        keys.write_text(f"one {b64(noise(32))}\n")
+        gateway.stores["dir"] += f"?encryption_key_file={keys}"
+    s3 = gateway.start(group="").s3
+    s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    bodies = [b"", b"small", noise(300_000)]
+    intact = {gateway.put("k", body, Metadata={"a": "b"})["VersionId"]: body for body in bodies}
+    edited = gateway.put("k", noise(300_000))["VersionId"]
+    s3.delete_object(**K)
+    before = versions(gateway)
+    for offset in (150_000, 150_016):  # the second edit must not fill the hole that the first left
+        gateway.daemon.wait_settled()
+        gateway.daemon.stop()
+        for root in (gateway.home / name for name in names):
+            with (root / f".godwit/versions/k/~{edited}").open("r+b") as file:
+                file.seek(offset)
+                file.write(b"edited in place")
+            if change == "touch":
+                for path in root.glob(".godwit/versions/k/*"):
+                    os.utime(path, (offset, offset))
+            else:
+                subprocess.run(["cp", "-r", root.rename(f"{root}-{offset}"), root], check=True)
+        gateway.start(group="")
+        for version, body in intact.items():
+            got = gateway.s3.get_object(**K, VersionId=version)
+            assert (got["Body"].read(), got["Metadata"]) == (body, {"a": "b"})
+        with pytest.raises(gateway.s3.exceptions.ClientError, match="Unavailable|InternalError"):
+            gateway.get("k", VersionId=edited, Range="bytes=150000-150100")
+        assert versions(gateway) == before
 
 
 def test_a_forged_write_id_in_one_store_does_not_replace_a_locked_version(gateway):

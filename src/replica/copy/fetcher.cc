@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "replica/copy/integrity.h"
 #include "replica/format/stored_attributes.h"
 #include "replica/state/archive.h"
 #include "store/etag.h"
@@ -170,6 +171,27 @@ asio::awaitable<std::optional<ListEntry>> find_unrecorded(const Context& context
   const auto stamp = object && *object ? core.stamp(**object, request.key) : std::nullopt;
   if (!stamp || stamp->dot != request.version.dot) co_return std::nullopt;
   co_return row_of(**object);
+}
+
+/// Returns true if `source` may be a file in a history that another program has edited, and the
+/// version's CRC can tell. Such a file keeps its stamp.
+bool may_be_edited(const Fetcher::Source& source, const Fetcher::CopyRequest& request) {
+  return kind_of(source.row.key).is_in_history && !source.row.etag.empty() &&
+         source.opened == nullptr && source.store().capabilities().keeps_modified &&
+         request.version.content && request.version.content->crc;
+}
+
+/// Opens `source` with a body that verifies `crc`, if its ETag is not the recorded ETag. Otherwise
+/// the result has no body.
+Task<GetResult> open_if_touched(const Context& context, const Fetcher::Source& source,
+                                std::uint32_t crc) {
+  GODWIT_CO_TRY(const ObjectInfo object, co_await source.store().head(context, source.row.key));
+  if (object.etag == source.row.etag) co_return GetResult();
+  if (object.size != source.row.size) co_return no_such_object();
+  const GetOptions whole;
+  GODWIT_CO_TRY(GetResult got, co_await source.store().get(context, source.row.key, whole));
+  verify_on_read(context.world(), got, {.crc = crc});
+  co_return got;
 }
 
 }  // namespace
@@ -351,14 +373,28 @@ Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
       is_complete = true;
       if (i == all.size()) break;
     }
-    const Source& source = all[i];
+    Source source = all[i];
+    Result<GetResult> touched;
+    // A repair often follows a change that has hit the other stores too.
+    if (first.replica == nullptr && may_be_edited(source, request))
+      touched = co_await open_if_touched(context, source, *request.version.content->crc);
+    const bool is_touched = touched && touched->body;
+    if (is_touched) source.opened = &*touched;
     const bool is_part =
         kind_of(request.target_key).has_draft && part_number_in(request.target_key) != 0;
     auto copying = is_part && i == 0 && assembler_.downloads_parts()
                        ? copy_and_spool(context, source, request)
                        : copy(context, source, request);
-    auto copied = co_await std::move(copying);
+    Result<catalog::StoredObject> copied;
+    if (touched) {
+      copied = co_await std::move(copying);
+    } else {
+      copied = std::unexpected(touched.error());
+    }
     if (copied) co_return copied;
+    if (is_touched && copied.error().code() == Code::corrupted &&
+        copied.error().outcome() == Outcome::not_applied)
+      copied = no_such_object();
     if (copied.error().code() == Code::not_found) {
       // A search of the other stores takes several round trips, while the push waits for the lock.
       if (request.target_key == request.key &&

@@ -113,7 +113,7 @@ Task<void> Installer::restore(const Context& context, const Held& held,
 /// Handles a version that no store holds any more. Requires a response from every peer. Data loss
 /// must not turn into a delete while any version survives, so the first applicable rule is used:
 /// 1. A peer knows the write that replaced the version: apply that write.
-/// 2. Other data has replaced an encrypted version: leave a hole, if the group has a primary.
+/// 2. Other data has replaced an encrypted or older version: leave a hole, if there is a primary.
 /// 3. Some store holds an older or concurrent version: the newest of them becomes current.
 /// 4. No version of the key exists anywhere: record a delete.
 Task<void> Installer::replace_lost(const Context& context, const Held& held, const Dot& lost,
@@ -140,10 +140,15 @@ Task<void> Installer::replace_lost(const Context& context, const Held& held, con
       co_return co_await importer_.record_stored(held, touched);
     }
     is_foreign = !is_ciphertext || stamp->dot == lost;
+  } else if (object != nullptr && current && kind_of(key).is_in_history) {
+    // An import would drop the label, and put unproven bytes under the version's ID.
+    const bool has_identity =
+        current->content && (current->content->crc || !current->label().empty());
+    is_foreign = core_.roles.has_primary && has_identity && (!stamp || stamp->dot == lost);
   }
   if (is_foreign && core_.roles.has_primary) {
     const Record same_versions{.versions = state.record.versions, .context = {}};
-    catalog::Hole hole{.cause = "another program has replaced the encrypted object",
+    catalog::Hole hole{.cause = "another program has changed the only copy",
                        .leftover = object->etag};
     co_return co_await holes_.take(context, held, same_versions, state.stored.size,
                                    std::move(hole));

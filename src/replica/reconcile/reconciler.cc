@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "replica/copy/integrity.h"
 #include "replica/format/envelope.h"
 #include "replica/format/version_key.h"
 #include "replica/state/archive.h"
@@ -113,6 +114,86 @@ asio::awaitable<bool> rules_out_delete(const Context& context, const ReplicaCore
     if (!has_version && !is_async) co_return false;
   }
   co_return !is_async;
+}
+
+/// Returns the checksum that the catalog has for `version`. A rebuilt catalog has no CRC.
+Checksum catalog_checksum(const catalog::Version& version) {
+  if (!version.content) return {};
+  if (version.content->crc) return {.crc = version.content->crc};
+  const std::string original = Label::of(version).etag;
+  const auto etag = ContentEtag::parse(original);
+  if (!etag || etag->parts > 0 || !envelope_of(version).empty()) return {};
+  return {.md5 = original};
+}
+
+/// Returns true if `object` is in the place of a version, and only its bytes can tell whether it
+/// was edited. A file gets a new ETag from `touch` as from an edit, and keeps its stamp after both.
+bool may_be_touched(const ReplicaCore& core, const ObjectInfo& object, const KeyRecord& record) {
+  return record.expected && core.store.capabilities().keeps_modified &&
+         !ContentEtag::parse(object.etag) &&
+         (kind_of(object.key).is_in_history || !record.expected->label().empty());
+}
+
+/// Returns true if `object` provably has the bytes of the expected version. Reads the whole object.
+Task<bool> has_expected_bytes(const Context& context, const ReplicaCore& core,
+                              const ObjectInfo& object, const KeyRecord& record) {
+  GODWIT_ASSERT(record.expected.has_value());
+  if (object.size != record.stored.size || lacks_envelope(object, *record.expected))
+    co_return false;
+  if (object.size == 0) co_return true;
+  const Checksum checksum = catalog_checksum(*record.expected);
+  if (!checksum.is_known()) co_return false;
+  const GetOptions whole;
+  Result<GetResult> got = co_await core.store.get(context, object.key, whole);
+  if (!got && got.error().code() == Code::corrupted) co_return false;
+  if (!got) co_return std::unexpected(got.error());
+  if (got->info.etag != object.etag) co_return core.in_doubt_error(object.key);
+  verify_on_read(core.world, *got, checksum);
+  std::vector<std::byte> buffer(std::min<Bytes>(object.size, 256 * kKiB));
+  while (true) {
+    const Result<std::size_t> count = co_await got->body->read(buffer);
+    if (!count && count.error().code() == Code::corrupted) co_return false;
+    GODWIT_CO_CHECK(count);
+    if (*count == 0) co_return true;
+  }
+}
+
+/// Returns true if a reachable peer holds `version` of `key` exactly as its catalog recorded it.
+asio::awaitable<bool> has_untouched_copy(const Context& context, const ReplicaCore& core,
+                                         const std::string& key, const catalog::Version& version) {
+  for (Peer* const peer : std::vector(core.peers)) {
+    const Context bounded = context.with_timeout(core.options.probe_timeout);
+    const auto row = co_await peer->read_key(bounded, key);
+    if (!row || core.winner(row->record.versions) != version) continue;
+    const auto object = co_await peer->store().head(bounded, key);
+    if (object && object->etag == row->stored.etag) co_return true;
+  }
+  co_return false;
+}
+
+/// Returns true if `object`, whose ETag is unexpected, can stay as the expected version.
+Task<bool> passes_for_expected(const Context& context, const ReplicaCore& core, Fetcher& fetcher,
+                               const ObjectInfo& object, const KeyRecord& record, Finding finding) {
+  const bool is_suspect = may_be_touched(core, object, record);
+  if (finding == Finding::recorded) {
+    const bool must_read = is_suspect && kind_of(object.key).is_in_history &&
+                           !record.stored.etag.empty() &&
+                           catalog_checksum(*record.expected).is_known();
+    if (!must_read) co_return true;
+    co_return co_await has_expected_bytes(context, core, object, record);
+  }
+  if (finding != Finding::possibly_recorded && finding != Finding::possibly_external)
+    co_return false;
+  if (is_suspect && finding == Finding::possibly_recorded) {
+    // An untouched copy is the better reference, because it also proves the metadata.
+    const bool has_copy = co_await has_untouched_copy(context, core, object.key, *record.expected);
+    if (!has_copy) {
+      GODWIT_CO_TRY(const bool is_intact,
+                    co_await has_expected_bytes(context, core, object, record));
+      if (is_intact) co_return true;
+    }
+  }
+  co_return co_await fetcher.is_held_by_peer(context, object, *record.expected);
 }
 
 }  // namespace
@@ -268,11 +349,15 @@ Task<ExternalChange> Reconciler::reconcile_hole(const Context& context, const He
       co_return co_await reconcile_system_record(context, held, record, object);
     co_return co_await reconcile_object(context, held, *object, record, options);
   }
-  const bool is_filled =
+  bool is_filled =
       object == nullptr
           ? !record.expected
           : record.expected && (stamp ? is_new && stamp->dot == record.expected->dot
                                       : core_.is_source() && is_original(etag, *record.expected));
+  if (is_filled && stamp && hole.leftover && kind_of(key).is_in_history &&
+      may_be_touched(core_, *object, record)) {
+    GODWIT_CO_TRY(is_filled, co_await has_expected_bytes(context, core_, *object, record));
+  }
   if (is_filled) {
     const auto stored = object ? StoredObject{object->size, object->etag} : StoredObject();
     GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
@@ -476,10 +561,8 @@ Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const 
     GODWIT_CO_CHECK(co_await importer_.import_version(context, held, object, *stamp));
     co_return ExternalChange::none;
   }
-  bool matches = finding == Finding::recorded;
-  if (finding == Finding::possibly_recorded || finding == Finding::possibly_external) {
-    GODWIT_CO_TRY(matches, co_await fetcher_.is_held_by_peer(context, object, *record.expected));
-  }
+  GODWIT_CO_TRY(const bool matches,
+                co_await passes_for_expected(context, core_, fetcher_, object, record, finding));
   if (matches) {
     const StoredObject stored{object.size, object.etag};
     GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
