@@ -203,6 +203,12 @@ Task<catalog::FeedPage> CutFollower::read_for_cut(const Context& context,
     const bool is_history = catalog::kind_of(offer.key).is_in_history;
     if (is_ahead && (must_wait || is_history || queue_.find(offer.key) != nullptr)) {
       cut_.skipped = std::min(cut_.skipped, offer.position);
+      // No primary keeps what another program replaces. By the next retry of the old version, that
+      // program may have replaced this version too.
+      const bool is_external =
+          replica::overtakes_cuts(offer) && catalog::kind_of(offer.key).is_user_data;
+      if (is_external && queue_.failure_of(offer.key) != nullptr)
+        cut_.min_end = std::max(cut_.min_end, offer.position);
     } else {
       (must_wait ? deletes : others).push_back(std::move(offer));
     }

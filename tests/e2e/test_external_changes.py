@@ -105,17 +105,20 @@ def test_a_file_that_keeps_changing_counts_as_lag_and_is_replicated(daemon, tmp_
 
     def keep_writing():
         number = 0
-        while not done.wait(0.2):
+        while not done.wait(pause):
             number += 1
             write(tmp_path / "a/log", f"line {number}")
 
     daemon.configure(group='detect_changes = "scan"\nscan_interval = "5s"\n').start().wait_settled()
+    pause = 0.001  # makes the first copy fail
     done, writer = threading.Event(), threading.Thread(target=keep_writing)
     writer.start()
     try:
         eventually(lambda: lag_ms() > 1000)
         eventually(lambda: "external tools are writing 1 object;"
                    in daemon.cli("status", expect=(0, 1)).stdout)
+        eventually(lambda: "problem=cuts_voided" in daemon.log() or (tmp_path / "b/log").exists())
+        pause = 0.1
         eventually((tmp_path / "b/log").exists)
     finally:
         done.set()
