@@ -135,13 +135,16 @@ def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, st
         gateway.stores["dir"] += f"?encryption_key_file={keys}"
     s3 = gateway.start(group="").s3
     s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
-    bodies = [b"", b"small", noise(300_000)]
+    # In an encrypted store, the ETag of a streamed body without an MD5 depends on the mtime.
+    s3.meta.events.register("before-sign.s3.PutObject",
+                            lambda request, **_: request.headers.__delitem__("Content-MD5"))
+    bodies = [b"", b"small", noise(9 * MIB)]
     intact = {gateway.put("k", body, Metadata={"a": "b"})["VersionId"]: body for body in bodies}
     edited = gateway.put("k", noise(300_000))["VersionId"]
     s3.delete_object(**K)
     before = versions(gateway)
+    gateway.daemon.wait_settled()
     for offset in (150_000, 150_016):  # the second edit must not fill the hole that the first left
-        gateway.daemon.wait_settled()
         gateway.daemon.stop()
         for root in (gateway.home / name for name in names):
             with (root / f".godwit/versions/k/~{edited}").open("r+b") as file:
@@ -152,7 +155,8 @@ def test_only_the_bytes_decide_whether_a_touched_file_is_its_version(gateway, st
                     os.utime(path, (offset, offset))
             else:
                 subprocess.run(["cp", "-r", root.rename(f"{root}-{offset}"), root], check=True)
-        gateway.start(group="")
+        gateway.daemon.start()  # a target with a hole never counts as caught up
+        gateway.s3 = client_of(gateway.endpoint)
         for version, body in intact.items():
             got = gateway.s3.get_object(**K, VersionId=version)
             assert (got["Body"].read(), got["Metadata"]) == (body, {"a": "b"})
