@@ -113,6 +113,25 @@ Task<bool> replaces_unkept_version(const Context& context, replica::Replica& rep
   co_return kept.versions.empty();
 }
 
+/// Counts a push as pending until destruction. A push can end without a write to the store, for
+/// example if it repeats an earlier push. While the store is writing, its end is therefore no
+/// progress; only a change of the store is (`Follower::record_result`).
+class WatchedPush {
+ public:
+  WatchedPush(World& world, Member& member)
+      : member_(member), entry_(std::in_place, world, member.pushes) {}
+  WatchedPush(WatchedPush&&) = delete;
+  ~WatchedPush() {
+    const MonoTime last_progress = member_.pushes.ended_at;
+    entry_.reset();
+    if (member_.progress->is_writing()) member_.pushes.ended_at = last_progress;
+  }
+
+ private:
+  Member& member_;
+  std::optional<PendingPushes::Entry> entry_;
+};
+
 /// Updates the statistics of `member` and emits the events for an applied change.
 void count_applied(Member& member, Events& events, WallTime now, const catalog::FeedEntry& offer,
                    const replica::Applied& applied) {
@@ -527,7 +546,7 @@ Task<void> Follower::replicate_history(const Context& context, const Context& qu
 }
 
 Task<replica::Holding> Follower::accept(const Context& context, const replica::Push& push) {
-  const PendingPushes::Entry pending(world_, member_.pushes);
+  const WatchedPush pending(world_, member_);
   if (cuts_.defers(push.entry)) {
     if (push.object && !push.object->is_upload() &&
         push.object->body.size() == push.entry.stored.size)
@@ -603,6 +622,8 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
 
 void Follower::record_result(const catalog::FeedEntry& offer,
                              const Result<replica::Applied>& applied) {
+  if (applied && applied->has_changed_store && member_.progress->is_writing())
+    member_.pushes.ended_at = world_.mono_now();
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = catalog::kind_of(offer.key).is_user_data;
   const bool was_tried = !applied || applied->has_changed_store || applied->hole;

@@ -1,5 +1,6 @@
 // Writes drop a target that makes no progress, and wait for a target that is merely slow.
 
+#include "group/follower.h"
 #include "sim/swarm/script_fixture.h"
 #include "store/layers/around.h"
 #include "store/traffic.h"
@@ -90,6 +91,29 @@ TEST_P(TargetProgress, an_upload_that_still_moves_does_not_hide_that_new_writes_
   cluster_.set_stalled("b", true);
   expect_write_drops_target("hung");
   cluster_.set_stalled("b", false);
+}
+
+TEST_P(TargetProgress, pushes_that_write_nothing_do_not_hide_that_writes_hang) {
+  put("held");
+  group::ReplicaSet& replicas = cluster_.node_of("b").stores().replicas();
+  replica::Peer& primary = *replicas.peer("a");
+  replica::Push repeated;
+  repeated.entry = result_of(primary.read_key(context_, "docs/k")).value();
+  repeated.write = repeated.entry.record.versions.front().dot;
+  // An older upload keeps moving, so only the probe can reveal the hang.
+  MeteredCall upload(*target().progress, {.sent = kMiB});
+  const group::PendingPushes::Entry its_push(world_, target().pushes);
+  cluster_.set_stalled("b", true);
+  start({Verb::put, "docs", "other", "", "hung"});
+  const MonoTime end = world_.mono_now() + 6s;
+  while (world_.mono_now() < end) {
+    upload.advance(kKiB);
+    EXPECT_TRUE(result_of(replicas.follower(target(), primary).accept(context_, repeated)));
+    wait(100ms);
+  }
+  EXPECT_EQ(standing(), Standing::behind);
+  cluster_.set_stalled("b", false);
+  EXPECT_EQ(finish().status, Status::ok);
 }
 
 TEST_P(TargetProgress, a_target_that_only_passes_probes_is_dropped) {
