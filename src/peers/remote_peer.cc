@@ -23,6 +23,17 @@ asio::awaitable<void> request_recheck(Context context, const http::RpcClient& no
   pending.erase(key);
 }
 
+/// Adds the holes in the response to a push to `holes`, because the peer's next report comes later
+/// than the commits that rest on them.
+Task<std::vector<PushResult>> count_pushed_holes(Task<std::vector<PushResult>> response,
+                                                 std::uint64_t& holes) {
+  GODWIT_CO_TRY(std::vector<PushResult> results, co_await std::move(response));
+  for (const PushResult& result : results) {
+    if (!result.error && result.holding == replica::Holding::hole) ++holes;
+  }
+  co_return results;
+}
+
 }  // namespace
 
 RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo& own,
@@ -32,7 +43,8 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
       client_(transport, options_.node, options_.calls()),
       store_(make_remote_store(client_, is_unresponsive_)),
       pushes_([this](const Context& context, const std::vector<replica::Push>& pushes) {
-        return call<std::vector<PushResult>>(context, "take", encode(pushes));
+        return count_pushed_holes(call<std::vector<PushResult>>(context, "take", encode(pushes)),
+                                  self_.holes);
       }),
       world_(world),
       changed_(world.executor()),
@@ -43,6 +55,7 @@ asio::awaitable<void> RemotePeer::run(Context context) {
     // The long poll returns once the state differs from ours, or immediately after a failure.
     const std::string request = encode(ReportRequest{last_error_.empty() ? last_report_.tag : 0});
     const MonoTime sent = world_.mono_now();
+    const std::uint64_t holes_before = self_.holes;
     Result<ReplicaReport> report =
         validate(co_await ask<ReplicaReport>(context, client_, "self", request));
     // The first poll also pays for the connection.
@@ -50,6 +63,8 @@ asio::awaitable<void> RemotePeer::run(Context context) {
     last_error_ = report ? "" : report.error().to_string();
     is_unresponsive_ = !report && report.error().code() == Code::timed_out;
     if (report) {
+      // The report may predate the holes that pushes have left during the poll.
+      self_.holes = report->report.holes + (self_.holes - holes_before);
       record_report(*std::move(report));
     } else {
       changed_.notify_all();

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "replica/state/archive.h"
 #include "store/etag.h"
 #include "store/objects.h"
 
@@ -31,6 +32,17 @@ Task<FoundBody> body_in_row(const Context& context, const ReplicaCore& core, Pee
   co_return FoundBody{&replica, std::move(object), row.stored.part_sizes};
 }
 
+/// Returns the copy of `body` that the CutKeeper of `replica` made before a write of `key`.
+/// Errors: also not_found.
+Task<FoundBody> body_kept_for_hole(const Context& context, const ReplicaCore& core, Peer& replica,
+                                   const std::string& key, const std::string& body) {
+  const std::string name = copy_key(kHoleKeys, {}, key, "." + body);
+  GODWIT_CO_TRY(ObjectInfo object, co_await replica.store().head(context, name));
+  object.key = name;
+  if (!core.stamp(object, key)) co_return no_such_object();
+  co_return FoundBody{&replica, std::move(object)};
+}
+
 }  // namespace
 
 bool holds_body(const ReplicaCore& core, const std::string& key, const catalog::Entry& entry,
@@ -49,12 +61,15 @@ BodyFinder::BodyFinder(const ReplicaCore& core, Peer* self, const std::string& k
 }
 
 Task<FoundBody> BodyFinder::next(const Context& context) {
-  while (searched_ < replicas_.size()) {
-    Peer& replica = *replicas_[searched_++];
+  // With `degrade`, a second pass looks for the bodies that primaries have replaced.
+  const bool degrades = core_.options.mode != Mode::async && !core_.options.undoes_refused_writes;
+  while (searched_ < (degrades ? 2 : 1) * replicas_.size()) {
+    const auto look = searched_ < replicas_.size() ? body_in_row : body_kept_for_hole;
+    Peer& replica = *replicas_[searched_++ % replicas_.size()];
     if (!replica.last_error().empty()) continue;
     const Context bounded = context.with_timeout(core_.options.probe_timeout);
     for (const std::string& row : rows_) {
-      Result<FoundBody> found = co_await body_in_row(bounded, core_, replica, row, body_);
+      Result<FoundBody> found = co_await look(bounded, core_, replica, row, body_);
       if (found) co_return found;
       if (is_not_found(found) || is_refusal(found.error())) continue;
       // The caller could otherwise record a hole, and then replace the only copy.

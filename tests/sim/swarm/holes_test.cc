@@ -1,4 +1,6 @@
 // Two sites, of which the second refuses one key and its older versions.
+#include "replica/format/hole_record.h"
+#include "replica/state/archive.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -75,6 +77,50 @@ TEST_P(HoleAtTarget, does_not_keep_a_former_primary_with_a_leftover_behind) {
   interrupt({Verb::put, "docs", "k", "", "leftover"}, "leftover");
   rejoin();
   EXPECT_EQ(read(), "first");
+  heal();
+}
+
+class OnlyBody : public RefusedKey {
+ protected:
+  /// Puts "second", which only "a" accepts. Returns the name under which "a" would keep the body.
+  std::string put_only_body() {
+    put("second");
+    const std::string key = "docs/k";
+    const auto row =
+        result_of(primary_node().stores().replicas().peer("a")->read_key(context_, key));
+    const std::string body = replica::body_id(key, row.value().record.versions.at(0));
+    return replica::copy_key(replica::kHoleKeys, {}, key, "." + body);
+  }
+  void expect_to_survive(const Request& failed) {
+    const std::string kept = put_only_body();
+    isolate_only_a();
+    EXPECT_NE(send(failed, "a").status, Status::ok);
+    EXPECT_FALSE(holds("a", "docs/k", "second"));
+    fail_over();
+    wait(1min);
+    rejoin();
+    EXPECT_EQ(read(), "second");
+    heal();
+    EXPECT_TRUE(holds("b", "docs/k", "second"));
+    wait(30s);
+    EXPECT_FALSE(holds("a", kept, "second"));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, OnlyBody, testing::Values(Variant{.stores = 2, .degrades = true}),
+                         testing::PrintToStringParamName());
+
+TEST_P(OnlyBody, survives_a_failed_put) {
+  expect_to_survive({Verb::put, "docs", "k", "", "third"});
+}
+
+TEST_P(OnlyBody, survives_a_failed_delete) { expect_to_survive({Verb::remove, "docs", "k"}); }
+
+TEST_P(OnlyBody, is_dropped_after_a_committed_put) {
+  const std::string kept = put_only_body();
+  put("third");
+  EXPECT_TRUE(holds("a", kept, "second"));
+  wait(30s);
+  EXPECT_FALSE(holds("a", kept, "second"));
   heal();
 }
 
