@@ -86,10 +86,14 @@ asio::awaitable<void> Group::finish_copies(const Context& context) {
 }
 
 Task<void> Group::close() {
+  std::vector<std::pair<Member*, HealthTracker>> last_health;
+  for (Member* const member : replicas_.members()) last_health.emplace_back(member, member->health);
   stopped_.cancel();
   replicas_.wake_followers();
   co_await tasks_.join();
   if (dumps_.is_due()) {
+    // A cancelled health check counts as failed, and an unhealthy store would get no dump.
+    for (const auto& [member, health] : last_health) member->health = health;
     const Context closing = Context(background_.world()).with_request_id("close");
     replicas_.failures().report({"dump the catalogs", ""}, co_await dumps_.save(closing));
   }

@@ -79,6 +79,20 @@ TEST_F(CatalogDumps, a_killed_job_leads_to_a_scan_that_keeps_the_deletes) {
   expect_everywhere({{"new", "2"}, {"newer", "3"}});
 }
 
+TEST_F(CatalogDumps, a_job_that_closes_during_its_first_scan_keeps_its_deletes) {
+  job({{"x", "1"}});
+  Objects others;  // these keys delay the scan of a
+  for (int i = 0; i < 120; ++i) others[std::to_string(i)] = "item";
+  begin(others, {"b"});
+  kill();
+  begin({{"x", ""}}, {"b"});
+  EXPECT_EQ(programs_.group().stores().replicas().home().health.health(), Health::unknown);
+  run(programs_.close());
+  job({{"y", others["y"] = "2"}}, {"a"});
+  job();
+  expect_everywhere(others);
+}
+
 TEST_F(CatalogDumps, a_job_resumes_again_after_a_scan) {
   begin({{"x", "1"}});
   kill();
