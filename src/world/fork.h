@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 // Lets the child of a fork use godwit, although it inherits the descriptors and none of the threads
 // of its parent. Forks are counted from the first use of this file. Thread-safe.
@@ -21,6 +22,26 @@ class CloseOnFork {
 
  private:
   const int descriptor_;
+};
+
+/// Makes forks wait while this thread works. A child would otherwise inherit the process-wide locks
+/// that the work holds, as in OpenSSL, RocksDB or libc, and no thread that releases them.
+///
+/// A fork waits for at most a second, because the work may itself wait for the forking thread, or
+/// for a hung disk. REQUIRES: each thread has at most one such object.
+class DelayFork {
+ public:
+  /// Waits for the end of a fork that has begun. Endless work passes `interrupt`, which runs on the
+  /// forking thread, and must make this thread call `yield` soon.
+  explicit DelayFork(std::function<void()> interrupt = {});
+  DelayFork(DelayFork&&) = delete;
+  ~DelayFork();
+
+  /// Lets a waiting fork happen. REQUIRES: this thread has a DelayFork, and holds no lock.
+  static void yield();
+
+ private:
+  const std::function<void()> interrupt_;
 };
 
 }  // namespace godwit

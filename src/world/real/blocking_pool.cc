@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "world/fork.h"
 
 namespace godwit {
 namespace {
@@ -91,8 +92,11 @@ void BlockingPool::run_worker(Worker& worker) {
       Worker* const next = summon_worker();
       lock.unlock();
       if (next != nullptr) ::sem_post(&next->woken);
-      work();
-      work = nullptr;
+      {
+        const DelayFork until_work_ends;
+        work();
+        work = nullptr;
+      }
       lock.lock();
     } else if (ended_) {
       return;

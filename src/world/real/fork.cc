@@ -5,28 +5,73 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
+#include <condition_variable>
 #include <mutex>
 #include <set>
+#include <utility>
 
 #include "base/assert.h"
 
 namespace godwit {
 namespace {
 
+constexpr std::chrono::seconds kMaxForkDelay(1);
+
+thread_local bool delays_forks = false;
+
 struct ForkState {
-  std::mutex mutex;  ///< guards `descriptors`, and is held during a fork
+  std::mutex forking;  ///< held while `is_forking`
+  std::atomic<bool> is_forking = false;
+  std::atomic<int> working_threads = 0;
+
+  std::mutex mutex;  ///< guards the next three members, and is held during the system call
+  std::condition_variable work_ended;
+  std::set<const std::function<void()>*> interrupts;
   std::set<int> descriptors;
+
   std::atomic<std::uint32_t> depth = 0;
   std::atomic<std::uint32_t> count = 0;
 };
 
 ForkState& fork_state();
 
-void before_fork() { fork_state().mutex.lock(); }
+void allow_forks(ForkState& state) {
+  --state.working_threads;
+  if (!state.is_forking) return;
+  const std::lock_guard lock(state.mutex);
+  state.work_ended.notify_one();
+}
+
+void delay_forks(ForkState& state) {
+  ++state.working_threads;
+  if (!state.is_forking) return;
+  allow_forks(state);
+  const std::lock_guard between_forks(state.forking);
+  ++state.working_threads;
+}
+
+void before_fork() {
+  ForkState& state = fork_state();
+  if (delays_forks) allow_forks(state);
+  state.forking.lock();
+  state.is_forking = true;
+  std::unique_lock lock(state.mutex);
+  for (const auto* const interrupt : state.interrupts) (*interrupt)();
+  state.work_ended.wait_for(lock, kMaxForkDelay, [&state] { return state.working_threads == 0; });
+  lock.release();
+}
+
+void end_fork(ForkState& state) {
+  if (delays_forks) ++state.working_threads;
+  state.is_forking = false;
+  state.mutex.unlock();
+  state.forking.unlock();
+}
 
 void after_fork_in_parent() {
   ++fork_state().count;
-  fork_state().mutex.unlock();
+  end_fork(fork_state());
 }
 
 void after_fork_in_child() {
@@ -39,7 +84,9 @@ void after_fork_in_child() {
   }
   if (null >= 0) ::close(null);
   state.descriptors.clear();
-  state.mutex.unlock();
+  state.interrupts.clear();
+  state.working_threads = 0;
+  end_fork(state);
 }
 
 /// The state is never destroyed, because other threads may run during the exit.
@@ -66,6 +113,30 @@ CloseOnFork::CloseOnFork(int descriptor) : descriptor_(descriptor) {
 CloseOnFork::~CloseOnFork() {
   const std::lock_guard lock(fork_state().mutex);
   fork_state().descriptors.erase(descriptor_);
+}
+
+DelayFork::DelayFork(std::function<void()> interrupt) : interrupt_(std::move(interrupt)) {
+  GODWIT_ASSERT(!delays_forks);
+  if (interrupt_) {
+    const std::lock_guard lock(fork_state().mutex);
+    fork_state().interrupts.insert(&interrupt_);
+  }
+  delay_forks(fork_state());
+  delays_forks = true;
+}
+
+DelayFork::~DelayFork() {
+  delays_forks = false;
+  allow_forks(fork_state());
+  if (!interrupt_) return;
+  const std::lock_guard lock(fork_state().mutex);
+  fork_state().interrupts.erase(&interrupt_);
+}
+
+void DelayFork::yield() {
+  GODWIT_ASSERT(delays_forks);
+  allow_forks(fork_state());
+  delay_forks(fork_state());
 }
 
 }  // namespace godwit
