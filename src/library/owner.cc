@@ -94,6 +94,8 @@ Task<std::unique_ptr<Owner>> Owner::try_open(node::Engine& engine, GroupConfig c
   if (!lock) co_return nullptr;
   std::unique_ptr<Owner> owner(new Owner(engine, std::move(config), std::move(lock)));
   GODWIT_CO_CHECK(co_await owner->session_.open(owner->config_));
+  // The request precedes the first write, because it also affects primary::deletes_need_spares.
+  owner->session_.stores().dumps().request();
   owner->listen();
   co_return owner;
 }
@@ -136,7 +138,6 @@ Task<CloseReport> Owner::close(const Context& context) {
   const Context last_calls = Context(engine_.world()).with_timeout(kLastCallsTimeout);
   if (calls_.running() > 0 && !co_await engine_.wait_until_idle(last_calls))
     session_.log().write(LogLevel::warning, "closing interrupts calls of other processes", {});
-  session_.stores().dumps().request();
   Result<CloseReport> left = co_await session_.close(Duration::zero());
   co_await stopping.join();
   lock_.reset();

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "group/catch_up.h"
+#include "primary/role/tombstones.h"
 
 namespace godwit::primary {
 namespace {
@@ -219,8 +220,7 @@ bool MarkerKeeper::has_standings(const Member& member) const {
   const GroupState& state = role_.state();
   if (note == nullptr || note->state.epoch != state.epoch) return false;
   // A delete relies on the end of the takeover (WriteRouter::commit).
-  if (member.claimed_epoch != 0 && options_.mode == Mode::semi_sync &&
-      note->state.inherits_commits && !state.inherits_commits)
+  if (note->state.inherits_commits && !state.inherits_commits && deletes_need_spares(node_))
     return false;
   const auto is_same = [&](const MemberState& each) {
     return note->state.member(options_.names.stored(each.name)).standing == each.standing;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "group/ping.h"
+#include "primary/role/tombstones.h"
 #include "primary/role/write_fence.h"
 
 namespace godwit::primary {
@@ -129,9 +130,8 @@ asio::awaitable<void> Members::run(Context context) {
     if (context.check())
       replicas_.failures().record({"record a change of the members", ""}, advanced);
     const bool has_candidates = local_primary() != nullptr && !candidates().empty();
-    const bool delays_deletes = state_.inherits_commits && local_primary() != nullptr &&
-                                local_primary()->claimed_epoch != 0 &&
-                                replicas_.options().mode == Mode::semi_sync;
+    const bool delays_deletes =
+        state_.inherits_commits && local_primary() != nullptr && deletes_need_spares(node_);
     const bool is_busy =
         has_candidates || delays_deletes || !progress_.retiring.empty() || progress_.inherited;
     co_await node_.role.sleep(context,
@@ -435,9 +435,7 @@ StoreNames Members::unwanted() const {
                                !lease_.is_confirmed(now) &&
                                node_.role.coordinator().latency() > node_.failover.check_timeout;
 
-  // After the loss of `data_dir`, deletes wait for the spares too (WriteRouter::commit).
-  const bool delays_deletes =
-      options.mode == Mode::semi_sync && working >= wanted() && replicas_.home().claimed_epoch != 0;
+  const bool delays_deletes = working >= wanted() && deletes_need_spares(node_);
 
   StoreNames stores;
   for (const std::string& store : all) {

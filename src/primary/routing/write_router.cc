@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "primary/role/tombstones.h"
 #include "primary/role/write_fence.h"
 #include "primary/routing/request_forwarder.h"
 #include "primary/routing/stream_watch.h"
@@ -39,8 +40,7 @@ Task<void> until_deleted_at(const Context& context, const LocalNode& node, const
   co_return Result<void>();
 }
 
-/// Extends a committed `semi_sync` delete to the spare targets. A process that has lost one disk
-/// may lose its tombstones too, and its successor would take a spare's object for a committed put.
+/// Extends a committed `semi_sync` delete to the spare targets. See `deletes_need_spares`.
 Task<void> delete_at_spares(const Context& context, const LocalNode& node, const Member& primary,
                             const std::string& key) {
   const Context bounded = context.with_timeout(std::chrono::minutes(1));
@@ -220,8 +220,8 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
-  if (written && primary.claimed_epoch != 0 && mode == Mode::semi_sync &&
-      node_.group.options().mode == mode && replica::is_any<replica::Delete>(write.operation)) {
+  if (written && mode == Mode::semi_sync && replica::is_any<replica::Delete>(write.operation) &&
+      deletes_need_spares(node_)) {
     GODWIT_CO_CHECK(co_await delete_at_spares(context, node_, primary, write.key));
     co_await until_taken_over(context, node_);
   }

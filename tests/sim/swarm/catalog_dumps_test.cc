@@ -216,6 +216,19 @@ TEST_F(CatalogDumpsWithASpare, a_delete_that_the_spare_has_missed_survives_a_kil
   expect_everywhere({});
 }
 
+TEST_F(CatalogDumpsWithASpare, a_delete_of_the_first_job_survives_a_kill) {
+  begin({{"x", "1"}, {"y", "1"}});
+  run(context_.sleep(1s));
+  programs_.set_down({"b"});
+  run(programs_.write("x", ""));
+  kill();
+  begin({}, {"a"});
+  EXPECT_EQ(run(programs_.read("x")), "");
+  run(programs_.close());
+  job();
+  expect_everywhere({{"y", "1"}});
+}
+
 TEST_F(CatalogDumpsWithASpare, a_store_that_is_behind_revives_no_deleted_object) {
   for (const char* const away : {"b", "a"}) {
     begin({{"x", "1"}});

@@ -141,6 +141,7 @@ Task<void> Programs::open() {
   GODWIT_CO_TRY(process.group,
                 co_await primary::PrimaryReplica::open(context, *process.coordinator,
                                                        std::move(roles), std::move(base)));
+  group().stores().dumps().request();  // as the library's Owner does
   process.first_counters = counters();
   if (options_.diverged_writes == DivergedWrites::replay) {
     const Context background = Context(process.world).with_cancel(process.ended.token());
@@ -179,7 +180,6 @@ Task<void> Programs::close(Duration drain_for) {
       has_reused_write_id_ |= first < std::min(last, issued_[id]);
       issued_[id] = std::max(issued_[id], last);
     }
-    group().stores().dumps().request();
     closed = co_await group().close();
     process.group.reset();
   }
