@@ -76,6 +76,33 @@ bool has_reached_no_target(const LocalNode& node, Takeover& takeover, const repl
   });
 }
 
+/// Returns true if `row` is a put that only `peer` holds, a store that the markers showed as
+/// behind. A commit leaves two copies, so the put has failed, or a process whose tombstones are
+/// lost has deleted the object. An unreachable, incomplete or removed store may have a copy.
+asio::awaitable<bool> is_sole_copy(const Context& context, const LocalNode& node,
+                                   const replica::Peer& peer, const catalog::FeedEntry& row) {
+  ReplicaSet& replicas = node.group.replicas();
+  const std::vector<MemberState> members = node.role.state().members;
+  const bool has_spares = replicas.options().mode == Mode::semi_sync && members.size() > 2 &&
+                          replicas.options().on_insufficient_acks == OnInsufficientAcks::fail;
+  const bool is_plain_put = catalog::kind_of(row.key).is_user_data &&
+                            !row.record.versions.empty() && labelled(row.record) == nullptr;
+  if (!has_spares || !is_plain_put ||
+      std::ranges::count(replicas.roles().outdated, peer.name()) == 0)
+    co_return false;
+  for (const MemberState& member : members) {
+    if (member.name == peer.name()) continue;
+    const Member* const other = replicas.find(member.name).value_or(nullptr);
+    if (other == nullptr || !other->is_marked_complete() ||
+        replicas.is_unavailable(*other->replica))
+      co_return false;
+    const Context limited = context.with_timeout(kWitnessTimeout);
+    const auto object = co_await other->replica->store().head(limited, row.key);
+    if (object || object.error().code() != Code::not_found) co_return false;
+  }
+  co_return true;
+}
+
 /// Returns the changes of `peer` that belong together with `offer`, in the order of their steps.
 Task<std::vector<catalog::FeedEntry>> related_rows(const Context& context, const Member& primary,
                                                    replica::Peer& peer,
@@ -173,6 +200,7 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, 
   if (!has_commits && !leftovers.empty()) {
     GODWIT_CO_TRY(stands_in, co_await may_stand_in(context, primary, leftovers));
   }
+  if (stands_in) stands_in = !co_await is_sole_copy(context, node_, peer, leftovers.back());
   if (stands_in) {
     node_.world.mark("a returning store stands in for a lost target");
   } else {
@@ -216,7 +244,8 @@ Task<Rollback::Rows> Rollback::unwanted(const Context& context, const Member& pr
       // A merge would hide such a protection without a replay or a review.
       const bool is_hidden =
           catalog::is_protection(row.key) && predates(row.record, epoch_of(own.record));
-      if (!is_too_late && !is_hidden) continue;
+      const bool is_sole = co_await is_sole_copy(context, node_, peer, row);
+      if (!is_too_late && !is_hidden && !is_sole) continue;
     }
     rest.push_back(row);
   }

@@ -243,6 +243,26 @@ TEST_F(CatalogDumpsWithASpare, a_store_that_is_behind_revives_no_deleted_object)
   }
 }
 
+TEST_F(CatalogDumpsWithASpare, a_primary_of_an_unfinished_takeover_revives_no_deleted_object) {
+  job();
+  // Some of these kills interrupt the first takeover.
+  for (Duration pause = 20ms; pause < 200ms; pause += 20ms) {
+    const std::string deleted = "x" + std::to_string(pause / 1ms);
+    begin({{deleted, "1"}, {"kept", deleted}});
+    const std::string first = programs_.group().primary();
+    run(context_.sleep(1s));
+    kill();
+    begin({}, {first});
+    const std::string second = programs_.group().primary();
+    run(context_.sleep(pause));
+    kill();
+    begin({{deleted, ""}}, {second});
+    kill();
+    job();
+    expect_everywhere({{"kept", deleted}});
+  }
+}
+
 class AsyncCatalogDumps : public CatalogDumps {
  protected:
   AsyncCatalogDumps() : CatalogDumps({.stores = {"a", "b", "c"}, .round_trip = 100ms}) {}
