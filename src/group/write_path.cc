@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "replica/copy/hole_bodies.h"
 
 namespace godwit::group {
 namespace {
@@ -282,7 +283,19 @@ Task<Receipt> WritePath::await_acks(const Context& context, const Member& writer
                                     const std::string& key, replica::Written written,
                                     const WriteParams& options) {
   const Mode mode = options.mode.value_or(options_.mode);
-  GODWIT_CO_TRY(const Acks acks, co_await collect(context, writer, key, mode, written));
+  GODWIT_CO_TRY(Acks acks, co_await collect(context, writer, key, mode, written));
+  const replica::ReplicaCore& core = writer.replica->cuts().core();
+  const bool rests_on_hole = acks.has_quorum() && acks.stores.size() < acks.voters.needed;
+  if (rests_on_hole && replica::commits_with_holes(core)) {
+    // A write that began before the hole was known has not kept this body, and so must commit too.
+    auto replaced = co_await replica::is_replaced_meanwhile(context, core, key, written.stamp.dot);
+    if (!replaced) {
+      acks.holes.clear();
+      acks.last_error = std::move(replaced).error().with_context("wait for a concurrent write");
+    } else if (*replaced) {
+      GODWIT_CO_TRY(acks, co_await collect(context, writer, key, mode, written));
+    }
+  }
   if (acks.voters.needed == 0 && options.priority == Priority::urgent && !writer.is_paused()) {
     const std::vector<replica::Peer*> peers = replicas_.peers();
     const Voters all{.targets = {peers.begin(), peers.end()}};

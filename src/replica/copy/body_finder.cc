@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "replica/state/archive.h"
+#include "replica/copy/hole_bodies.h"
 #include "store/etag.h"
 #include "store/objects.h"
 
@@ -32,11 +32,11 @@ Task<FoundBody> body_in_row(const Context& context, const ReplicaCore& core, Pee
   co_return FoundBody{&replica, std::move(object), row.stored.part_sizes};
 }
 
-/// Returns the copy of `body` that the CutKeeper of `replica` made before a write of `key`.
+/// Returns the copy of `body` that `keep_for_hole` made at `replica` before a write of `key`.
 /// Errors: also not_found.
 Task<FoundBody> body_kept_for_hole(const Context& context, const ReplicaCore& core, Peer& replica,
                                    const std::string& key, const std::string& body) {
-  const std::string name = copy_key(kHoleKeys, {}, key, "." + body);
+  const std::string name = hole_body_key(key, body);
   GODWIT_CO_TRY(ObjectInfo object, co_await replica.store().head(context, name));
   object.key = name;
   if (!core.stamp(object, key)) co_return no_such_object();
@@ -62,8 +62,8 @@ BodyFinder::BodyFinder(const ReplicaCore& core, Peer* self, const std::string& k
 
 Task<FoundBody> BodyFinder::next(const Context& context) {
   // With `degrade`, a second pass looks for the bodies that primaries have replaced.
-  const bool degrades = core_.options.mode != Mode::async && !core_.options.undoes_refused_writes;
-  while (searched_ < (degrades ? 2 : 1) * replicas_.size()) {
+  const std::size_t passes = commits_with_holes(core_) ? 2 : 1;
+  while (searched_ < passes * replicas_.size()) {
     const auto look = searched_ < replicas_.size() ? body_in_row : body_kept_for_hole;
     Peer& replica = *replicas_[searched_++ % replicas_.size()];
     if (!replica.last_error().empty()) continue;

@@ -1,16 +1,12 @@
 #include "replica/copy/cut_keeper.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "replica/copy/body_finder.h"
+#include "replica/copy/hole_bodies.h"
 #include "replica/format/cut_record.h"
 #include "replica/format/hole_record.h"
-#include "replica/state/archive.h"
 #include "store/layers/forwarding.h"
-#include "store/objects.h"
-#include "world/for_each.h"
 
 namespace godwit::replica {
 namespace {
@@ -65,122 +61,6 @@ Context time_to_keep(const Context& context, const ReplicaCore& core) {
   return context.with_timeout(std::min<Duration>(left / 2, std::chrono::hours(1)));
 }
 
-/// Returns true with `degrade`, where the primary may have the only body of a committed put.
-bool commits_with_holes(const ReplicaCore& core) {
-  return core.options.mode != Mode::async && !core.options.undoes_refused_writes;
-}
-
-bool is_primary_or_in_sync(const ReplicaCore& core, const Peer& peer) {
-  return peer.name() == core.roles.primary ||
-         std::ranges::count(core.roles.cut_followers, peer.name()) == 0;
-}
-
-/// Returns true if a failover that loses this primary's next write of `key` may land on a hole.
-bool may_fail_over_to_hole(const ReplicaCore& core, const std::string& key) {
-  if (!commits_with_holes(core) || core.is_target()) return false;
-  if (!kind_of(key).is_user_data && !kind_of(key).is_in_history) return false;
-  return std::ranges::any_of(core.peers, [&core](const Peer* peer) {
-    return peer->self().holes > 0 && is_primary_or_in_sync(core, *peer);
-  });
-}
-
-/// Returns the keys under which `body`, a body of `key`, is a current or an older version.
-std::array<std::string, 2> rows_of_body(const std::string& key, const std::string& body) {
-  const std::string current(catalog::client_key_of(key));
-  return {current, version_key(current, body)};
-}
-
-/// Returns true if all in-sync targets promptly confirm that they hold `body` as `key`.
-asio::awaitable<bool> do_targets_hold(const Context& context, const ReplicaCore& core,
-                                      const std::string& key, const std::string& body) {
-  const Context bounded = context.with_timeout(std::chrono::seconds(1));
-  const std::vector<Peer*> peers = core.peers;
-  for (Peer* const peer : peers) {
-    if (!is_primary_or_in_sync(core, *peer)) continue;
-    const Result<catalog::FeedEntry> row = co_await peer->read_key(bounded, key);
-    if (!row || !holds_body(core, key, {.record = row->record, .stored = row->stored}, body))
-      co_return false;
-  }
-  co_return true;
-}
-
-/// Copies the body of `old` to where BodyFinder looks for it, unless another row has that body.
-Task<void> keep_for_hole(const Context& context, ReplicaCore& core, Fetcher& fetcher,
-                         const std::string& key, const catalog::Entry& old) {
-  const catalog::Version version = *core.winner(old.record.versions);
-  const std::string body = body_id(key, version);
-  const auto rows = rows_of_body(key, body);
-  const std::string& other = key == rows.front() ? rows.back() : rows.front();
-  GODWIT_CO_TRY(const catalog::Entry entry, co_await core.catalog.find_latest(context, other));
-  if (holds_body(core, other, entry, body)) co_return Result<void>();
-  // For a large body, a round trip is cheaper than a copy.
-  if (old.stored.size > kMaxStreamedSize) {
-    if (co_await do_targets_hold(context, core, key, body)) co_return Result<void>();
-  }
-  const Fetcher::CopyRequest request{key, version, copy_key(kHoleKeys, {}, key, "." + body), {}};
-  GODWIT_CO_CHECK(co_await fetcher.copy_own(context, request, old.stored.etag));
-  co_return Result<void>();
-}
-
-/// Returns true if `body`, which is kept as `name`, is or may become a hole in a store that counts.
-Task<bool> may_fill_hole(const Context& context, ReplicaCore& core, const std::string& name,
-                         const std::string& body) {
-  GODWIT_CO_TRY(auto copy, co_await head_if_exists(context, core.store, name));
-  if (!copy) co_return false;
-  copy->key = name;
-  const std::string key = original_key(*copy, kHoleKeys);
-  const auto stamp = core.stamp(*copy, key);
-  if (!stamp) {
-    // The name has truncated a long key, so any hole may be that key's.
-    const auto may_have_holes = [&core](const Peer* peer) {
-      return is_primary_or_in_sync(core, *peer) &&
-             (peer->self().holes > 0 || !peer->last_error().empty());
-    };
-    co_return core.catalog.self().holes > 0 || std::ranges::any_of(core.peers, may_have_holes);
-  }
-  const auto rows = rows_of_body(key, body);
-  const std::vector<Peer*> peers = core.peers;
-  for (const std::string& row : rows) {
-    const auto lacks_body = [&](const auto& entry) {
-      const auto version = core.winner(entry.record.versions);
-      return version && entry.stored.is_hole() && body_id(row, *version) == body;
-    };
-    for (Peer* const peer : peers) {
-      if (!is_primary_or_in_sync(core, *peer)) continue;
-      if (!peer->last_error().empty()) co_return true;
-      GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await peer->read_key(context, row));
-      const bool is_on_its_way = row == key && !theirs.record.context.covers(stamp->dot);
-      if (is_on_its_way || lacks_body(theirs)) co_return true;
-    }
-    GODWIT_CO_TRY(const catalog::Entry own, co_await core.catalog.find_latest(context, row));
-    if (lacks_body(own)) co_return true;
-  }
-  co_return false;
-}
-
-/// Deletes the copies of `keep_for_hole` that no hole needs. Returns true if others remain.
-Task<bool> sweep_kept_for_holes(const Context& context, ReplicaCore& core) {
-  constexpr std::size_t kMaxChecks = 64;
-  std::string prefix = copy_key(kHoleKeys, {}, "", ".");
-  prefix.pop_back();  // the body's ID precedes the slash
-  const auto listing = core.store.list({.prefix = prefix});
-  bool has_rest = false;
-  while (true) {
-    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-    if (page.empty()) co_return has_rest;
-    const auto check = [&](std::size_t i) -> Task<void> {
-      const std::string& name = page[i].key;
-      const std::string body =
-          name.substr(prefix.size(), name.find('/', prefix.size()) - prefix.size());
-      GODWIT_CO_TRY(const bool is_needed, co_await may_fill_hole(context, core, name, body));
-      if (!is_needed) co_return co_await remove_one(context, core.store, name);
-      has_rest = true;
-      co_return Result<void>();
-    };
-    GODWIT_CO_CHECK(co_await for_each_index(core.world, page.size(), kMaxChecks, check));
-  }
-}
-
 }  // namespace
 
 std::unique_ptr<Store> with_kept_bodies(std::unique_ptr<Store> store,
@@ -233,11 +113,10 @@ Task<catalog::StoredObject> CutKeeper::replace(const Context& context, const Hel
                                                const catalog::Entry& old,
                                                std::function<Task<catalog::StoredObject>()> write) {
   if (may_fail_over_to_hole(core_, held.key())) {
-    // A full store must still accept deletes, and an unreadable object must stay replaceable.
     const Context bounded = time_to_keep(context, core_);
-    core_.report("keep a body for a hole",
-                 co_await keep_for_hole(bounded, core_, fetcher_, held.key(), old));
+    const Result<void> kept = co_await keep_for_hole(bounded, core_, fetcher_, held, old);
     next_sweep_ = std::min(next_sweep_, core_.world.mono_now() + kHoleSweepInterval);
+    GODWIT_CO_CHECK(kept);
   }
   if (keeping_for(old.position) == Keeping::nothing) {
     const auto unkept = unkept_.insert(core_.world.mono_now());

@@ -1,6 +1,6 @@
 // Two sites, of which the second refuses one key and its older versions.
+#include "replica/copy/hole_bodies.h"
 #include "replica/format/hole_record.h"
-#include "replica/state/archive.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -89,7 +89,18 @@ class OnlyBody : public RefusedKey {
     const auto row =
         result_of(primary_node().stores().replicas().peer("a")->read_key(context_, key));
     const std::string body = replica::body_id(key, row.value().record.versions.at(0));
-    return replica::copy_key(replica::kHoleKeys, {}, key, "." + body);
+    return replica::hole_body_key(key, body);
+  }
+  void fail_copies(Code code) { cluster_.rejected("a")[std::string(replica::kHoleKeys)] = code; }
+  /// Starts to put "second", and returns when "b" has the hole but "a" does not know that yet.
+  void start_first_hole() {
+    start({Verb::put, "docs", "k", "", "second"});
+    const replica::Peer& target = *cluster_.node_of("b").stores().replicas().peer("b");
+    EXPECT_TRUE(until([&] { return target.self().holes > 0; }));
+  }
+  asio::awaitable<void> isolate_a_after(Duration delay) {
+    EXPECT_TRUE(co_await context_.sleep(delay));
+    isolate_only_a();
   }
   void expect_to_survive(const Request& failed) {
     const std::string kept = put_only_body();
@@ -122,6 +133,58 @@ TEST_P(OnlyBody, is_dropped_after_a_committed_put) {
   wait(30s);
   EXPECT_FALSE(holds("a", kept, "second"));
   heal();
+}
+
+TEST_P(OnlyBody, is_not_replaced_while_its_copy_fails) {
+  must({Verb::put, "docs", "other", "", "old"});
+  put_only_body();
+  fail_copies(Code::unavailable);
+  EXPECT_NE(send({Verb::put, "docs", "k", "", "third"}).status, Status::ok);
+  EXPECT_NE(send({Verb::remove, "docs", "k"}).status, Status::ok);
+  EXPECT_TRUE(holds("a", "docs/k", "second"));
+  must({Verb::put, "docs", "other", "", "new"});
+}
+
+TEST_P(OnlyBody, can_only_be_deleted_in_a_full_store) {
+  put_only_body();
+  fail_copies(Code::no_space);
+  EXPECT_NE(send({Verb::put, "docs", "k", "", "third"}).status, Status::ok);
+  must({Verb::remove, "docs", "k"});
+}
+
+TEST_P(OnlyBody, stays_replaceable_if_its_copy_is_refused) {
+  put_only_body();
+  fail_copies(Code::permission_denied);
+  put("third");
+}
+
+TEST_P(OnlyBody, is_kept_by_a_restarted_primary_without_a_report) {
+  put_only_body();
+  set_reachable("b", false);
+  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  run(cluster_.start(cluster_.node_of("a")));
+  const replica::ReplicaCore& core =
+      cluster_.node_of("a").stores().replicas().home().replica->cuts().core();
+  EXPECT_TRUE(replica::may_fail_over_to_hole(core, "docs/k"));
+}
+
+TEST_P(OnlyBody, is_acknowledged_with_a_concurrent_put) {
+  start_first_hole();
+  put("third");
+  EXPECT_EQ(finish().status, Status::ok);
+  EXPECT_EQ(read(), "third");
+}
+
+TEST_P(OnlyBody, is_not_acknowledged_after_a_failed_put_has_destroyed_it) {
+  start_first_hole();
+  cluster_.set_stalled("b", true);
+  TaskGroup partition(world_.executor());
+  partition.spawn(isolate_a_after(200ms));
+  EXPECT_NE(send({Verb::put, "docs", "k", "", "third"}).status, Status::ok);
+  run(partition.join());
+  EXPECT_TRUE(holds("a", "docs/k", "third"));
+  EXPECT_NE(finish().status, Status::ok);
+  cluster_.set_stalled("b", false);
 }
 
 class VersionedHoles : public RefusedKey {};
