@@ -19,8 +19,8 @@ struct FoundBody {
 [[nodiscard]] bool holds_body(const ReplicaCore& core, const std::string& key,
                               const catalog::Entry& entry, const std::string& body);
 
-/// Searches the stores for the data of a version, which may be a current object, an older version
-/// or a stash, under any write ID. Thread safety: engine executor only.
+/// Searches the stores for the data of a version, which may be a current object, an older version,
+/// a stash or a kept copy (hole_bodies.h), under any write ID. Thread safety: engine executor only.
 class BodyFinder {
  public:
   /// Starts with `self`, unless that is null. `core` must outlive this object.
@@ -28,7 +28,7 @@ class BodyFinder {
              const catalog::Version& version);
 
   /// Returns the data in the next store that has it. Errors: `missing_body` after the last
-  /// reachable store; those of `self`. Cost: up to two catalog reads per store, and a HEAD.
+  /// reachable store; those of `self`. Cost: up to two catalog reads and four HEADs per store.
   [[nodiscard]] Task<FoundBody> next(const Context& context);
 
  private:

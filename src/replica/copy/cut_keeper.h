@@ -18,10 +18,10 @@ using KeptInMemory = std::map<std::string, PushedObject>;
                                                       std::shared_ptr<const KeptInMemory> kept);
 
 /// The primary's side of a cut: reads the change feed for a target, and keeps the bodies that the
-/// target's open cut needs before clients replace them.
+/// target's open cut needs before clients replace them. For holes, it calls hole_bodies.h.
 ///
 /// Most cuts finish before any of their keys is replaced, so bodies are kept only for a target that
-/// asks for it. A body that cannot be kept voids the cut, and never fails a write.
+/// asks for it. A cut's body that cannot be kept voids the cut, and never fails a write.
 /// Thread safety: engine executor only.
 class CutKeeper {
  public:
@@ -34,15 +34,15 @@ class CutKeeper {
   /// Reads a page of the change feed. The last page opens a cut. Errors: those of the catalog.
   [[nodiscard]] Task<catalog::FeedPage> read(const Context& context, const CutRequest& request);
 
-  /// Returns true if a target's cut may include the body of the row `old`.
+  /// Returns true if a target's cut or hole may need the body of the row `old`.
   [[nodiscard]] bool may_need(const std::string& key, const catalog::Entry& old) const;
-  /// Keeps the body of `old` if a cut needs it, and then runs `write`, which replaces that body.
-  /// REQUIRES: `may_need`.
+  /// Keeps the body of `old` for a cut or a hole, and then runs `write`, which replaces that body.
+  /// REQUIRES: `may_need`. Errors: those of `keep_for_hole` and of `write`.
   [[nodiscard]] Task<catalog::StoredObject> replace(
       const Context& context, const Held& held, const catalog::Entry& old,
       std::function<Task<catalog::StoredObject>()> write);
 
-  /// Deletes the bodies that no cut needs. Call this periodically. Errors: those of the store.
+  /// Deletes the bodies that no cut or hole needs. Call this periodically. Errors: those of I/O.
   [[nodiscard]] Task<void> release(const Context& context);
 
  private:
