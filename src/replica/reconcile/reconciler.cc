@@ -83,14 +83,32 @@ Task<void> stash_leftover(const Context& context, ReplicaCore& core, Fetcher& fe
   co_return Result<void>();
 }
 
+/// Returns the peer that is the primary, or null. `note` is from the marker of `core`'s store, and
+/// prevails if it has a later epoch, because a returning store is scanned before the roles change.
+asio::awaitable<Peer*> find_latest_primary(const Context& context, const ReplicaCore& core,
+                                           const std::optional<MarkerNote>& note) {
+  if (!note || note->state.epoch <= core.roles.epoch) {
+    const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
+    co_return primary == core.peers.end() ? nullptr : *primary;
+  }
+  const std::string stored_name = note->state.primary;  // may differ from the configured name
+  if (stored_name == core.options.stored_name) co_return nullptr;
+  for (Peer* const peer : std::vector(core.peers)) {
+    const Context bounded = context.with_timeout(core.options.probe_timeout);
+    const auto marker = co_await read_marker(bounded, peer->store());
+    if (marker && *marker && (*marker)->names.store == stored_name) co_return peer;
+  }
+  co_return nullptr;
+}
+
 /// Returns true if `core` is a target, and the primary's store responds and may have the object
 /// `key`.
 asio::awaitable<bool> is_at_primary(const Context& context, const ReplicaCore& core,
-                                    const std::string& key) {
-  const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
-  if (primary == core.peers.end()) co_return false;
+                                    const std::optional<MarkerNote>& note, const std::string& key) {
+  Peer* const primary = co_await find_latest_primary(context, core, note);
+  if (primary == nullptr) co_return false;
   const Context bounded = context.with_timeout(core.options.probe_timeout);
-  const auto object = co_await (*primary)->store().head(bounded, key);
+  const auto object = co_await primary->store().head(bounded, key);
   co_return object || is_refusal(object.error());
 }
 
@@ -425,7 +443,7 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
   if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
   const bool has_direct_writers = detection.others_write || detection.propagate_deletes;
   if (trust_.dumps().explains_absence() && is_user_key && !has_direct_writers) {
-    bool is_current = co_await is_at_primary(context, core_, held.key());
+    bool is_current = co_await is_at_primary(context, core_, trust_.identity().note(), held.key());
     if (!is_current && record.expected) {
       is_current = co_await rules_out_delete(context, core_, trust_.identity().note(), held.key(),
                                              record.expected->dot);

@@ -161,6 +161,26 @@ TEST_F(CatalogDumps, an_object_that_a_sync_primary_has_lost_is_restored) {
   expect_everywhere({{"x", "1"}});
 }
 
+TEST_F(CatalogDumps, a_primary_that_returns_during_a_hold_keeps_its_deletes) {
+  programs_.options().mode = Mode::sync;
+  // After some of these pauses, the scan of the store precedes the end of the hold.
+  for (Duration pause = 0ms; pause < 500ms; pause += 125ms) {
+    begin({{"x", "1"}, {"kept", "1"}});
+    const std::string former = programs_.group().primary();
+    run(programs_.close());
+    begin({{"x", ""}}, {former});
+    const std::string successor = programs_.group().primary();
+    kill();
+    begin({}, {successor});
+    run(context_.sleep(pause));
+    programs_.set_down({});
+    run(context_.sleep(10s));
+    EXPECT_EQ(run(programs_.read("x")), "");
+    run(programs_.close());
+    expect_everywhere({{"kept", "1"}});
+  }
+}
+
 TEST_F(CatalogDumps, a_process_that_kept_its_disk_unseals_the_stores) {
   job({{"x", "1"}});
   run(programs_.start(Programs::Disk::kept));
@@ -214,6 +234,20 @@ TEST_F(CatalogDumpsWithASpare, a_delete_that_the_spare_has_missed_survives_a_kil
   run(programs_.close());
   job();
   expect_everywhere({});
+}
+
+TEST_F(CatalogDumpsWithASpare, a_target_that_returns_during_a_hold_keeps_its_deletes) {
+  job({{"x", "1"}, {"kept", "1"}});
+  begin({{"x", ""}}, {"a"});
+  const std::string successor = programs_.group().primary();
+  kill();
+  begin({}, {"b", "c"});
+  programs_.set_down({successor});
+  run(context_.sleep(20s));
+  EXPECT_EQ(run(programs_.read("x")), "");
+  run(programs_.close());
+  job();
+  expect_everywhere({{"kept", "1"}});
 }
 
 TEST_F(CatalogDumpsWithASpare, a_delete_of_the_first_job_survives_a_kill) {
