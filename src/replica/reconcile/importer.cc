@@ -3,6 +3,7 @@
 #include "replica/format/catalog_dump.h"
 #include "replica/format/protection_record.h"
 #include "replica/format/stored_attributes.h"
+#include "replica/reconcile/safety_tombstones.h"
 #include "replica/state/archive.h"
 #include "transfer/attributes.h"
 
@@ -171,10 +172,11 @@ Task<void> Importer::import_safety_copies(const Context& context, SafetyCopies& 
 Task<void> Importer::import_safety_copy(const Context& context, const ObjectInfo& copy) {
   const auto origin = ExposedKeys::origin_of(copy);
   const auto stamp = origin ? core_.stamp(copy, origin->key) : std::nullopt;
-  if (!stamp) co_return Result<void>();
+  if (!stamp && !(origin && is_safety_tombstone(copy.key))) co_return Result<void>();
   GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, origin->key));
-  GODWIT_CO_TRY(const bool wins,
-                co_await take_version(context, held, copy, *stamp, IfLosing::skip));
+  auto taking = stamp ? take_version(context, held, copy, *stamp, IfLosing::skip)
+                      : import_safety_tombstone(context, core_, held, copy.key);
+  GODWIT_CO_TRY(const bool wins, co_await std::move(taking));
   if (!wins) co_return Result<void>();
   co_return co_await intents_.expose_again(held, origin->token);
 }

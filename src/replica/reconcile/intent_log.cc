@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/reconcile/safety_tombstones.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -244,6 +245,7 @@ Task<void> IntentLog::commit_exposed(const Context& context, const Held& held,
     return tables.finish(changes, key, stored);
   };
   GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::now));
+  if (state.pending == kNoObject) co_await save_safety_tombstone(context, core_, held);
   const auto replaced = core_.winner(state.record.versions);
   if (replaced && replaced->dot != state.pending) {
     co_await safety_copies_.discard(context, held, replaced->dot);

@@ -8,6 +8,7 @@
 #include "replica/format/cut_record.h"
 #include "replica/format/upload_state.h"
 #include "replica/format/version_attributes.h"
+#include "replica/reconcile/safety_tombstones.h"
 #include "replica/state/archive.h"
 
 namespace godwit::replica {
@@ -192,9 +193,12 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
   const bool has_primary = core_.roles.has_primary;
   const bool is_primary = has_primary && !core_.is_target();
   const bool copies_marks = core_.copies_marks();
+  std::set<std::string> exposed_deletes;
   std::set<std::string> skippable;
   for (const FeedEntry& offer : offers) {
     core_.catalog.will_read(offer.key);
+    if (!is_primary && offer.record.versions.empty() && needs_safety_tombstone(core_, offer.key))
+      exposed_deletes.insert(offer.key);
     if (!is_upload_state(offer.key)) continue;
     // A part that found no room on disk would have to be downloaded later, so it is copied now.
     const KeptObject* const kept = kept_bodies().find(offer.key);
@@ -208,8 +212,9 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
       const Effect effect = effect_of(offer.record, old, tables.self().clock);
       // The delete of an unknown key must also remove an unmanaged object from the store.
-      const bool needs_store =
-          effect.before != effect.after || effect.loser || (old.position == 0 && has_unmanaged);
+      const bool needs_store = effect.before != effect.after || effect.loser ||
+                               (old.position == 0 && has_unmanaged) ||
+                               exposed_deletes.contains(offer.key);
       const bool may_be_leftover = offer.own && predates(offer.record, epoch) &&
                                    !seen(old.record, tables.self().clock).covers(offer.own->id);
       const bool is_settled = !may_be_leftover && !tables.intents().contains(offer.key);
@@ -458,6 +463,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
       if (is_conflict && !effect.is_peer_loser && !core_.options.merger) applied.has_lost = true;
       continue;
     }
+    if (!effect.before && !effect.after) co_await save_safety_tombstone(context, core_, held);
     if (effect.before == effect.after) co_return applied;
     const auto stored = co_await update_store(context, held, effect, peer, offer, opened);
     if (stored) {

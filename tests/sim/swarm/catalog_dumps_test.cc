@@ -191,6 +191,52 @@ TEST_F(CatalogDumps, a_process_that_kept_its_disk_unseals_the_stores) {
   expect_everywhere({{"x", "1"}, {"y", "2"}, {"z", "3"}});
 }
 
+TEST_F(CatalogDumps, a_late_put_of_a_killed_job_revives_no_deleted_key) {
+  programs_.options().mode = Mode::sync;
+  job();
+  begin({{"y", "1"}});
+  programs_.options().late = 1;
+  EXPECT_FALSE(test::run_task(world_, programs_.write("x", "late")));
+  programs_.options().late = 0;
+  run(programs_.write("x", ""));
+  kill();
+  begin({{"y", "2"}});  // this job must leave the tombstone in the store
+  kill();
+  ASSERT_TRUE(world_.run(programs_.finish()));
+  EXPECT_TRUE(run(programs_.contents("a")).contains("x"));
+  begin({});
+  EXPECT_EQ(run(programs_.read("x")), "");
+  run(programs_.write("x", "3"));  // the tombstone must not delete a later put
+  kill();
+  begin({});
+  run(context_.sleep(3min));
+  run(programs_.close());
+  expect_everywhere({{"x", "3"}, {"y", "2"}});
+  EXPECT_THAT(run(programs_.contents("a", ".godwit/safety/")), testing::IsEmpty());
+}
+
+TEST_F(CatalogDumps, a_late_copy_of_a_killed_job_revives_no_deleted_key) {
+  programs_.options().mode = Mode::sync;
+  programs_.options().round_trip = 100ms;
+  job();
+  begin({{"y", "1"}});
+  const auto delay_the_copy = [this]() -> asio::awaitable<void> {
+    (co_await context_.sleep(35ms)).value();  // the primary has the object by then
+    programs_.options().late = 1;
+  };
+  TaskGroup faults(world_.executor());
+  faults.spawn(delay_the_copy());
+  EXPECT_FALSE(test::run_task(world_, programs_.write("x", "late")));
+  ASSERT_TRUE(world_.run(faults.join()));
+  programs_.options().late = 0;
+  run(programs_.write("x", ""));
+  kill();
+  ASSERT_TRUE(world_.run(programs_.finish()));
+  EXPECT_TRUE(run(programs_.contents("b")).contains("x"));
+  job();
+  expect_everywhere({{"y", "1"}});
+}
+
 TEST_F(CatalogDumps, a_damaged_dump_is_ignored) {
   job({{"x", "1"}});
   for (const char* const store : {"a", "b"}) scribble(store, replica::kDumpKey, "damaged");
