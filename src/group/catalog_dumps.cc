@@ -14,6 +14,7 @@ namespace {
 
 using replica::CatalogDump;
 using replica::OwnDump;
+using replica::StoreSighting;
 
 /// How long a close waits for the first response of a store.
 constexpr Duration kDumpProbeTimeout = std::chrono::seconds(2);
@@ -28,6 +29,16 @@ Result<bool> fill_catalog(kv::Engine& engine, const std::string& directory,
   GODWIT_TRY(const kv::Batch rows, dumped.to_batch());
   GODWIT_CHECK(database->write(rows, kv::Durability::now));
   return true;
+}
+
+/// Returns true if `one` is a later sighting than `other` of a store that holds the dump `held`.
+/// The IDs of two dumps depend on clocks if neither process has read the other's dump, but each
+/// process raises the number of the store's marker. Those numbers begin again in an emptied store,
+/// so a higher number counts only for the dump that the store still holds.
+bool is_later(const StoreSighting& one, const StoreSighting& other, replica::DumpId held) {
+  const StoreSighting& higher = one.marker > other.marker ? one : other;
+  const bool markers_decide = one.marker != other.marker && held != 0 && higher.dump == held;
+  return markers_decide ? one.marker > other.marker : one.dump > other.dump;
 }
 
 /// Runs `step` for all `members` concurrently, and returns those for which it has succeeded. Logs
@@ -124,7 +135,8 @@ asio::awaitable<void> CatalogDumps::fetch(const Context& context, const ReplicaS
       continue;
     }
     replica::DumpedCatalog& best = origin->second.catalog;
-    if (best.rows.empty() || dumped.sighting.dump > best.sighting.dump) best = std::move(dumped);
+    if (best.rows.empty() || is_later(dumped.sighting, best.sighting, origin->second.held))
+      best = std::move(dumped);
   }
   if (dump.id > newest_.id) newest_ = std::move(dump);
 }

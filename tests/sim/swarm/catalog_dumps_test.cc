@@ -110,6 +110,23 @@ TEST_F(CatalogDumps, jobs_that_reached_different_stores_keep_their_puts_and_dele
   expect_everywhere({{"at-a", "2"}, {"at-b", "3"}});
 }
 
+TEST_F(CatalogDumps, an_earlier_dump_from_a_faster_clock_undoes_no_delete) {
+  // The two rounds differ in which dump is read first.
+  for (const auto& [lost, other] : {std::pair("a", "b"), std::pair("b", "a")}) {
+    job({{"x", "1"}});
+    world_.set_wall_clock(40s);
+    begin({});
+    run(context_.sleep(1s));
+    programs_.set_down({lost});
+    run(programs_.close(0s));  // only `other` gets this dump, which has seen both stores
+    world_.set_wall_clock(0s);
+    job({{"x", ""}}, {other});
+    job();
+    expect_everywhere({});
+    run(context_.sleep(1min));
+  }
+}
+
 TEST_F(CatalogDumps, a_store_that_returns_during_a_job_brings_its_deletes) {
   job({{"x", "1"}});
   job({{"x", ""}}, {"b"});
