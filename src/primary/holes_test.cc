@@ -12,11 +12,12 @@ struct Denial {
   std::vector<Operation> operations = {Operation::put, Operation::copy};
   Error error = Error(Code::permission_denied, "not this one");
   bool includes_stashes = false;  ///< whose names do not contain the key
+  int refusals = 0;               ///< counts the refused requests
 };
 
 class DenyingStore final : public Around {
  public:
-  DenyingStore(std::unique_ptr<Store> inner, const Denial& denial)
+  DenyingStore(std::unique_ptr<Store> inner, Denial& denial)
       : Around(std::move(inner)), denial_(denial) {}
 
  private:
@@ -25,11 +26,12 @@ class DenyingStore final : public Around {
     if (denial_.part.empty() || !(is_stash || call.key.contains(denial_.part)) ||
         std::ranges::count(denial_.operations, call.operation) == 0)
       co_return context;
+    ++denial_.refusals;
     const std::string operation(to_string(call.operation));
     co_return fail(
         Error(denial_.error).at(location_of(*this, operation.c_str(), std::string(call.key))));
   }
-  const Denial& denial_;
+  Denial& denial_;
 };
 
 /// The primary sgp1 and the target nyc3.
@@ -479,6 +481,24 @@ TEST_F(HolesTest, a_write_that_another_target_has_acknowledged_leaves_a_hole) {
   ASSERT_TRUE(refuse_overwrite());
   EXPECT_EQ(status("nyc3").holes, 1U);
   EXPECT_EQ(held("quirk"), "new|old|new");
+}
+
+TEST_F(HolesTest, http_500_is_confirmed_sooner_for_a_key_that_is_a_hole_already) {
+  names_ = kStores;
+  mode_ = Mode::semi_sync;
+  denial_ = {.operations = {Operation::put}, .error = http_500()};
+  ASSERT_TRUE(refuse_overwrite());
+  EXPECT_EQ(denial_.refusals, 6);
+  wait(100s);  // until the hole's retries are rare
+  denial_.refusals = 0;
+  ASSERT_TRUE(put("quirk", "newer"));
+  wait(3s);
+  EXPECT_EQ(denial_.refusals, 2);
+
+  only_fails("sgp1");
+  ASSERT_TRUE(put("z", "1"));
+  EXPECT_FALSE(put("quirk", "failed"));
+  EXPECT_THAT(get("quirk"), testing::AnyOf("newer", "failed"));  // G2 allows both
 }
 
 TEST_F(HolesTest, a_dead_letter_is_forgotten_with_its_queue_while_a_retry_is_pending) {

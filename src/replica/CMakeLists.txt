@@ -10,7 +10,7 @@ godwit_add_library(replica
           reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc reconcile/safety_tombstones.cc
           write/applier.cc write/history.cc write/versioned_write.cc write/withdrawals.cc
-          write/set_aside.cc write/writer.cc
+          write/refused_copies.cc write/set_aside.cc write/writer.cc
           cut/cut_log.cc cut/cuts.cc cut/held_changes.cc
           read/catalog_listing.cc read/checked_listing.cc read/history_listing.cc
           read/hole_reader.cc read/reader.cc

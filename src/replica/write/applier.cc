@@ -10,6 +10,7 @@
 #include "replica/format/version_attributes.h"
 #include "replica/reconcile/safety_tombstones.h"
 #include "replica/state/archive.h"
+#include "replica/write/refused_copies.h"
 
 namespace godwit::replica {
 namespace {
@@ -80,38 +81,6 @@ Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& cha
     stored = {std::max(offer.stored.size, taken.stored.size), "skipped", catalog::Gap::skipped};
   }
   return tables.set_stored(changes, offer.key, stored);
-}
-
-/// Checks that the primary will not undo the put that has created `version`. Until then, a target
-/// that refuses the put keeps its previous row, and its feed position does not commit the put.
-Task<void> check_decided(const Context& context, const ReplicaCore& core, const std::string& key,
-                         const catalog::Version& version, const Error& refusal) {
-  if (!core.options.undoes_refused_writes || !core.is_target() || !kind_of(key).is_user_data)
-    co_return Result<void>();
-  if (core.catalog.self().cut.is_sealed) co_return Result<void>();  // the cut is decided
-  const auto primary = std::ranges::find(core.peers, core.roles.primary, &Peer::name);
-  if (primary != core.peers.end()) {
-    GODWIT_CO_TRY(const catalog::FeedEntry row, co_await (*primary)->read_key(context, key));
-    if (!row.is_undecided && holds(row.record.versions, version.dot)) co_return Result<void>();
-  }
-  co_return fail(Error(Code::unavailable, "the store rejects this one object: " + refusal.message())
-                     .with(Reason::key_rejected)
-                     .with(Retry::never));
-}
-
-/// Returns true if the current object of `key` may be the only copy of `version`, because the
-/// version is a hole in the history both here and at `peer`, and has no stash.
-Task<bool> is_last_copy(const Context& context, const ReplicaCore& core, Peer& peer,
-                        const std::string& key, const catalog::Version& version) {
-  if (!kind_of(key).is_user_data) co_return false;
-  const std::string older = version_key(key, version_id(version));
-  GODWIT_CO_TRY(const catalog::Entry own, co_await core.catalog.find_latest(context, older));
-  if (!own.stored.is_hole() || own.record.versions.empty()) co_return false;
-  const std::string name = stash_key(older);
-  GODWIT_CO_TRY(const auto stash, co_await head_if_exists(context, core.store, name));
-  if (stash) co_return false;
-  GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await peer.read_key(context, older));
-  co_return theirs.stored.is_hole();
 }
 
 /// Returns true if `after` is ahead of `cut`, and would replace a version that belongs to `cut`.
@@ -250,7 +219,8 @@ Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry
   if (applied) co_return applied;
   // That another target lacks the data proves nothing, because the primary may have it.
   const bool is_authority = !core_.is_target() || peer.name() == core_.roles.primary;
-  applied = co_await installer_.holes().insist(context, held, std::move(applied), attempt,
+  const auto retry = [&] { return confirm_if_hole(context, core_, held, attempt()); };
+  applied = co_await installer_.holes().insist(context, held, std::move(applied), retry,
                                                is_authority ? &peer : nullptr);
   if (!calls_for_hole(applied)) co_return applied;
   const FeedEntry& refused = successor ? *successor : offer;
