@@ -33,6 +33,10 @@ void complete_contexts(catalog::FeedPage& page) {
 bool may_pass_over(const catalog::FeedEntry& offer, const catalog::KeyState& own) {
   if (is_news(offer.record, own.record)) return false;
   if (is_delete(offer)) return own.record.context.covers(offer.record.context);
+  // A put that a later epoch hides is no news, but the primary must still set it aside. The page's
+  // version vector omits such a put while an earlier write is in doubt.
+  const auto is_seen = [&own](const catalog::Dot& put) { return own.record.context.covers(put); };
+  if (!std::ranges::all_of(offer.record.versions, is_seen, &catalog::Version::dot)) return false;
   // A joining store can have an object whose tombstone is gone. The primary repeats the delete when
   // it reads the offer, which this target must still be able to do if it is promoted first.
   return own.position != 0;

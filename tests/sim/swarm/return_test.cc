@@ -190,6 +190,43 @@ TEST_P(TwoFormerPrimaries, the_puts_of_both_are_set_aside) {
   EXPECT_TRUE(is_set_aside("second"));
 }
 
+class UnjudgedPut : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, UnjudgedPut,
+                         testing::Values(Variant{.mode = Mode::async, .has_node_per_store = false}),
+                         testing::PrintToStringParamName());
+
+TEST_P(UnjudgedPut, is_not_passed_over_by_a_target_that_has_a_later_version) {
+  settle();
+  isolate_targets();
+  // A write in doubt keeps all later writes out of the version vector of "a".
+  cluster_.options().late = 1;
+  start({Verb::put, "docs", "other", "", "in doubt"});
+  ASSERT_TRUE(until_changed("a"));
+  cluster_.options().late = 0;
+  set_reachable("a", false);
+  wait(100ms);
+  set_reachable("a", true);
+  put("lost");
+  set_reachable("a", false);
+  wait(1s);  // the node may be copying an object that it has already read from "a"
+  isolate_only_a();
+  force_failover("b");
+  put("successor");
+  // Both stores can read the feed of "a", but "b" cannot fetch the body to set the put aside.
+  wait(40s);
+  auto& replicas = primary_node().stores().replicas();
+  const catalog::ReplicaState former = replicas.peer("a")->self();
+  const catalog::FeedEntry lost =
+      result_of(replicas.peer("a")->read_key(context_, "docs/k")).value();
+  ASSERT_FALSE(former.clock.covers(lost.record.versions.front().dot));
+  EXPECT_LT(catalog::position_of(replicas.peer("c")->self().read_from, former.id), lost.position);
+  set_reachable("b", false);
+  force_failover("c");
+  bring_back();
+  EXPECT_EQ(read(), "successor");
+  EXPECT_TRUE(is_set_aside("lost"));
+}
+
 class MissingFirstPrimary : public ScriptedTest {
  protected:
   /// Fails over to "b" and then to "c". Only "b" rejoins.
