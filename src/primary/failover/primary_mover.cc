@@ -347,6 +347,10 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
   if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
   if (options.automatic && role_.state().members != members) co_return members_changed();
+  // The other nodes disconnect from a store that has left. PrimaryRole::move checks this again.
+  const bool has_left = std::ranges::count(members, report.to, &MemberState::name) > 0 &&
+                        !role_.state().has(report.to);
+  if (has_left && !replicas_.options().remote.empty()) co_return members_changed();
   // A primary sends no heartbeats to a node that has left, and does not renew its lease for it.
   const auto is_listed = [this](const Member* store) { return role_.state().has(store->name()); };
   if (options.automatic && lease_.locate_primary().remote != nullptr &&

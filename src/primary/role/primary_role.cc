@@ -166,6 +166,8 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
       return fail(Code::precondition_failed, fmt::format("'{}' is paused", to));
     }
     if (options.automatic && state.members != from.members) return members_changed();
+    // The other nodes disconnect from a store that has left, and could not follow that store.
+    if (options_.is_shared && from.has(to) && !state.has(to)) return members_changed();
     const bool is_failback = options.automatic && options.kind == MoveKind::switchover;
     if (is_failback && (state.failover_is_paused || !state.member(to).is_displaced))
       return fail(Code::precondition_failed, "an operator has stopped the failback");

@@ -399,6 +399,43 @@ TEST_P(JoiningNode, acknowledges_nothing_that_a_node_with_the_old_config_could_m
   EXPECT_EQ(standing("d"), Standing::in_sync);
 }
 
+class LeavingNode : public MembersTest {
+ protected:
+  /// Starts a switchover to "b", removes "b" while `set_delayed` holds up the switchover, and
+  /// expects that "a" stays the primary.
+  void remove_during_switchover(const std::function<void(bool)>& set_delayed) {
+    settle();
+    set_delayed(true);
+    const MoveOptions options{.to = "b"};
+    Result<MoveReport> moved;
+    TaskGroup switchover(world_.executor());
+    switchover.spawn(store_result(node("a").group->move_primary(context_, options), moved));
+    wait(1s);
+    cluster_.options().coordinator_delay = {};  // only the pending request stays slow
+    for (const std::string store : {"a", "c"})
+      EXPECT_TRUE(result_of(cluster_.reconfigure(node(store), {"a", "c"})));
+    EXPECT_TRUE(until([this] { return !node("a").group->role().state().has("b"); }, 4s));
+    set_delayed(false);
+    run(switchover.join());
+    ASSERT_FALSE(moved);
+    EXPECT_THAT(moved.error().message(), HasSubstr("have changed in the meantime"));
+    EXPECT_EQ(cluster_.primary(), "a");
+    EXPECT_TRUE(try_put("c", "without b"));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, LeavingNode,
+                         Values(Variant{.mode = Mode::sync, .coordination = Coordination::witness}),
+                         PrintToStringParamName());
+
+TEST_P(LeavingNode, is_not_promoted_if_it_leaves_during_its_probe) {
+  remove_during_switchover([this](bool is_delayed) { cluster_.set_stalled("b", is_delayed); });
+}
+
+TEST_P(LeavingNode, is_not_promoted_if_it_leaves_during_the_request_to_the_coordinator) {
+  remove_during_switchover(
+      [this](bool is_delayed) { cluster_.options().coordinator_delay = is_delayed ? 16s : 0s; });
+}
+
 class ReplacedTarget : public MembersTest {};
 INSTANTIATE_TEST_SUITE_P(
     , ReplacedTarget,
