@@ -125,7 +125,9 @@ asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) 
     stores.insert(leaving_);
     if (co_await cluster_.reconfigure(other, stores)) reloads_[other.name] = start_;
   }
-  const Context context = Context(*node.world).with_timeout(3s);
+  // A switchover reads and replaces the state of the group, and does so again after a conflict.
+  const Duration timeout = 3s + 4 * cluster_.options().coordinator_delay;
+  const Context context = Context(*node.world).with_timeout(timeout);
   const MoveOptions options{.patience = 1s};
   if (co_await node.runner(group).group->move_primary(context, options))
     story_.add("the operator switches over from " + leaving_);
