@@ -19,6 +19,8 @@ constexpr Duration kLandingRetryDelay = std::chrono::milliseconds(500);
 constexpr Duration kDonorTimeout = std::chrono::seconds(2);
 /// How long a request waits for the landing before its client is told to retry.
 constexpr Duration kMaxLandingWait = std::chrono::seconds(15);
+/// How long after a promotion a reachable node may fail to report the state of its store.
+constexpr Duration kDonorReportPatience = std::chrono::seconds(30);
 constexpr std::size_t kLandingPageSize = 1000;
 
 /// Returns true if `record` has a version that clients can see, and that `timeline` lacks.
@@ -67,8 +69,16 @@ bool Landing::has_plan(const Member& primary) const {
   return plan_.epoch == role_.epoch() && plan_.replica == primary.replica->self().id;
 }
 
+/// Returns false if the landing may give up the changes of `store`.
 bool Landing::is_available(const replica::Peer& store) const {
-  return replicas_.peer(store.name()) != nullptr && !is_lost(replicas_, lease_, store);
+  if (replicas_.peer(store.name()) == nullptr) return false;
+  if (!is_lost(replicas_, lease_, store)) return true;
+  // The failover has counted on every store whose node answers heartbeats. After a partition, the
+  // poll for the store's report can recover seconds later, so its failure proves no loss.
+  const NodeView node = lease_.node_of(store.name());
+  const bool awaits_report = node.remote != nullptr && node.is_reachable &&
+                             !store.last_error().empty() && !store.self().is_paused;
+  return awaits_report && node.clock.arrival < role_.since() + kDonorReportPatience;
 }
 
 asio::awaitable<void> Landing::run(Context context) {
@@ -104,7 +114,8 @@ Task<Landing::Plan> Landing::make_plan(const Context& context, const Member& pri
     Result<replica::LastCut> theirs = fail(Code::unavailable, "the store is unavailable");
     while (!theirs && is_available(*store) && plan.epoch == role_.epoch()) {
       const Context bounded = context.with_timeout(kDonorTimeout);
-      theirs = co_await store->last_cut(bounded, plan.epoch);
+      // Until the store's report arrives, the first protection would record the store as behind.
+      if (store->last_error().empty()) theirs = co_await store->last_cut(bounded, plan.epoch);
       if (!theirs) GODWIT_CO_CHECK(co_await context.sleep(kLandingPollInterval));
     }
     if (theirs && theirs->is_open_ended) plan.complete = store;

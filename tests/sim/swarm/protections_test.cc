@@ -212,5 +212,27 @@ TEST_P(FailedProtection, a_lock_that_was_never_committed_is_not_replayed) {
   EXPECT_EQ(lock_of(version), "/");
 }
 
+class SharedProtection : public ScriptedTest {};
+INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mode::async}),
+                         testing::PrintToStringParamName());
+
+TEST_P(SharedProtection, survives_a_failover_just_after_its_holder_becomes_reachable) {
+  settle();
+  cluster_.network().block("b", "a", true);
+  must({Verb::create_bucket, "fresh"});
+  cluster_.network().block("b", "c", true);
+  cluster_.node_of("c").reaches_etcd = false;  // only "b" can be promoted
+  set_reachable("a", false);
+  const replica::Peer& holder = *cluster_.node_of("b").stores().replicas().peer("c");
+  ASSERT_TRUE(until([&] { return !holder.last_error().empty(); }));
+  wait(1200ms);  // the next poll hangs too, and outlasts the partition
+  cluster_.network().block("b", "c", false);
+  ASSERT_TRUE(until([this] { return cluster_.node_of("b").group->primary() == "b"; }));
+  ASSERT_FALSE(holder.last_error().empty()) << "the poll has recovered before the promotion";
+  cluster_.network().block("b", "a", false);
+  must({Verb::put, "fresh", "k", "", "kept"});
+  bring_back();
+}
+
 }  // namespace
 }  // namespace godwit::swarm
