@@ -62,6 +62,27 @@ bool accepts_loss(const GroupState& state, Mode mode) {
   return mode == Mode::async || state.forced_epoch == state.epoch;
 }
 
+/// In a goal, the entry of this ID is a position in the primary's change feed. No replica has the
+/// ID, so no store holds such a goal.
+constexpr catalog::ReplicaId kFeedPositionEntry = 0;
+
+/// Returns true if this process began with an empty disk, and `primary` may hold commits that the
+/// dumped catalogs omit. Only the change feed is certain to list them, after the primary's scan.
+bool may_find_commits(const LocalNode& node, const Member& primary) {
+  return node.group.options().mode != Mode::async && node.group.dumps().is_due() &&
+         primary.claimed_epoch != 0;
+}
+
+/// Returns true if `goal` names a position in the change feed of `primary` that `store` has
+/// reached.
+bool has_reached_position(ReplicaSet& replicas, const Member& primary, const std::string& store,
+                          const catalog::VersionVector& goal) {
+  const catalog::FeedPosition end = goal.of(kFeedPositionEntry);
+  if (end == 0) return false;
+  const auto target = replicas.find(store);
+  return !target || replicas.follower(**target, *primary.replica).has_all_up_to(end);
+}
+
 }  // namespace
 
 bool is_lost(const ReplicaSet& replicas, const PrimaryLease& lease, const replica::Peer& target) {
@@ -480,7 +501,13 @@ void Members::observe(const Member& primary) {
     // The goal must include the rollbacks, because a takeover trusts every row of an in-sync store.
     // For the same reason, it must include the keys that the landing sets aside.
     if (primary.is_landing() || (state_.may_diverge(store) && !is_merged(store))) continue;
-    Goal& goal = progress_.catching_up.try_emplace(store, finished).first->second;
+    Goal first = finished;
+    if (may_find_commits(node_, primary) && store != primary.name()) {
+      if (!primary.replica->readiness().is_known) continue;
+      first.writes.raise({.replica = kFeedPositionEntry, .counter = primary.replica->self().last});
+    }
+    Goal& goal = progress_.catching_up.try_emplace(store, std::move(first)).first->second;
+    if (has_reached_position(replicas_, primary, store, goal.writes)) goal = finished;
     // After a long round, the writes that were made meanwhile need another round.
     // The first commits will wait for that round, so continue for as long as the rounds get
     // shorter.

@@ -360,6 +360,24 @@ TEST_F(CatalogDumpsWithASpare, a_primary_of_an_unfinished_takeover_revives_no_de
   }
 }
 
+TEST_F(CatalogDumpsWithASpare, a_store_rejoins_only_with_the_commits_that_the_dump_omits) {
+  job({{"x", "1"}});
+  begin({{"x", "2"}}, {"c"});
+  run(programs_.write("x", "3"));  // leaves a gap in the write IDs that a scan finds
+  run(context_.sleep(5s));
+  kill();
+  programs_.options().round_trip = 400ms;
+  begin({});
+  const auto standing = [this] {
+    return programs_.group().stores().replicas().roster().of("c").standing;
+  };
+  EXPECT_EQ(standing(), Standing::behind);
+  for (int i = 0; i < 5000 && standing() != Standing::in_sync; ++i) run(context_.sleep(10ms));
+  EXPECT_EQ(standing(), Standing::in_sync);
+  kill();
+  EXPECT_EQ(run(programs_.contents("c")), (Objects{{"x", "3"}}));
+}
+
 class AsyncCatalogDumps : public CatalogDumps {
  protected:
   AsyncCatalogDumps() : CatalogDumps({.stores = {"a", "b", "c"}, .round_trip = 100ms}) {}
