@@ -5,6 +5,7 @@
 #include "replica/copy/integrity.h"
 #include "replica/format/envelope.h"
 #include "replica/format/version_key.h"
+#include "replica/reconcile/replacement.h"
 #include "replica/state/archive.h"
 #include "store/etag.h"
 
@@ -33,6 +34,22 @@ std::unexpected<Error> awaits_survey(const Store& store, const std::string& key)
 /// Returns true if the store may hold writes of the group that its catalog has not logged.
 bool is_being_rebuilt(const catalog::Catalog& catalog, const StoreTrust& trust) {
   return trust.is_renewed() || !catalog.self().is_complete || !catalog.self().may_vote;
+}
+
+/// Returns true if the catalog is being rebuilt in a `data_dir` that has never marked the store.
+bool rebuilds_on_new_disk(const ReplicaCore& core, const StoreTrust& trust) {
+  return core.options.uses_dumps && trust.is_renewed() && !trust.identity().was_ever_marked();
+}
+
+/// Applies a peer's record `later` to a key whose object is missing.
+Task<void> install_replacement(const Context& context, const Held& held,
+                               const catalog::Record& later, const ReplicaCore& core,
+                               IntentLog& intents, Installer& installer) {
+  const auto version = core.winner(later.versions);
+  const transfer::Precondition absent = unchanged(std::nullopt);
+  GODWIT_CO_CHECK(co_await intents.begin_copy(held, later, version));
+  GODWIT_CO_CHECK(co_await installer.install(context, held, version, absent, kAnySource));
+  co_return Result<void>();
 }
 
 /// Returns true if `version` was imported from the object `etag`, which another program wrote.
@@ -467,8 +484,16 @@ Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const
     is_removal = marker == MarkerState::current;
   }
   if (!is_removal) {
-    GODWIT_CO_CHECK(
-        co_await installer_.restore(context, held, record.expected, nullptr, kAnySource));
+    auto restored =
+        co_await installer_.restore(context, held, record.expected, nullptr, kAnySource);
+    if (!restored && record.expected && rebuilds_on_new_disk(core_, trust_)) {
+      GODWIT_CO_TRY(const auto later,
+                    co_await find_stored_replacement(
+                        context, core_, held.key(), record.expected->dot, restored.error().code()));
+      if (later)
+        restored = co_await install_replacement(context, held, *later, core_, intents_, installer_);
+    }
+    GODWIT_CO_CHECK(restored);
     // If the whole store was emptied, this check starts the refill before the next health check.
     core_.report("check the store's marker", co_await trust_.marker_state(context));
     co_return ExternalChange::none;

@@ -431,5 +431,44 @@ TEST_F(AsyncCatalogDumps, an_interrupted_copy_in_an_outdated_dump_blocks_no_late
   }
 }
 
+class OverwrittenReplacement : public CatalogDumps {
+ protected:
+  OverwrittenReplacement() : CatalogDumps({.stores = {"a", "b", "c"}, .round_trip = 50ms}) {}
+
+  /// The primary lacks its dumped version of a key, and the other dumped version is outdated too.
+  void expect_listing_without(const Stores& down) {
+    const std::string key = "x";
+    job({{key, "1"}});
+    job({{key, "2"}}, {"a"});     // the dump keeps the first version for a
+    Objects objects{{key, "3"}};  // the other keys delay the scans of b and c
+    for (int i = 0; i < 80; ++i) objects[std::to_string(i)] = "item";
+    begin(objects);
+    run(context_.sleep(5s));
+    kill();
+    begin({{"0", "item"}}, {"b", "c"});  // a becomes the primary
+    kill();
+    run(remove_one(context_, programs_.store("a"), key));
+    // Without its own dump, a infers no delete.
+    run(remove_one(context_, programs_.store("a"), replica::kDumpKey));
+    begin({}, down);
+    EXPECT_EQ(programs_.group().primary(), "a");
+    // A failed scan refuses listings only until its retry, which a single listing could miss.
+    const replica::Replica& primary = *programs_.group().stores().replicas().home().replica;
+    for (int i = 0; i < 100 && !primary.readiness().lacks_objects; ++i) run(context_.sleep(10ms));
+    EXPECT_FALSE(primary.readiness().lacks_objects);
+    EXPECT_THAT(test::run_task(world_, programs_.list()).value_or(Stores()),
+                testing::Contains(key));
+    run(programs_.close());
+    job();
+    expect_everywhere(objects);
+  }
+};
+
+TEST_F(OverwrittenReplacement, blocks_no_listing) { expect_listing_without({}); }
+
+TEST_F(OverwrittenReplacement, blocks_no_listing_while_a_store_is_down) {
+  expect_listing_without({"b"});
+}
+
 }  // namespace
 }  // namespace godwit::swarm
