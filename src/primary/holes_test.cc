@@ -188,6 +188,28 @@ TEST_F(HolesTest, a_hole_is_filled_without_an_operator) {
   EXPECT_TRUE(status("nyc3").caught_up);
 }
 
+TEST_F(HolesTest, an_interrupted_fill_ends_although_the_store_refuses_to_show_its_outcome) {
+  ASSERT_TRUE(refuse_overwrite());
+  denial_ = {};
+  outages_["nyc3"] = Outage::hangs_puts;
+  const replica::Replica& target = *stores().replicas().find("nyc3").value()->replica;
+  for (int tick = 0; tick < 200 && target.status().pending.empty(); ++tick) wait(100ms);
+  ASSERT_TRUE(target.status().pending.contains("quirk"));
+  engine_.crash(Crash::process);
+  std::ignore = run(group_->close());  // cannot reach the catalogs
+  group_.reset();
+  engine_.restart();
+
+  outages_["nyc3"] = Outage::none;
+  denial_ = {.part = "quirk", .operations = kEveryRequest};
+  start();
+  EXPECT_TRUE(run(stores().replicas().find("nyc3").value()->replica->run_maintenance(context_)));
+  EXPECT_EQ(status("nyc3").holes, 1U);
+  denial_ = {};
+  EXPECT_TRUE(resolve("dead_letter/nyc3/quirk", ReviewAction::retry));
+  EXPECT_EQ(held("quirk"), "new|new|-");
+}
+
 TEST_F(HolesTest, a_hole_that_no_store_can_fill_names_the_remedy_and_keeps_its_cause) {
   ASSERT_TRUE(refuse_overwrite());
   lose_primary();

@@ -52,6 +52,12 @@ Result<Intent> begin_local(CatalogTables& tables, RowBatch& changes, const std::
                       write.content, write.firmness, write.origin_epoch);
 }
 
+/// Returns true if the key is a hole, and its pending write only repeats the key's own row.
+bool is_filling_hole(const catalog::KeyState& state) {
+  return state.stored.is_hole() && state.change.context.empty() &&
+         state.change.versions == state.record.versions;
+}
+
 Task<StoredObject> send_removal(const Context& context, Store& store, const std::string& key) {
   GODWIT_CO_CHECK(co_await remove_one(context, store, key));
   co_return StoredObject();
@@ -468,7 +474,13 @@ Task<bool> IntentLog::try_resolve(const Context& context, const Held& held, IfUn
     const bool is_unobserved = core_.exposed.contains(key);
     bool has_ended = false;
     if (!is_unobserved) {
-      GODWIT_CO_TRY(has_ended, co_await finish_if_known(context, held, state));
+      Result<bool> finished = co_await finish_if_known(context, held, state);
+      // The store may never reveal the outcome, and a hole is correct with either outcome.
+      if (!finished && is_refusal(finished.error()) && is_filling_hole(state)) {
+        GODWIT_CO_CHECK(co_await give_up(context, held));
+        finished = true;
+      }
+      GODWIT_CO_TRY(has_ended, std::move(finished));
     }
     if (!has_ended && (is_unobserved || action == IfUnknown::abandon)) {
       GODWIT_CO_TRY(has_ended, co_await abandon(context, held, state));
