@@ -326,7 +326,9 @@ Task<void> Applier::check_admitted(const Context& context, const Peer& peer,
     Peer& source = **primary;
     GODWIT_CO_TRY(const FeedEntry verdict, co_await source.read_key(context, offer.key));
     const auto write = write_to_judge(core_, peer, offer);
-    if (write && verdict.record.context.covers(*write))
+    // A store that is behind gets the verdict with its next cut. A sealed cut cannot wait for that.
+    const bool awaits_cut = core_.defers(verdict) && peer.name() != core_.options.name;
+    if (write && !awaits_cut && verdict.record.context.covers(*write))
       GODWIT_CO_CHECK(co_await apply(context, source, verdict));
     GODWIT_CO_TRY(must_wait, co_await is_leftover(context, peer, offer));
   }

@@ -56,6 +56,38 @@ TEST_P(AnySibling, a_stopping_node_hands_over_to_the_other_node) {
   EXPECT_EQ(cluster_.primary(), "b");
 }
 
+class ReturningSibling : public SiblingsTest {};
+INSTANTIATE_TEST_SUITE_P(, ReturningSibling, testing::Values(with_c_at("a")),
+                         testing::PrintToStringParamName());
+
+TEST_P(ReturningSibling, takes_the_verdict_on_a_leftover_only_with_its_cut) {
+  put("old");
+  settle();
+  auto& replicas = cluster_.node_of("a").stores().replicas();
+  const Context context(*cluster_.node_of("a").world);
+  replica::Peer& former = *replicas.peer("a");
+  cluster_.rejected("c") = {{"docs/", Code::throttled}};
+  set_reachable("a", false);
+  EXPECT_NE(send({Verb::put, "docs", "k", "", "failed"}, "a").status, Status::ok);
+  const std::string key = "docs/k";
+  const auto leftover = result_of(former.read_key(context, key));
+  ASSERT_TRUE(leftover && leftover->own);
+  ASSERT_TRUE(becomes_primary("b"));
+  must({Verb::put, "docs", "next", "", "precedes the delete"});
+  must({Verb::remove, "docs", "k"});
+  reconnect_all();
+  wait(20s);
+
+  // A copy that began before "c" learned of the failover continues while the cut is incomplete.
+  cluster_.rejected("c") = {{"docs/next", Code::throttled}};
+  replica::Applier& applier = (*replicas.find("c"))->replica->applier();
+  EXPECT_FALSE(result_of(applier.apply(context, former, *leftover)));
+  EXPECT_TRUE(holds("c", key, "old"));
+  cluster_.rejected("c").clear();
+  bring_back();
+  EXPECT_FALSE(holds("c", key, "old"));
+}
+
 class TwoDisks : public SiblingsTest {};
 INSTANTIATE_TEST_SUITE_P(, TwoDisks, testing::Values(with_c_at("a"), with_c_at("a", {})),
                          testing::PrintToStringParamName());
