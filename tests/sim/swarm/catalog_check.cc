@@ -126,10 +126,25 @@ class CheckedCatalog {
         first_missing = std::min(first_missing, write.counter);
       }
     }
-    return first_missing < last_applied;
+    return first_missing < last_applied || may_lack_voided_write_of(writer);
   }
 
  private:
+  /// Returns true if this catalog has a write of `writer` that is detached from its version vector,
+  /// and that a later epoch has replaced at `writer`. The rows of the preceding writes may be gone.
+  [[nodiscard]] bool may_lack_voided_write_of(const CheckedCatalog& writer) const {
+    const std::uint64_t next = self_.clock.of(writer.id()) + 1;
+    for (const auto& [key, entry] : entries_) {
+      const auto theirs = writer.entries_.find(key);
+      if (writer.id() == id() || theirs == writer.entries_.end()) continue;
+      if (!predates(entry.record, epoch_of(theirs->second.record))) continue;
+      for (const catalog::Version& version : entry.record.versions) {
+        if (version.dot.replica == writer.id() && version.dot.counter > next) return true;
+      }
+    }
+    return false;
+  }
+
   using IndexRows = std::set<std::pair<std::string, std::string>>;
 
   [[nodiscard]] IndexRows rebuilt_indexes() const {
