@@ -211,6 +211,11 @@ Task<group::ReadResult> read_version(const Context& context, const Object& objec
     // The version may have become current meanwhile.
     read = co_await current.head(context);
     if (is_wanted(read) && open) read = co_await open(current);
+    if (!read && read.error().reason() == Reason::hole) {
+      // The error does not name the hole's version, but the catalog knows which versions exist.
+      const auto listed = co_await find_version(object);
+      if (listed && !listed->has_value()) co_return no_such_object();
+    }
     if (is_wanted(read) || (!read && !is_not_found(read))) co_return read;
     co_return no_such_object();
   }

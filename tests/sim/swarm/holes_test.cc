@@ -201,6 +201,17 @@ TEST_P(VersionedHoles, keep_a_delete_marker_and_the_version_below_it) {
   EXPECT_TRUE(can_read(first_));
 }
 
+TEST_P(VersionedHoles, do_not_hide_that_another_version_is_deleted) {
+  const std::string second = put("second");
+  must({Verb::remove_version, "docs", "k", first_});
+  wait(3s);
+  fail_over();
+  must({Verb::put, "docs", "other", "", "other"});
+  EXPECT_EQ(send_unjudged({"GET", "/docs/k?versionId=" + first_}).element("Code"), "NoSuchVersion");
+  EXPECT_EQ(send_unjudged({"HEAD", "/docs/k?versionId=" + first_}).status, 404U);
+  EXPECT_EQ(send_unjudged({"GET", "/docs/k?versionId=" + second}).status, 503U);
+}
+
 TEST_P(VersionedHoles, leave_local_reads_working) {
   must({Verb::put, "docs", "other", "", "other"});
   put("second");
