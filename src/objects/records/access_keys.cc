@@ -195,9 +195,14 @@ Task<void> AccessKeys::update(const std::string& id, KeyEdit edit) {
   GODWIT_CO_TRY(RecordFolder* const folder, records());
   GrantIds ended;
   Result<void> edited;
+  bool needs_refresh = false;
+  bool is_refreshed = false;
   const RecordFolder::Edit change = [&](std::optional<std::string>& value) -> Result<void> {
     KeyRecord record = value ? KeyRecord::parse(id, *value) : KeyRecord{id};
     const GrantIds revoked = revoked_grants(folder->values());
+    // The record is current, but the copy may hold a revocation that a forced failover has lost.
+    needs_refresh = !is_refreshed && record.has_key({}) && !record.has_key(revoked);
+    if (needs_refresh) return fail(Code::unavailable, "the key's revocation is unconfirmed");
     std::erase_if(record.ended, [&](const std::string& grant) { return revoked.contains(grant); });
     ended = record.ended;
     // A reload may have deleted the cluster secret since the change began.
@@ -208,7 +213,12 @@ Task<void> AccessKeys::update(const std::string& id, KeyEdit edit) {
     value = record.encode();
     return edited;
   };
-  const Result<void> updated = co_await folder->update(id, change);
+  Result<void> updated = co_await folder->update(id, change);
+  if (needs_refresh) {
+    GODWIT_CO_CHECK(co_await folder->refresh());
+    is_refreshed = true;
+    updated = co_await folder->update(id, change);
+  }
   // A refused edit still finishes an interrupted change, so that a second `revoke` reports
   // not_found only for a key that cannot return.
   if ((updated || !edited) && !ended.empty())

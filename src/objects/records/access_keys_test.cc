@@ -61,6 +61,16 @@ TEST_F(RevokedGrants, a_retry_finishes_an_interrupted_revocation) {
   EXPECT_TRUE(listed_keys().empty());
 }
 
+TEST_F(RevokedGrants, a_key_can_be_revoked_again_after_a_failover_has_lost_its_revocation) {
+  ASSERT_TRUE(run(keys_->revoke("app")));
+  // The group returns to its earlier state, but the copy in `keys_` keeps the revocation.
+  overwrite(original_);
+  const RevocationRecord lost(GrantIds{KeyRecord::parse("app", original_).grant_id});
+  ASSERT_TRUE(run(group_->remove(context_, ".godwit/system/keys/" + lost.name, {})));
+  EXPECT_TRUE(run(keys_->revoke("app")));
+  EXPECT_TRUE(listed_keys().empty());
+}
+
 TEST_F(RevokedGrants, a_revocation_needs_no_secret_that_decrypts_the_key) {
   const Config other{.keys_in = "g", .cluster_secret = "another secret"};
   AccessKeys without_secret(world_, other, groups_);
