@@ -76,6 +76,36 @@ bool has_reached_no_target(const LocalNode& node, Takeover& takeover, const repl
   });
 }
 
+/// Returns true if the leftover `row` of the former primary `peer` needed a target, and each target
+/// that the takeover is still reading confirms that it has neither that write nor any other write
+/// of the row that the primary's record `own` has not seen. Any doubt or error returns false.
+asio::awaitable<bool> is_denied_by_targets(const Context& context, const LocalNode& node,
+                                           PrimaryLease& lease, Takeover& takeover,
+                                           const replica::Peer& peer, const catalog::FeedEntry& row,
+                                           const catalog::Record& own) {
+  const GroupState state = node.role.state();
+  if (!row.own || !row.own->is_tentative() || !takeover.may_be_committed(row)) co_return false;
+  const MemberState& author = state.member(peer.name());
+  if (!author.is_former || author.is_unmerged || takeover.is_forced()) co_return false;
+  // A target may hold an older version in another row, as its key's current version.
+  if (catalog::kind_of(row.key).is_in_history) co_return false;
+  ReplicaSet& replicas = node.group.replicas();
+  for (const MemberState& member : state.members) {
+    if (!member.is_unmerged) continue;
+    replica::Peer* const target = replicas.peer(member.name);
+    if (target == nullptr || !target->has_synced() || replicas.is_unavailable(*target))
+      co_return false;
+    // Until a node learns of this epoch, it may still acknowledge the write.
+    const NodeView view = lease.node_of(member.name);
+    if (!view.is_reachable || !view.knows_epoch) co_return false;
+    const Context limited = context.with_timeout(kWitnessTimeout);
+    const auto theirs = co_await target->read_key(limited, row.key);
+    if (!theirs || theirs->record.context.covers(row.own->id) || has_unseen_write(*theirs, own))
+      co_return false;
+  }
+  co_return node.role.epoch() == state.epoch && !takeover.is_forced();
+}
+
 /// Returns true if `row` is a put that only `peer` holds, a store that the markers showed as
 /// behind. A commit leaves two copies, so the put has failed, or a process whose tombstones are
 /// lost has deleted the object. An unreachable, incomplete or removed store may have a copy.
@@ -381,6 +411,11 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
       continue;
     auto acknowledged =
         may_be_acknowledged(row) ? replica::Acknowledged::possibly : replica::Acknowledged::never;
+    if (acknowledged == replica::Acknowledged::possibly) {
+      const bool has_failed =
+          co_await is_denied_by_targets(context, node_, lease_, takeover_, peer, row, own.record);
+      if (has_failed) acknowledged = replica::Acknowledged::never;
+    }
     // A target's copy does not tell whether its write failed, but a deleted version is no loss.
     if (!row.own && takeover_.may_be_committed(row)) {
       GODWIT_CO_TRY(const bool is_deleted, co_await revives_deleted_version(context, primary, row));

@@ -212,6 +212,47 @@ TEST_P(FailedProtection, a_lock_that_was_never_committed_is_not_replayed) {
   EXPECT_EQ(lock_of(version), "/");
 }
 
+/// Only "a" holds a failed change of an access key. The new primary "b" has changed that key too,
+/// and cannot finish its takeover, because one copy from "c" keeps failing.
+class SlowTakeover : public HiddenProtection {
+ protected:
+  void SetUp() override {
+    HiddenProtection::SetUp();
+    create_key("a", "edited");
+    settle();
+    cluster_.rejected("b")["docs/stuck"] = Code::unavailable;
+    must({Verb::put, "docs", "stuck", "", "committed"});
+    isolate_only_a();
+    cluster_.node_of("c").reaches_etcd = false;  // only "b" can be promoted
+    ASSERT_FALSE(result_of(keys_at("a").allow("edited", {"docs", {Right::list}})));
+    ASSERT_TRUE(until([this] { return cluster_.node_of("b").group->primary() == "b"; }));
+    set_reachable("c", true);
+    wait(5s);
+    ASSERT_TRUE(result_of(keys_at("b").deny("edited", {"docs", {Right::write}})));
+  }
+  void return_during_takeover() {
+    set_reachable("a", true);
+    wait(30s);
+    EXPECT_TRUE(primary_node().group->role().state().may_lack_commits);
+    cluster_.rejected("b").clear();
+    bring_back();
+    EXPECT_THAT(keys_with(Right::list, "a"), testing::IsEmpty());
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, SlowTakeover, testing::Values(Variant{.mode = Mode::semi_sync}),
+                         testing::PrintToStringParamName());
+
+TEST_P(SlowTakeover, a_change_that_the_other_target_lacks_needs_no_review) {
+  return_during_takeover();
+  EXPECT_THAT(keys_for_review(), testing::IsEmpty());
+}
+
+TEST_P(SlowTakeover, a_change_awaits_review_if_the_other_target_is_unreachable) {
+  set_reachable("c", false);
+  return_during_takeover();
+  EXPECT_THAT(keys_for_review(), testing::SizeIs(1));
+}
+
 class SharedProtection : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mode::async}),
                          testing::PrintToStringParamName());
