@@ -30,22 +30,35 @@ Result<void> take_tombstones(const kv::Batch& rows, catalog::CatalogTables& tabl
   return {};
 }
 
+/// Returns true if `note`, from the marker of `core`'s store, shows that store as a complete and
+/// in-sync member of a `sync` or `semi_sync` group. An emptied store is complete only once
+/// refilled.
+bool vouches_for_store(const std::optional<MarkerNote>& note, const ReplicaCore& core) {
+  return core.options.mode != Mode::async && note && note->is_complete &&
+         note->state.member(core.options.stored_name).is_in_sync();
+}
+
 }  // namespace
 
 void DumpTrust::set_origin(const StoreSighting& origin, OwnDump own) {
   GODWIT_ASSERT(!continuity_.has_value());
   sighting_ = origin;
-  set_own(own);
+  own_ = own;  // `observe` judges an absent dump, which needs the marker
 }
 
 void DumpTrust::set_own(OwnDump own) {
   own_ = own;
-  // The numbers of an emptied store's markers begin again, so only its dump proves its past.
-  if (own == OwnDump::absent && sighting_.dump != 0) sighting_.is_whole = false;
+  // The numbers of an emptied store's markers begin again, so they do not prove its past. A store
+  // also lacks a dump if it was unreachable at every close.
+  if (own == OwnDump::absent && sighting_.dump != 0 && !vouches_for_store(identity_.note(), core_))
+    sighting_.is_whole = false;
 }
 
 void DumpTrust::observe(Continuity continuity) {
-  if (!continuity_) was_continued_ = sighting_.dump != 0 && seal() != sighting_.dump;
+  if (!continuity_) {
+    was_continued_ = sighting_.dump != 0 && seal() != sighting_.dump;
+    set_own(own_);
+  }
   continuity_ = continuity;
   if (identity_.copy() || identity_.number() < sighting_.marker) sighting_.is_whole = false;
   sighting_.marker = identity_.number();

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "replica/trust/marker_note.h"
 #include "sim/region.h"
 #include "sim/swarm/programs.h"
 #include "support/run_task.h"
@@ -357,6 +358,44 @@ TEST_F(CatalogDumpsWithASpare, a_primary_of_an_unfinished_takeover_revives_no_de
     kill();
     job();
     expect_everywhere({{"kept", deleted}});
+  }
+}
+
+TEST_F(CatalogDumpsWithASpare, a_primary_that_has_missed_the_only_dump_keeps_its_deletes) {
+  begin({{"x", "1"}, {"kept", "1"}});
+  run(context_.sleep(2s));
+  programs_.set_down({"a"});
+  run(programs_.close(0s));
+  begin({{"x", ""}}, {"b"});
+  kill();
+  begin({}, {"c"});
+  EXPECT_EQ(run(programs_.read("x")), "");
+  run(programs_.close());
+  job();
+  expect_everywhere({{"kept", "1"}});
+}
+
+TEST_F(CatalogDumpsWithASpare, an_interrupted_refill_of_the_primary_deletes_nothing) {
+  const Objects objects{{"x", "1"}, {"y", "1"}};
+  for (Duration pause = 0ms; pause < 300ms; pause += 20ms) {
+    SCOPED_TRACE(pause / 1ms);
+    begin(objects);
+    const std::string primary = programs_.group().primary();
+    run(context_.sleep(2s));
+    run(programs_.close());
+    ASSERT_TRUE(world_.run(sim::remove_all(context_, programs_.store(primary))));
+    for (int kills = 0; kills < 3; ++kills) {
+      begin({});
+      run(context_.sleep(pause));
+      kill();
+      // The marker must not vouch for a store that still lacks objects.
+      const auto marker = run(replica::read_marker(context_, programs_.store(primary)));
+      if (marker && marker->note && marker->note->is_complete) {
+        EXPECT_EQ(run(programs_.contents(primary)), objects);
+      }
+    }
+    job();
+    expect_everywhere(objects);
   }
 }
 
