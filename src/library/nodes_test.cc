@@ -80,7 +80,11 @@ TEST_F(Nodes, each_region_writes_locally_and_all_converge) {
   for (const Node* const node : {&sgp1, &nyc3, &fra1}) {
     EXPECT_TRUE(eventually([&] { return read(*node, "plan") == "1"; })) << read(*node, "plan");
     EXPECT_TRUE(eventually([&] { return read(*node, "photo") == large; }));
-    EXPECT_EQ((*node)->head("photo")->info.metadata.content_type, "image/jpeg");
+    // During its initial sync, a node can serve an object that its own store has yet to copy.
+    Result<Head> head = (*node)->head("photo");
+    ASSERT_TRUE(eventually([&] { return head || (head = (*node)->head("photo")); }))
+        << head.error().to_string();
+    EXPECT_EQ(head->info.metadata.content_type, "image/jpeg");
   }
   ASSERT_TRUE(fra1->remove("plan"));
   EXPECT_TRUE(eventually([&] { return read(sgp1, "plan") == "not_found"; }));
