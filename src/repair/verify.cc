@@ -63,7 +63,10 @@ class VerifyRun final : public transfer::Observer {
   void on_event(const transfer::Event& event) override {
     using enum transfer::EventKind;
     constexpr std::array kFindings{missing, extra, different, doubtful, metadata_only, unreadable};
-    if (std::ranges::count(kFindings, event.kind) > 0)
+    const bool is_deleted =
+        event.kind == note && event.error != nullptr && event.error->code() == Code::not_found;
+    if (is_deleted) ++deleted_;
+    if (is_deleted || std::ranges::count(kFindings, event.kind) > 0)
       suspects_.push_back({std::string(event.key)});
   }
   /// Examines the possibly differing keys collected so far. The listing waits in the meantime.
@@ -97,6 +100,9 @@ class VerifyRun final : public transfer::Observer {
   const FindingSink& sink_;
   RepairReport report_;
   std::vector<Difference> suspects_;  ///< keys that may differ and are not examined yet
+  /// The keys of the current kind that were deleted after their listing. The comparison counts
+  /// them as unproven, but the catalogs can decide.
+  std::uint64_t deleted_ = 0;
   std::set<std::string> counted_holes_;
   transfer::KeySpool extras_;                 ///< extra objects to delete
   const transfer::Progress* live_ = nullptr;  ///< set while the stores are being listed
@@ -140,7 +146,7 @@ Task<void> VerifyRun::compare_kind(const catalog::KeyKind& kind) {
   }
   found.total += compared.total;
   found.same += compared.same;
-  found.unproven += compared.unproven;
+  found.unproven += compared.unproven - std::exchange(deleted_, 0);
   found.bytes_read += compared.bytes_read;
   found.error = compared.listing_error ? compared.listing_error : compared.interrupted;
   if (!found.error && !examined) found.error = examined.error();

@@ -2,9 +2,11 @@
 import json
 import os
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support.daemon import GROUP
 from support.wait import eventually
 
 
@@ -99,3 +101,18 @@ def test_an_unmanaged_object_on_a_target_is_reported(daemon, tmp_path):
     assert f"--max-delete {daemon.shards}" in cli("jobs", "repair", "b", "--delete", expect=3).stdout
     cli("jobs", "repair", "b", "--delete", "--max-delete", daemon.shards)
     assert cli("status").stdout.startswith("All is well.\n")
+
+
+def test_objects_that_are_deleted_during_a_verify_are_not_unproven(daemon):
+    daemon.configure().start()
+    keys = [f"file{number:03}" for number in range(200)]
+    for key in keys:
+        daemon.put(key)
+    daemon.wait_settled()
+    with ThreadPoolExecutor(2) as pool:
+        deletes = [pool.submit(daemon.request, "DELETE", f"{GROUP}/objects/{key}")
+                   for key in reversed(keys)]
+        while not deletes[-1].done():
+            job = daemon.cli("jobs", "verify", "b", "--level", "content", "--json", expect=None)
+            assert json.loads(job.stdout)["report"]["unproven"] == 0
+    assert {delete.result()[0] for delete in deletes} == {200}
