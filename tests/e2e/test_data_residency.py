@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import botocore.exceptions
 import pytest
 
-from support.daemon import CONNECTION_ERRORS, GROUP
+from support.daemon import CONNECTION_ERRORS, GROUP, paths_below
 from support.gateway import KEY_SECTION, raises_s3_error
 from support.sharded import TOKEN, Node
 from support.wait import eventually
@@ -47,7 +47,7 @@ def create(s3, location, bucket="people", **parameters):
 def holders(home, text):
     """Returns the stores and data directories that have `text` in a file or in its name."""
     found = set()
-    for path in home.glob("*/**/*"):
+    for path in (path for place in home.iterdir() for path in paths_below(place)):
         with contextlib.suppress(FileNotFoundError, IsADirectoryError):
             if text in path.name or text.encode() in path.read_bytes():
                 found.add(path.relative_to(home).parts[0])

@@ -84,7 +84,9 @@ def test_a_directory_writes_parts_of_equal_size_once(gateway, tmp_path):
     etags = {number: gateway.upload_part(upload, number, noise(size))
              for number, size in ((2, 5 * MIB), (3, 10), (1, 5 * MIB))}
     [data] = tmp_path.glob("dir/.godwit/packs/*")
-    assert sum(path.stat().st_blocks for path in tmp_path.glob("dir/.godwit/**/*")) * 512 < 11 * MIB
+    with gateway.daemon.frozen():  # Each new marker briefly has a name in .godwit/tmp.
+        blocks = sum(path.stat().st_blocks for path in tmp_path.glob("dir/.godwit/**/*"))
+    assert blocks * 512 < 11 * MIB
     inode = data.stat().st_ino
     gateway.complete_upload(upload, dict(sorted(etags.items())))
     assert (tmp_path / "dir/k").stat().st_ino == inode

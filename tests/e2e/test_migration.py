@@ -341,7 +341,8 @@ def test_a_direct_write_between_two_attempts_duplicates_no_version(daemon, minio
     with FakeS3(upstream=minio.url) as service:
         service.rules[:] = [refuse_version(ids["a1"])]
         s3 = adopt(daemon, service.url("*"), credentials_of(minio))
-        eventually(lambda: any(b"docs/one" in path.read_bytes() for path in daemon.home.glob("new/**/*.label")))
+        eventually(lambda: any(b"docs/one" in path.read_bytes() for path in daemon.home.glob("new/**/*.label")),
+                   ignoring=(FileNotFoundError,))
         # No attempt may reach the key during the direct write; see rare-faults.md for that race.
         is_between_attempts = threading.Event()
 

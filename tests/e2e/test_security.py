@@ -293,7 +293,7 @@ def test_names_that_a_store_could_rewrite_are_reserved_too(gateway):
         headers = {f"X-Godwit-Meta-{name}": "dropped", "X-Godwit-Meta-Other": "kept"}
         assert gateway.daemon.request("PUT", f"{GROUP}/objects/api", b"1", headers)[0] == 200
         for key in ("s3", "api"):
-            [path] = (gateway.home / "dir").rglob(key)
+            path = gateway.home / "dir" / key
             stored = b"".join(os.getxattr(path, attribute) for attribute in os.listxattr(path))
             assert b"kept" in stored and b"dropped" not in stored
     with raises_s3_error(400, "InvalidRequest"):

@@ -12,7 +12,7 @@ import pytest
 
 from support import relay
 from support.commands import unwrapped
-from support.daemon import GROUP
+from support.daemon import GROUP, paths_below
 from support.fake_s3 import FakeS3, refuse
 from support.gateway import KEY, SECRET, client_of, noise, raises_s3_error
 from support.minio import Minio
@@ -356,7 +356,7 @@ class TestSeveralNodes:
         assert [each["Name"] for each in abroad.s3().list_buckets()["Buckets"]] == sorted(buckets)
         with raises_s3_error(400, "IllegalLocationConstraintException"):
             read(abroad.s3(), buckets[1])
-        assert not list((group.home / "nyc").rglob("k"))
+        assert "k" not in {path.name for path in paths_below(group.home / "nyc")}
 
     def test_the_loss_of_the_whole_region_is_a_failover(self, make_group):
         group = make_group(group=f'{SEMI_SYNC}\non_insufficient_acks = "degrade"').start()

@@ -59,7 +59,7 @@ def test_serve_keeps_edits_renames_and_deletes_after_a_late_mount(godwit):
             godwit("jobs", "sync", expect=None)
             return changed.items() <= read_tree(godwit.home / "offsite").items()
 
-        eventually(is_replicated)
+        eventually(is_replicated, ignoring=(FileNotFoundError,))
     assert read_tree(nas) == changed
 
 

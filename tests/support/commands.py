@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from support.daemon import write_private
+from support.daemon import paths_below, write_private
 
 
 def summary(godwit, *arguments, **options):
@@ -48,7 +48,7 @@ def write_file(path, data=b"x"):
 
 def read_tree(root):
     """Returns the contents of all files under `root` and outside .godwit, by relative path."""
-    files = [path.relative_to(root) for path in root.rglob("*") if path.is_file()]
+    files = [path.relative_to(root) for path in paths_below(root) if path.is_file()]
     return {str(path): (root / path).read_bytes() for path in files if ".godwit" not in path.parts}
 
 

@@ -85,6 +85,15 @@ def make_certificate(directory, name, *key_options):
     return certificate, key
 
 
+def paths_below(root):
+    """Returns all files and folders below `root`. Unlike rglob(), skips a folder that vanishes.
+
+    A running daemon removes the folders below .godwit whenever they become empty.
+    """
+    return [pathlib.Path(parent, name)
+            for parent, folders, files in os.walk(root) for name in folders + files]
+
+
 def remove_store(directory):
     """Moves a directory store away atomically, because the daemon may be writing to it."""
     directory.rename(directory.with_name(directory.name + ".removed"))
