@@ -386,6 +386,28 @@ TEST_F(ReplicaTest, a_peer_s_outdated_change_leaves_an_overwritten_key_at_its_fe
   EXPECT_EQ(run(a_.replica->read_key(context_, "k"))->position, current.position);
 }
 
+TEST_F(ReplicaTest, a_peer_s_outdated_change_leaves_a_deleted_key_at_its_feed_position) {
+  roles_.has_primary = true;
+  roles_.primary = a_.name;
+  const Replication replication{.firmness = catalog::Firmness::tentative};
+  // Only the tombstones of later epochs list their delete.
+  for (const std::uint32_t epoch : {catalog::kFirstEpoch, catalog::kFirstEpoch + 1}) {
+    roles_.epoch = epoch;
+    const std::string key = std::to_string(epoch);
+    put_everywhere(key, "1");
+    catalog::FeedEntry echo = run(b_.replica->read_key(context_, key)).value();
+    ASSERT_TRUE(run(a_.replica->apply(context_, {key, Delete(), {}}, replication)));
+    const catalog::FeedEntry deleted = run(a_.replica->read_key(context_, key)).value();
+    const auto position_after_echo = [&] {
+      EXPECT_TRUE(run(a_.replica->applier().apply_metadata_only(context_, {echo}))->empty());
+      return run(a_.replica->read_key(context_, key))->position;
+    };
+    EXPECT_EQ(position_after_echo(), deleted.position);
+    echo.record.context.join(deleted.record.context);
+    EXPECT_GT(position_after_echo(), deleted.position) << "a peer past the delete is told again";
+  }
+}
+
 TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
   put_everywhere("k", "1");
   put(a_, "k", "2");

@@ -70,6 +70,18 @@ bool expects_object(const catalog::Entry& entry) {
   return !entry.record.versions.empty() && entry.stored.gap != catalog::Gap::skipped;
 }
 
+/// Returns true if `offer` adds nothing to the row `old`, and its sender has yet to receive the
+/// row's write. Extends `is_outdated_echo` to this replica's deletes: their tombstones stay in the
+/// change feed until the sender has read them.
+bool is_echo_of_replaced(const catalog::Record& offer, const catalog::Entry& old,
+                         const catalog::ReplicaState& self) {
+  if (!old.record.versions.empty()) return is_outdated_echo(offer, old.record, self.clock);
+  if (!old.own || old.own->id.replica != self.id) return false;
+  const auto is_own = [&old](const catalog::Version& write) { return write.dot == old.own->id; };
+  return std::ranges::all_of(old.record.hidden, is_own) && !offer.context.covers(old.own->id) &&
+         seen(old.record, self.clock).covers(offer.context);
+}
+
 /// Records `offer` without touching the store. REQUIRES: the store has no object for the key.
 Result<void> take_skipped(catalog::CatalogTables& tables, catalog::RowBatch& changes,
                           const catalog::FeedEntry& offer) {
@@ -190,8 +202,7 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       if (is_settled && skippable.contains(offer.key) && !expects_object(old)) {
         GODWIT_CHECK(take_skipped(tables, changes, offer));
       } else if (is_settled && !needs_store) {
-        const bool is_echo =
-            is_primary && is_outdated_echo(offer.record, old.record, tables.self().clock);
+        const bool is_echo = is_primary && is_echo_of_replaced(offer.record, old, tables.self());
         if (has_primary && repeats_version(offer.record, old.record, tables.self().clock))
           offer.record.context = old.record.context;
         const auto mark = copies_marks ? offer.own : std::nullopt;
