@@ -106,6 +106,19 @@ asio::awaitable<bool> is_denied_by_targets(const Context& context, const LocalNo
   co_return node.role.epoch() == state.epoch && !takeover.is_forced();
 }
 
+/// Returns the marked row of the put that a target has copied as `copy`, if the primary still has
+/// that row queued from another store, or else null. The row is valid until the caller suspends.
+const catalog::FeedEntry* queued_original_of(ReplicaSet& replicas, const Member& primary,
+                                             const catalog::FeedEntry& copy) {
+  if (copy.record.versions.size() != 1) return nullptr;
+  for (const replica::Peer* const store : replicas.peers()) {
+    if (store == primary.replica.get()) continue;
+    const catalog::FeedEntry* const row = replicas.follower(primary, *store).queue().find(copy.key);
+    if (row != nullptr && row->own && row->own->id == copy.record.versions.front().dot) return row;
+  }
+  return nullptr;
+}
+
 /// Returns true if `row` is a put that only `peer` holds, a store that the markers showed as
 /// behind. A commit leaves two copies, so the put has failed, or a process whose tombstones are
 /// lost has deleted the object. An unreachable, incomplete or removed store may have a copy.
@@ -416,10 +429,13 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
           co_await is_denied_by_targets(context, node_, lease_, takeover_, peer, row, own.record);
       if (has_failed) acknowledged = replica::Acknowledged::never;
     }
-    // A target's copy does not tell whether its write failed, but a deleted version is no loss.
+    // A target's copy does not tell whether its write failed, but the original row does, and a
+    // deleted version is no loss.
     if (!row.own && takeover_.may_be_committed(row)) {
       GODWIT_CO_TRY(const bool is_deleted, co_await revives_deleted_version(context, primary, row));
-      if (is_deleted) acknowledged = replica::Acknowledged::never;
+      const auto* const original = queued_original_of(node_.group.replicas(), primary, row);
+      const bool has_failed = original != nullptr && !may_be_acknowledged(*original);
+      if (is_deleted || has_failed) acknowledged = replica::Acknowledged::never;
     }
     const Result<void> kept =
         co_await set_leftover_aside(context, primary, peer, row, acknowledged);

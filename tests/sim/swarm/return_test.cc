@@ -227,6 +227,54 @@ TEST_P(UnjudgedPut, is_not_passed_over_by_a_target_that_has_a_later_version) {
   EXPECT_TRUE(is_set_aside("lost"));
 }
 
+/// The in-sync target "b" cannot copy "docs/k". The store "c" is behind, and copies that key.
+class CopyAtStoreBehind : public ScriptedTest {
+ protected:
+  void SetUp() override {
+    ScriptedTest::SetUp();
+    settle();
+    set_reachable("c", false);
+    must({Verb::put, "docs", "stuck", "", "keeps the cut open"});
+    ASSERT_TRUE(until([this] { return is_c_behind(); }));
+    cluster_.rejected("b")["docs/k"] = Code::unavailable;
+    cluster_.rejected("c")["docs/stuck"] = Code::unavailable;
+  }
+  bool is_c_behind() { return primary_node().group->role().state().member("c").is_behind(); }
+  void fail_over_after_copy(const std::string& content) {
+    set_reachable("c", true);
+    ASSERT_TRUE(until([&] { return holds("c", "docs/k", content); }));
+    wait(1s);
+    ASSERT_TRUE(is_c_behind());
+    fail_over();
+    wait(30s);  // a copy that "b" has begun before the failover could still deliver the put
+    cluster_.rejected("b").clear();
+    cluster_.rejected("c").clear();
+    EXPECT_TRUE(until([this] { return !is_c_behind(); }));
+    bring_back();
+    EXPECT_EQ(read(), "NoSuchKey");
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, CopyAtStoreBehind,
+                         testing::Values(Variant{}, Variant{.versioning = "Enabled"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(CopyAtStoreBehind, needs_no_review_if_the_put_has_failed) {
+  ASSERT_NE(send({Verb::put, "docs", "k", "", "failed"}).status, Status::ok);
+  fail_over_after_copy("failed");
+  EXPECT_FALSE(is_set_aside("failed"));
+}
+
+TEST_P(CopyAtStoreBehind, awaits_review_if_the_put_needed_no_target) {
+  const std::string key = "docs/k";
+  const std::string content = "acknowledged";
+  ViewBody body{as_bytes(content)};
+  const transfer::Incoming upload{.body = &body, .size = content.size()};
+  const WriteParams options{.mode = Mode::async};
+  ASSERT_TRUE(result_of(primary_node().group->put(context_, key, upload, options)));
+  fail_over_after_copy(content);
+  EXPECT_TRUE(is_set_aside(content));
+}
+
 class MissingFirstPrimary : public ScriptedTest {
  protected:
   /// Fails over to "b" and then to "c". Only "b" rejoins.
