@@ -24,6 +24,8 @@ struct Level {
   std::vector<std::string> names;
   std::uint64_t device = 0;
   std::uint64_t inode = 0;
+  WallTime changed{};
+  bool may_be_pruned = false;  // false for the first level and for mount points
 };
 
 /// Maximum number of files per `Disk::inspect` call.
@@ -133,20 +135,27 @@ class Walk {
     return key > options_.start_after || options_.start_after.starts_with(key);
   }
 
-  /// Checks that the first `levels` directories on the current path still have the same inodes.
+  /// Checks that the first `levels` directories on the current path are in place, or were pruned.
   /// If not, the disk was unmounted or the tree replaced, and missing files are not deletions.
   Result<void> check_not_replaced(std::size_t levels) const {
     for (const Level& level : std::span(levels_).first(levels)) {
       const std::string path = tree_->path_of(level.prefix);
       const Result<FileStat> now = tree_->disk().stat(path);
       if (!now && now.error().code() != Code::not_found) return fail(Error(now.error()));
-      if (!now || !is_same(level, *now)) return replaced(path);
+      if (now ? is_replaced(level, *now) : !level.may_be_pruned) return replaced(path);
     }
     return {};
   }
 
   static bool is_same(const Level& level, const FileStat& now) {
     return level.device == now.device && level.inode == now.inode;
+  }
+
+  /// A delete prunes empty directories, and the next put creates them with new inodes.
+  static bool is_replaced(const Level& level, const FileStat& now) {
+    const bool is_recreated =
+        level.may_be_pruned && level.device == now.device && now.changed >= level.changed;
+    return !is_same(level, now) && !is_recreated;
   }
 
   static std::unexpected<Error> replaced(const std::string& path) {
@@ -174,7 +183,7 @@ class Walk {
       return {};
     }
     if (!found) return fail(Error(found.error()));
-    if (!is_same(level, found->directory)) return replaced(path);
+    if (is_replaced(level, found->directory)) return replaced(path);
     for (std::size_t i = 0; i < names.size(); ++i) {
       GODWIT_CHECK(take(level.prefix + names[i], found->entries[i], page));
       level.names.pop_back();
@@ -230,6 +239,8 @@ class Walk {
     }
     GODWIT_TRY(const FileStat stat, tree_->disk().stat(path));
     Level level{.prefix = prefix, .device = stat.device, .inode = stat.inode};
+    level.changed = stat.changed;
+    level.may_be_pruned = !levels_.empty() && levels_.back().device == stat.device;
     const bool loop =
         std::ranges::any_of(levels_, [&stat](const Level& above) { return is_same(above, stat); });
     if (loop) return fail(Code::invalid_argument, path + ": symbolic links form a loop");

@@ -349,6 +349,21 @@ TEST_F(FileStoreTest, a_directory_that_goes_away_during_a_listing_is_left_out) {
   EXPECT_TRUE(run(listing->next(context_))->empty());
 }
 
+TEST_F(FileStoreTest, a_listing_continues_if_deletes_prune_the_directories_of_its_path) {
+  for (const bool is_recreated : {false, true}) {
+    for (const char* key : {"a/b/1", "a/b/2", "a/c/3", "d"}) write(key, "1");
+    const auto store = open();
+    const std::unique_ptr<Listing> listing = store->list(ListOptions{.page_size = 1});
+    EXPECT_EQ(run(listing->next(context_))->at(0).key, "a/b/1");
+    const fs::directory_iterator prevents_inode_reuse(root_ + "/a/b");
+    fs::remove_all(root_ + "/a");
+    if (is_recreated) write("a/b/0", "1");
+    const auto page = run(listing->next(context_));
+    ASSERT_TRUE(page) << page.error().to_string();
+    EXPECT_EQ(page->at(0).key, "d");
+  }
+}
+
 TEST_F(FileStoreTest, a_root_that_goes_away_during_a_listing_does_not_look_empty) {
   write("a", "1");
   write("b/c", "1");
