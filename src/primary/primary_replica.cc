@@ -268,6 +268,9 @@ GroupStatus PrimaryReplica::status() const {
       target->reads_locally =
           is_own ? reads_.has_local_store(group::RequestKind::download) : node.reads_locally;
     }
+    // A failover to a former primary does not lose its own writes, which `tasks` includes below.
+    if (are_contents_known)
+      target->writes_at_risk = writes_at_risk(*target, group_->replicas(), role_.primary());
     const bool primary_lacks_writes = local != nullptr && !peer->self().is_paused &&
                                       !group_->replicas().follower(*local, *peer).has_all();
     if (primary_lacks_writes) {
@@ -277,8 +280,6 @@ GroupStatus PrimaryReplica::status() const {
     }
     target->caught_up = target->caught_up && are_contents_known && !primary_lacks_writes;
     if (local != nullptr && local->awaits_replay()) target->caught_up = false;
-    if (are_contents_known)
-      target->writes_at_risk = writes_at_risk(*target, group_->replicas(), role_.primary());
   }
   if (gate_.is_enabled())
     status.copies_written = copies_written(group_->replicas(), *lease_, role_.primary());

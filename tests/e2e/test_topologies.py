@@ -5,7 +5,7 @@ import pytest
 
 from support.gateway import client_of
 from support.pages import ROOT, commands_of
-from support.sites import MAIN, init, place, start, witness_keys
+from support.sites import MAIN, init, place, start, wait_in_sync, witness_keys
 from support.wait import eventually
 
 GUIDE = "docs/guides/topologies.md"
@@ -64,6 +64,21 @@ def test_two_sites_with_a_hosted_vault(sites, minio):
     home.godwit("config", "reload", "--all", "--node", "home")
     eventually(lambda: all(len(site.status(MAIN)["targets"]) == 1 for site in sites))
     write(home, "without-the-vault")
+
+
+def test_status_names_the_node_of_an_unreachable_vault(sites, minio):
+    home, office = sites
+    for site, successor in (home, "office"), (office, "home"):
+        site.godwit("switchover", successor, "--yes", "--node", site.name)
+        wait_in_sync(sites)
+    client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY).create_bucket(Bucket="my-vault")
+    follow_guide(home, "Two sites with a hosted vault", f"s3://my-vault?{minio.store_url.partition('?')[2]}")
+    wait_for_targets(home, "office", "vault")
+
+    office.kill()
+    [problem] = eventually(lambda: [repr(each) for each in home.status(MAIN)["attention"]
+                                    if (each["kind"], each.get("target")) == ("away", "vault")])
+    assert "the daemon of node office is running" in problem and "set aside" not in problem
 
 
 def test_two_disks_with_a_remote_node(sites):

@@ -65,6 +65,28 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
     eventually(lambda: "because the witness fails" in cli(a, "status", expect=None))
 
 
+def test_a_lost_primary_does_not_lack_its_own_unreplicated_writes(sites, minio):
+    a, b = sites
+    init(sites, "--mode", "async", "--witness", minio.store_url, env=witness_keys(minio))
+    config = a.home / "godwit.toml"
+    config.write_text(re.sub(r"(?m)^targets = .*", 'targets = [{ store = "b", bandwidth = "20KiB" }]',
+                             config.read_text()))
+    start(a, b)
+    write(a, "first")
+
+    def target_at(site):
+        return site.status(MAIN)["targets"][0]
+
+    eventually(lambda: all(target_at(site)["caught_up"] and target_at(site)["standing"] == "in_sync"
+                           for site in sites))
+    assert a.request("PUT", f"{MAIN}/objects/docs/large", bytes(3 << 20))[0] == 200
+    eventually(lambda: target_at(b)["tasks"] > 0)
+    a.kill()
+    eventually(lambda: "to reconcile when it returns" in cli(b, "status", expect=None))
+    eventually(lambda: target_at(b)["writes_at_risk"] == 0)
+    assert "to b; recovery point: " in cli(b, "failover", "--history", expect=None)
+
+
 def test_writes_drop_a_target_whose_data_dir_hangs(sites, minio, tmp_path):
     a, b = sites
     disk = SickDisk(tmp_path)

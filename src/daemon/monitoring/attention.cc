@@ -53,27 +53,52 @@ std::string command_for(const GroupConfig& config, const std::string& words) {
   return fmt::format("godwit {} --group {}", words, config.name);
 }
 
+/// Returns the former primary that has not rejoined since the last failover, or "".
+std::string fenced_store(const GroupStatus& status) {
+  return status.last_move && status.last_move->is_fenced ? status.last_move->from : "";
+}
+
+/// Returns true if the unreachable `target` may hold writes that a failover has set aside.
+bool may_hold_set_aside(const TargetStatus& target, const GroupStatus& status,
+                        const GroupConfig& config) {
+  if (status.set_aside > 0) return true;
+  if (status.epoch <= 1) return false;
+  // After a restart, this node cannot count the set-aside writes of an unreachable store.
+  if (!target.is_remote || !target.is_known || !fenced_store(status).empty()) return true;
+  // The store's last report had none, but a store that was a primary may have yet to find some.
+  const StoreConfig* const store = config.find_store(target.name);
+  return store == nullptr || !store->is_read_replica;
+}
+
+RemedyStep check_daemon_step(const std::string& owner) {
+  return {fmt::format(
+      "check that the daemon of {} is running and reachable, and that its store works", owner)};
+}
+
 // The problems of a target. `at` names the target and its group.
 
-Attention unreachable_target(const ProblemSubject& at, const TargetStatus& target) {
+Attention unreachable_target(const ProblemSubject& at, const TargetStatus& target,
+                             const GroupStatus& status) {
   const std::string cause =
       target.last_error.empty() ? "is unreachable" : "fails: " + target.last_error;
-  Attention problem = describe(Problem::away, at, cause + "; " + pending_writes(target));
-  if (target.is_remote) {
-    problem.remedy = {{fmt::format(
-        "check that the daemon of {} is running and reachable, and that its store works",
-        target.name)}};
-  }
+  // The queue of a former primary also counts the changes that its return will undo.
+  const bool must_rejoin = target.is_known && target.name == fenced_store(status);
+  const std::string queue =
+      must_rejoin ? count_of(target.tasks, "change", "changes") + " to reconcile when it returns"
+                  : pending_writes(target);
+  Attention problem = describe(Problem::away, at, cause + "; " + queue);
+  if (target.is_remote) problem.remedy = {check_daemon_step(target.name)};
   return problem;
 }
 
 /// Reports a target that does not receive all writes.
-std::optional<Attention> delivery_problem(const ProblemSubject& at, const TargetStatus& target) {
+std::optional<Attention> delivery_problem(const ProblemSubject& at, const TargetStatus& target,
+                                          const GroupStatus& status) {
   if (target.state == State::failed)
     return describe(Problem::failed, at, "failed: " + target.why_failed);
   if (target.state == State::paused)
     return describe(Problem::paused, at, "paused by an operator; " + pending_writes(target));
-  if (target.health == Health::unhealthy) return unreachable_target(at, target);
+  if (target.health == Health::unhealthy) return unreachable_target(at, target, status);
   if (target.is_full)
     return describe(Problem::full, at, "is out of space; " + pending_writes(target));
   if (target.dead_letters == 0) return std::nullopt;
@@ -181,10 +206,9 @@ std::optional<Attention> recent_error(const ProblemSubject& at, const TargetStat
 std::vector<Attention> target_problems(const TargetStatus& target, const GroupStatus& status,
                                        const GroupConfig& config) {
   const ProblemSubject at{config.name, target.name};
-  auto found = delivery_problem(at, target);
+  auto found = delivery_problem(at, target, status);
   if (found && found->is(Problem::away) && !status.primary.empty()) {
-    // After a restart, this node cannot count the set-aside writes of an unreachable store.
-    if (status.set_aside > 0 || status.epoch > 1) {
+    if (may_hold_set_aside(target, status, config)) {
       found->remedy.push_back(
           {"it may hold the only copy of writes that a failover has set aside"});
     }
@@ -478,6 +502,17 @@ std::vector<Attention> attention_of(const GroupStatus& status, const GroupConfig
   return problems;
 }
 
+void name_nodes_in(std::vector<Attention>& problems, const GroupConfig& config,
+                   const std::map<std::string, std::string>& settings) {
+  for (Attention& problem : problems) {
+    const StoreConfig* const store = config.find_store(problem.subject.target);
+    if (!problem.is(Problem::away) || store == nullptr || store->node.empty()) continue;
+    const auto node = settings.find(fmt::format("stores.{}.node", store->name));
+    if (node != settings.end() && !problem.remedy.empty())
+      problem.remedy.front() = check_daemon_step("node " + node->second);
+  }
+}
+
 std::string_view readiness_of(const GroupStatus& status, const GroupConfig& config) {
   const auto works = [](Health health) {
     return health == Health::healthy || health == Health::degraded;
@@ -512,7 +547,7 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
 
 std::string summary_of(const TargetStatus& target, const GroupStatus& status) {
   const ProblemSubject at{status.name, target.name};
-  if (const auto problem = delivery_problem(at, target)) return problem->message;
+  if (const auto problem = delivery_problem(at, target, status)) return problem->message;
   if (target.sync) return to_string(*target.sync);
   if (const auto problem = standing_problem(at, target)) return problem->message;
   if (target.caught_up) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,11 @@ namespace godwit::daemon {
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const GroupConfig& config,
                                                   const std::string& last_scan_error = {});
+
+/// Makes the remedy for each unreachable store of another node name that node instead of the store.
+/// `settings` comes from `CommonConfig::settings`.
+void name_nodes_in(std::vector<Attention>& problems, const GroupConfig& config,
+                   const std::map<std::string, std::string>& settings);
 
 /// Returns "open" if this node can serve the group's reads. Otherwise returns what is missing:
 /// "no_store", "no_primary" or "no_quorum", or "starting" before the primary's first response.

@@ -115,7 +115,9 @@ Task<GroupView> observe_group(Service& service, std::string name, CancelToken ca
     if (!service.router().addresses().owners.candidates_in(region).contains(node))
       absent_nodes.push_back(node);
   }
-  co_return view_of(config, std::move(shards), absent_nodes);
+  GroupView view = view_of(config, std::move(shards), absent_nodes);
+  name_nodes_in(view.problems, config, service.config().settings);
+  co_return view;
 }
 
 asio::awaitable<void> GroupWatch::sample(const Context& context) {

@@ -100,7 +100,10 @@ void PrimaryMonitor::record_move(const MoveReport& move) {
     if (move.exact && move.to == monitored_.primary) last_move_->at_risk = move.at_risk.size();
     // A returning node must not raise the alert for an old failover once more.
     if (move.to == monitored_.primary || monitored_.failovers.last >= started_) ++failovers_;
-    emit(EventType::failover_triggered, before.primary, "to " + monitored_.primary);
+    std::string message = "to " + monitored_.primary;
+    if (move.to == monitored_.primary && move.last_cut && !move.is_torn)
+      message += "; recovery point: " + timestamp(*move.last_cut);
+    emit(EventType::failover_triggered, before.primary, std::move(message));
   }
   emit(EventType::primary_moved, monitored_.primary, describe_move(move, monitored_, node_.group));
 }
