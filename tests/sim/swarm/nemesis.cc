@@ -45,10 +45,26 @@ Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& s
       member_change_(world, plan, cluster, story) {
   cluster.on_change([this](const std::string& store) {
     watch_primary();
+    if (plan_.has(Ingredient::leaving)) watch_leaving_store();
     if (store != watched_store_) return;
     ++changes_;
     changed_.notify_all();
   });
+}
+
+/// A failover counts as forced if the new primary restarts without an in-sync store before the
+/// former primary has rejoined (docs/internals/rare-faults.md).
+void Nemesis::watch_leaving_store() {
+  for (Node& node : cluster_.nodes()) {
+    if (!node.is_up || !node.group || !node.stores().replicas().find(primary_)) continue;
+    const auto is_omitted = [&node](const MemberState& each) {
+      return each.is_in_sync() && node.stores().replicas().peer(each.name) == nullptr;
+    };
+    const auto& members = node.group->role().state().members;
+    if (std::ranges::any_of(members, &MemberState::is_former) &&
+        std::ranges::any_of(members, is_omitted))
+      are_failovers_clean_ = false;
+  }
 }
 
 /// With a third store, a new primary must read that store's changes, and then tell the coordinator.

@@ -28,13 +28,14 @@ class Nemesis {
   /// Returns the time of the first fault or change of the members, or `Duration::max()`.
   [[nodiscard]] Duration first_fault() const { return first_fault_; }
   /// Returns false if a new primary may have met the former primary before it could record that it
-  /// holds every commit, or if the operator has ordered a failover.
+  /// holds every commit, or if a failover was forced.
   [[nodiscard]] bool are_failovers_clean() const { return are_failovers_clean_; }
 
  private:
   using Node = sim::Cluster::Node;
 
   void watch_primary();
+  void watch_leaving_store();
   [[nodiscard]] asio::awaitable<void> play(const Episode& episode, Dice dice);
   [[nodiscard]] asio::awaitable<void> until_changed(std::string store, std::size_t changes,
                                                     Duration limit);
