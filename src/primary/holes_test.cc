@@ -13,6 +13,7 @@ struct Denial {
   Error error = Error(Code::permission_denied, "not this one");
   bool includes_stashes = false;  ///< whose names do not contain the key
   int refusals = 0;               ///< counts the refused requests
+  Duration delay = {};            ///< until a refusal arrives
 };
 
 class DenyingStore final : public Around {
@@ -27,6 +28,7 @@ class DenyingStore final : public Around {
         std::ranges::count(denial_.operations, call.operation) == 0)
       co_return context;
     ++denial_.refusals;
+    if (denial_.delay > Duration()) GODWIT_CO_CHECK(co_await context.sleep(denial_.delay));
     const std::string operation(to_string(call.operation));
     co_return fail(
         Error(denial_.error).at(location_of(*this, operation.c_str(), std::string(call.key))));
@@ -268,6 +270,36 @@ TEST_F(HolesTest, an_object_that_the_primary_refuses_to_give_is_read_from_a_targ
   wait(1s);
   denials_["sgp1"] = {.part = "quirk", .operations = kEveryRequest};
   EXPECT_EQ(get("quirk"), "1");
+}
+
+TEST_F(HolesTest, a_refused_read_that_a_delete_overtakes_finds_no_object) {
+  start();
+  const std::string key = "quirk";
+  const ReadOptions options;
+  Denial& denial = denials_["sgp1"];
+  for (const Code code : {Code::unsupported, Code::invalid_argument}) {
+    ASSERT_TRUE(put(key, "1"));
+    wait(1s);
+    denial = {.part = key, .operations = kEveryRequest, .error = Error(code, "no"), .delay = 500ms};
+    Result<std::string> got;
+    Result<Head> head;
+    TaskGroup clients(world_.executor());
+    clients.spawn(store_result(read(key, options), got));
+    clients.spawn(store_result(group_->head(context_, key, options), head));
+    wait(100ms);
+    EXPECT_EQ(denial.refusals, 2);
+    denial.part.clear();
+    EXPECT_TRUE(remove(key));
+    ASSERT_TRUE(world_.run(clients.join()));
+    EXPECT_EQ(got.value(), "not_found");
+    EXPECT_TRUE(replica::is_not_found(head));
+  }
+}
+
+TEST_F(HolesTest, a_lasting_refusal_of_an_unknown_key_reaches_the_client) {
+  start();
+  denials_["sgp1"] = {"quirk", kEveryRequest, Error(Code::invalid_argument, "invalid key")};
+  EXPECT_EQ(get("quirk"), "invalid_argument");
 }
 
 TEST_F(HolesTest, an_object_that_always_gives_http_500_does_not_stop_the_scrub) {

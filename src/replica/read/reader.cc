@@ -43,6 +43,7 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
     co_return co_await get_system_record(context, key, options);
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(context, key));
   const GetOptions without_range{.range = {}, .if_match = options.if_match};
+  bool was_refused = false;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (core_.catalog.self().holes > 0) {
       GODWIT_CO_TRY(const auto hole, co_await find_hole(context, key));
@@ -52,9 +53,13 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
     core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) {
       // The store may have checked the range or the ETag against a late write.
-      if (attempt > 0 || !core_.exposed.contains(key))
-        co_return co_await read_elsewhere(context, key, &options, response.error());
-      GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
+      if (attempt == 0 && core_.exposed.contains(key)) {
+        GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, key));
+        continue;
+      }
+      auto elsewhere = co_await read_elsewhere(context, key, &options, response.error());
+      if (!is_not_found(elsewhere)) co_return elsewhere;
+      if (std::exchange(was_refused, true)) co_return std::unexpected(response.error());
       continue;
     }
     ObjectInfo* const object = response ? &response->info : nullptr;
@@ -99,6 +104,7 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     GODWIT_CO_TRY(ReadResult record, co_await get_system_record(context, key, GetOptions()));
     co_return Head{std::move(record.object.info), std::move(record.version), core_.options.name};
   }
+  bool was_refused = false;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (core_.catalog.self().holes > 0) {
       GODWIT_CO_TRY(const auto hole, co_await find_hole(context, key));
@@ -107,8 +113,12 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     }
     auto response = co_await core_.store.head(context, key);
     core_.report_if_damaged(key, response);
-    if (!response && !is_not_found(response))
-      co_return head_of(core_, co_await read_elsewhere(context, key, nullptr, response.error()));
+    if (!response && !is_not_found(response)) {
+      auto elsewhere = co_await read_elsewhere(context, key, nullptr, response.error());
+      if (!is_not_found(elsewhere)) co_return head_of(core_, std::move(elsewhere));
+      if (std::exchange(was_refused, true)) co_return std::unexpected(response.error());
+      continue;
+    }
     ObjectInfo* const object = response ? &*response : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
     std::optional<Version> version = identify(key, object, state);
@@ -121,6 +131,10 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
 
 /// Reads `key` from another store if `error` is a refusal of this one object. Otherwise, or if no
 /// other store has the object, fails.
+///
+/// Returns not_found if `error` would blame the client's request and the catalog has no object. The
+/// caller must then ask the store again: a delete may have followed the refusal, but the store may
+/// also reject the key itself, or hold an object that the catalog does not know.
 Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::string& key,
                                         const GetOptions* options, Error error) {
   if (!core_.roles.has_primary || !is_refusal(error) || !trust_.is_known())
@@ -129,7 +143,11 @@ Task<ReadResult> Reader::read_elsewhere(const Context& context, const std::strin
   GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
   const bool is_valid = options == nullptr || resolve_range(*options, state.stored.size);
   const bool exists = state.record.versions.size() == 1 && !state.stored.is_removed();
-  if (!is_valid || (!exists && !state.pending)) co_return fail(std::move(error));
+  const bool is_absent = !exists && !state.pending;
+  const bool blames_store =
+      error.code() == Code::unavailable || error.code() == Code::permission_denied;
+  if (is_absent && !blames_store) co_return no_such_object();
+  if (!is_valid || is_absent) co_return fail(std::move(error));
   // A primary that fails all reads must be noticed, and replaced.
   const GetOptions whole;
   if (!co_await core_.store.get(context, kMarkerKey, whole)) co_return fail(std::move(error));
