@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "group/maintenance.h"
+#include "replica/reconcile/journal_segments.h"
 #include "world/signal.h"
 
 namespace godwit::group {
@@ -226,6 +227,11 @@ Task<void> CatalogDumps::save(const Context& context) {
   holders = co_await members_that_pass(world, failures, kWork, holders, send);
   const auto seal = [&](Member& member) { return dump_trust_of(member).seal_with(context, id); };
   if (may_seal) co_await members_that_pass(world, failures, kWork, holders, seal);
+  // The dump has the tombstones of each holder's journal.
+  const auto trim = [&context](Member& member) {
+    return replica::remove_journal(context, member.replica->cuts().core());
+  };
+  co_await members_that_pass(world, failures, "remove the delete journal", holders, trim);
   co_return Result<void>();
 }
 

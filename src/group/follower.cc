@@ -158,6 +158,16 @@ void count_applied(Member& member, Events& events, WallTime now, const catalog::
   events.emit({.type = EventType::write_replicated, .target = member.name(), .key = offer.key});
 }
 
+/// Returns true if `error` may mean that `member` has begun to follow cuts during the copy of
+/// `entry`, although commits count on the member by now. That beginning can wait for a whole scan.
+bool has_met_outdated_cut(const Member& member, const catalog::FeedEntry& entry,
+                          const Error& error) {
+  const replica::ReplicaCore& core = member.replica->cuts().core();
+  return error.code() == Code::unavailable && error.where().store.empty() &&
+         core.options.mode != Mode::async && core.defers(entry) &&
+         std::ranges::count(entry.cut_followers, member.name()) == 0;
+}
+
 }  // namespace
 
 Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& events,
@@ -583,6 +593,12 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEn
   }
   ++urgent_calls_;
   auto applied = co_await apply(context, entry, history);
+  if (!applied && has_met_outdated_cut(member_, entry, applied.error())) {
+    world_.mark("a copy for a commit waits until its store has left the cuts");
+    const Result<bool> is_copied = co_await cuts_.expedite(context, entry);
+    if (is_copied) applied = {};
+    if (is_copied && !*is_copied) applied = co_await apply(context, entry, history);
+  }
   // If a later write replaced the version during the copy, copying that write is sufficient.
   catalog::FeedPosition tried = entry.position;
   for (Duration pause = kFirstRetryDelay; !applied; pause *= 2) {

@@ -4,6 +4,7 @@ godwit_add_library(primary
           role/epoch_claim.cc role/marker_keeper.cc role/promotion.cc role/write_fence.cc
           commit/bucket_guard.cc commit/commit_gate.cc commit/committer.cc commit/executor.cc
           commit/inherited_versions.cc commit/refused_writes.cc commit/rollback.cc
+          commit/delete_journal.cc
           outbox/outbox_record.cc outbox/outbox_table.cc outbox/primary_outbox.cc
           failover/auto_failback.cc failover/primary_monitor.cc failover/primary_mover.cc
           routing/local_reads.cc routing/primary_locator.cc routing/read_router.cc

@@ -127,7 +127,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, outbox_, monitor_,
-              markers_),
+              markers_, journal_),
       reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, members_, local_reads_,
              options_.read_preference),
       tasks_(world.executor()) {
@@ -188,6 +188,8 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
       background, std::bind_front(&ReadRouter::progress, &opened->reads_)));
   if (opened->group_->options().remembers_state)
     opened->tasks_.spawn(opened->markers_.run(background));
+  if (opened->group_->options().uses_dumps && opened->group_->options().mode != Mode::async)
+    opened->tasks_.spawn(opened->journal_.run(background));
   co_return opened;
 }
 

@@ -167,6 +167,7 @@ class PrimaryReplica final : public group::GroupInterface {
   PrimaryMover mover_;
   AutoFailback failback_{node_, *lease_, monitor_, mover_, options_.first};
   PrimaryLocator locator_;
+  DeleteJournal journal_{node_};
   WriteRouter writes_;
   LocalReads local_reads_{node_, *lease_, members_, options_.max_staleness};
   ReadRouter reads_;

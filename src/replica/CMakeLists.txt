@@ -9,7 +9,7 @@ godwit_add_library(replica
           copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
           reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc reconcile/safety_tombstones.cc
-          reconcile/replacement.cc
+          reconcile/replacement.cc reconcile/journal_segments.cc
           write/applier.cc write/history.cc write/versioned_write.cc write/withdrawals.cc
           write/refused_copies.cc write/set_aside.cc write/writer.cc
           cut/cut_log.cc cut/cuts.cc cut/held_changes.cc

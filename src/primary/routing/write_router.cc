@@ -220,11 +220,8 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
-  if (written && mode == Mode::semi_sync && replica::is_any<replica::Delete>(write.operation) &&
-      deletes_need_spares(node_)) {
-    GODWIT_CO_CHECK(co_await delete_at_spares(context, node_, primary, write.key));
-    co_await until_taken_over(context, node_);
-  }
+  if (written && mode != Mode::async && replica::is_any<replica::Delete>(write.operation))
+    GODWIT_CO_CHECK(co_await secure_delete(context, primary, write.key, mode));
   // The commit may rely on a standing that it has changed itself.
   if (written && !markers_.is_recorded(mode)) {
     const Result<void> recorded = co_await markers_.until_recorded(context, mode);
@@ -236,6 +233,20 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     }
   }
   co_return written;
+}
+
+/// Makes the committed delete of `key` outlive a disk that is in doubt: either all stores apply the
+/// delete, or the stores that have committed it keep its tombstone.
+Task<void> WriteRouter::secure_delete(const Context& context, const Member& primary,
+                                      const std::string& key, Mode mode) {
+  const bool is_journaled = journal_.is_needed();
+  if (is_journaled) GODWIT_CO_CHECK(co_await journal_.save(context, key));
+  if (mode != Mode::semi_sync || !deletes_need_spares(node_)) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await delete_at_spares(context, node_, primary, key));
+  // A spare may have fallen behind instead of applying the delete.
+  if (!is_journaled && journal_.is_needed()) GODWIT_CO_CHECK(co_await journal_.save(context, key));
+  co_await until_taken_over(context, node_);
+  co_return Result<void>();
 }
 
 }  // namespace godwit::primary

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "primary/commit/delete_journal.h"
 #include "primary/commit/executor.h"
 #include "primary/commit/inherited_versions.h"
 #include "primary/outbox/primary_outbox.h"
@@ -19,7 +20,7 @@ class WriteRouter {
   WriteRouter(const LocalNode& node, PrimaryLease& lease, PrimaryLocator& locator,
               Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
               Executor& executor, PrimaryOutbox& outbox, PrimaryMonitor& monitor,
-              MarkerKeeper& markers)
+              MarkerKeeper& markers, DeleteJournal& journal)
       : node_(node),
         role_(node.role),
         lease_(lease),
@@ -30,7 +31,8 @@ class WriteRouter {
         executor_(executor),
         outbox_(outbox),
         monitor_(monitor),
-        markers_(markers) {}
+        markers_(markers),
+        journal_(journal) {}
 
   /// Writes to the primary. If the primary fails during the call, retries at the next primary.
   [[nodiscard]] Task<Receipt> write(const Context& context, group::ClientWrite& write);
@@ -48,6 +50,8 @@ class WriteRouter {
                                                       group::ClientWrite& write, MonoTime deadline);
   [[nodiscard]] Task<Receipt> commit(const Context& context, Member& primary,
                                      group::ClientWrite& write);
+  [[nodiscard]] Task<void> secure_delete(const Context& context, const Member& primary,
+                                         const std::string& key, Mode mode);
 
   const LocalNode& node_;
   PrimaryRole& role_;
@@ -61,6 +65,7 @@ class WriteRouter {
   PrimaryOutbox& outbox_;
   PrimaryMonitor& monitor_;
   MarkerKeeper& markers_;
+  DeleteJournal& journal_;
 };
 
 }  // namespace godwit::primary

@@ -3,6 +3,7 @@
 #include "replica/format/catalog_dump.h"
 #include "replica/format/protection_record.h"
 #include "replica/format/stored_attributes.h"
+#include "replica/reconcile/journal_segments.h"
 #include "replica/reconcile/safety_tombstones.h"
 #include "replica/state/archive.h"
 #include "transfer/attributes.h"
@@ -161,7 +162,9 @@ Task<void> Importer::import_version(const Context& context, const Held& held,
 Task<void> Importer::import_safety_copies(const Context& context, SafetyCopies& copies) {
   GODWIT_CO_CHECK(co_await intents_.confirm_pending(context));
   GODWIT_CO_TRY(const std::vector<std::string> names, co_await copies.list(context));
+  GODWIT_CO_CHECK(co_await import_journal(context, core_, names));
   for (const std::string& name : names) {
+    if (is_journal_segment(core_, name)) continue;
     GODWIT_CO_TRY(const auto copy, co_await head_if_exists(context, core_.store, name));
     if (copy) GODWIT_CO_CHECK(co_await import_safety_copy(context, *copy));
     copies.expect_unused();

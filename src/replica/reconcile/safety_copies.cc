@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "replica/reconcile/journal_segments.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -55,7 +56,8 @@ Task<std::vector<std::string>> SafetyCopies::list(const Context& context) const 
 Task<void> SafetyCopies::sweep(const Context& context) {
   GODWIT_CO_TRY(const std::vector<std::string> names, co_await list(context));
   for (const std::string& name : names) {
-    if (!core_.exposed.uses(name)) GODWIT_CO_CHECK(co_await remove_one(context, core_.store, name));
+    if (core_.exposed.uses(name) || is_journal_segment(core_, name)) continue;
+    GODWIT_CO_CHECK(co_await remove_one(context, core_.store, name));
   }
   co_return Result<void>();
 }

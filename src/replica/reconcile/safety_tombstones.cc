@@ -49,6 +49,16 @@ bool is_safety_tombstone(std::string_view name) {
   return name.substr(name.find('/', ExposedKeys::kFolder.size()) + 1).starts_with("0.");
 }
 
+Result<bool> take_tombstone(catalog::CatalogTables& tables, catalog::RowBatch& changes,
+                            const std::string& key, const catalog::Record& tombstone) {
+  GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
+  const auto merged = merge(old.record, seen(old.record, tables.self().clock), tombstone);
+  if (!merged.versions.empty()) return false;
+  GODWIT_CHECK(tables.take(changes, key, tombstone));
+  if (!old.stored.is_hole()) GODWIT_CHECK(tables.set_stored(changes, key, {}));
+  return true;
+}
+
 Task<bool> import_safety_tombstone(const Context& context, const ReplicaCore& core,
                                    const Held& held, const std::string& name) {
   const auto saved = co_await read_safety_tombstone(context, core.store, name);
@@ -57,14 +67,8 @@ Task<bool> import_safety_tombstone(const Context& context, const ReplicaCore& co
   if (!saved && !affects_only_one_key(saved.error().code())) co_return fail(Error(saved.error()));
   core.report("read the safety copy of a delete", saved);
   if (!saved) co_return false;
-  const std::string& key = held.key();
-  auto step = [&](catalog::CatalogTables& tables, catalog::RowBatch& changes) -> Result<bool> {
-    GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
-    const auto merged = merge(old.record, seen(old.record, tables.self().clock), saved->record);
-    if (!merged.versions.empty()) return false;
-    GODWIT_CHECK(tables.take(changes, key, saved->record));
-    if (!old.stored.is_hole()) GODWIT_CHECK(tables.set_stored(changes, key, {}));
-    return true;
+  auto step = [&](catalog::CatalogTables& tables, catalog::RowBatch& changes) {
+    return take_tombstone(tables, changes, held.key(), saved->record);
   };
   co_return co_await core.catalog.write(step, kv::Durability::later);
 }

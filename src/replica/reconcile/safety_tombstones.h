@@ -20,6 +20,12 @@ namespace godwit::replica {
 /// Returns true if `name`, a key below ExposedKeys::kFolder, names a tombstone.
 [[nodiscard]] bool is_safety_tombstone(std::string_view name);
 
+/// Adds `tombstone`, which the store has applied, to an outdated catalog. Returns false, and
+/// changes nothing, if `key` has a later version. Errors: catalog errors.
+[[nodiscard]] Result<bool> take_tombstone(catalog::CatalogTables& tables,
+                                          catalog::RowBatch& changes, const std::string& key,
+                                          const catalog::Record& tombstone);
+
 /// Adds the tombstone in the object `name` to the catalog. Returns false, and changes nothing, if
 /// the object is damaged or the key has a later version. Errors: store and catalog errors.
 [[nodiscard]] Task<bool> import_safety_tombstone(const Context& context, const ReplicaCore& core,

@@ -50,6 +50,9 @@ class CatalogDumps : public testing::Test {
   std::uint64_t times(const std::string& mark) {
     return world_.marks().contains(mark) ? world_.marks().at(mark) : 0;
   }
+  std::size_t segments(const std::string& store) {
+    return run(programs_.contents(store, ".godwit/safety/deletes/")).size();
+  }
   std::uint64_t resumes() { return times("a process resumes from a dump of the catalogs"); }
   std::uint64_t scans() { return times("a store is compared with its catalog"); }
 
@@ -281,6 +284,30 @@ TEST_F(CatalogDumps, short_jobs_scan_the_stores_once_a_day) {
   expect_everywhere({{"x", "1"}});
 }
 
+TEST_F(CatalogDumps, a_commit_succeeds_while_the_scan_of_a_rejoining_store_ends) {
+  programs_.options().mode = Mode::semi_sync;
+  programs_.options().round_trip = 100ms;
+  job({{"x", "0"}});
+  for (Duration pause = 0ms; pause < 120ms; pause += 20ms) {
+    // The dump shows b as a follower of cuts, but b has no record of a cut.
+    programs_.options().on_insufficient_acks = OnInsufficientAcks::degrade;
+    begin({{"x", "1"}});
+    run(context_.sleep(5s));
+    programs_.set_down({"b"});
+    run(programs_.write("y", "1"));
+    run(context_.sleep(5s));
+    run(programs_.close());
+    programs_.options().on_insufficient_acks = OnInsufficientAcks::fail;
+    begin({{"new" + std::to_string(pause / 1ms), "1"}});  // prolongs the next scan
+    kill();
+    begin({{"z", "1"}});
+    run(context_.sleep(pause));
+    for (int i = 0; i < 5; ++i) run(programs_.write("x", std::to_string(i)));
+    run(programs_.close());
+  }
+  EXPECT_GT(times("a copy for a commit waits until its store has left the cuts"), 0U);
+}
+
 class CatalogDumpsWithASpare : public CatalogDumps {
  protected:
   CatalogDumpsWithASpare() : CatalogDumps({.stores = {"a", "b", "c"}, .mode = Mode::semi_sync}) {}
@@ -356,6 +383,7 @@ TEST_F(CatalogDumpsWithASpare, a_primary_of_an_unfinished_takeover_revives_no_de
     kill();
     begin({{deleted, ""}}, {second});
     kill();
+    job({}, {first});
     job();
     expect_everywhere({{"kept", deleted}});
   }
@@ -415,6 +443,85 @@ TEST_F(CatalogDumpsWithASpare, a_store_rejoins_only_with_the_commits_that_the_du
   EXPECT_EQ(standing(), Standing::in_sync);
   kill();
   EXPECT_EQ(run(programs_.contents("c")), (Objects{{"x", "3"}}));
+}
+
+class DeleteJournals : public CatalogDumpsWithASpare {};
+
+TEST_F(DeleteJournals, a_sync_delete_survives_a_kill_and_a_second_failover) {
+  programs_.options().mode = Mode::sync;
+  begin({{"x", "1"}, {"kept", "1"}});
+  run(context_.sleep(2s));
+  kill();
+  begin({{"x", ""}}, {"a"});
+  const std::string successor = programs_.group().primary();
+  kill();
+  job({{"y", "2"}}, {successor});
+  job();
+  expect_everywhere({{"kept", "1"}, {"y", "2"}});
+}
+
+TEST_F(DeleteJournals, exist_only_while_a_store_misses_deletes) {
+  job({{"x", "1"}, {"y", "1"}});
+  begin({{"x", ""}});
+  EXPECT_EQ(segments("a"), 0U);
+  programs_.set_down({"c"});
+  run(programs_.write("y", ""));
+  run(context_.sleep(1min));
+  for (const char* const store : {"a", "b"}) EXPECT_EQ(segments(store), 1U);
+  programs_.set_down({});
+  run(context_.sleep(2min));
+  for (const char* const store : {"a", "b"}) EXPECT_EQ(segments(store), 0U);
+  run(programs_.close());
+}
+
+TEST_F(DeleteJournals, last_until_a_dump_and_delete_no_later_put) {
+  job({{"x", "1"}, {"y", "1"}});
+  begin({{"x", ""}, {"y", ""}}, {"c"});
+  run(programs_.write("x", "2"));
+  kill();
+  scribble("a", ".godwit/safety/deletes/damaged", "text");
+  scribble("a", ".godwit/safety/unused", "text");  // causes a sweep of the safety copies
+  begin({}, {"c"});
+  run(context_.sleep(2min));
+  EXPECT_EQ(segments("a"), 2U);
+  run(programs_.close());
+  EXPECT_EQ(segments("a"), 0U);
+  job();
+  expect_everywhere({{"x", "2"}});
+}
+
+TEST_F(DeleteJournals, are_required_for_an_acknowledgement_unless_the_store_is_full) {
+  job({{"x", "1"}, {"y", "1"}, {"z", "1"}});
+  begin({{"z", ""}}, {"c"});
+  run(context_.sleep(5s));
+  programs_.options().put_error = Code::no_space;
+  EXPECT_TRUE(test::run_task(world_, programs_.write("x", "")));
+  programs_.options().put_error = Code::unavailable;
+  const Result<void> deleted = test::run_task(world_, programs_.write("y", ""));
+  EXPECT_TRUE(!deleted && deleted.error().outcome() == Outcome::applied);
+  programs_.options().put_error.reset();
+  run(programs_.close());
+  expect_everywhere({});
+}
+
+TEST_F(DeleteJournals, hold_concurrent_deletes_in_few_segments) {
+  Objects items;
+  for (int i = 0; i < 60; ++i) items[std::to_string(i) + std::string(700, 'k')] = "item";
+  job(items);
+  begin({}, {"c"});
+  std::map<std::string, Result<void>> results;
+  TaskGroup deletes(world_.executor());
+  for (const auto& [key, value] : items) {
+    deletes.spawn(store_result(programs_.write(key, ""), results[key]));
+    if (results.size() % 10 != 0) continue;
+    ASSERT_TRUE(world_.run(deletes.join()));
+  }
+  for (const auto& [key, result] : results) EXPECT_TRUE(result);
+  kill();
+  EXPECT_EQ(segments("a"), 2U);
+  job();
+  EXPECT_EQ(times("the delete of a killed process is inferred"), 0U);
+  expect_everywhere({});
 }
 
 class AsyncCatalogDumps : public CatalogDumps {

@@ -50,6 +50,23 @@ class PagesAsRequests final : public ForwardingStore {
   };
 };
 
+/// Fails every PUT while `error`, which must outlive the store, is set.
+class StoreWithPutError final : public ForwardingStore {
+ public:
+  StoreWithPutError(std::unique_ptr<Store> store, const std::optional<Code>& error)
+      : ForwardingStore(std::move(store)), error_(error) {}
+
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    return error_ ? refuse(*error_) : inner().put(context, key, upload, options);
+  }
+
+ private:
+  static Task<PutResult> refuse(Code code) { co_return fail(code, "the store refuses the PUT"); }
+
+  const std::optional<Code>& error_;
+};
+
 }  // namespace
 
 struct Programs::Process {
@@ -91,6 +108,7 @@ std::unique_ptr<Store> Programs::reach(const std::string& name) {
       .world = &world_};
   auto reached = sim::with_border(
       registry_.open(world_, {.scheme = "memory", .name = name}).value(), std::move(border));
+  reached = std::make_unique<StoreWithPutError>(std::move(reached), options_.put_error);
   const Duration round_trip = name == options_.stores.front() ? 0s : options_.round_trip;
   return std::make_unique<PagesAsRequests>(sim::with_latency(std::move(reached), round_trip));
 }

@@ -26,6 +26,7 @@ class Programs {
     Duration round_trip{};  ///< to all stores but the first
     Duration clock_skew{};  ///< maximum difference between the clocks of two programs
     LogSink* log = &null_log();
+    std::optional<Code> put_error = {};  ///< if set, every store fails every PUT with this code
   };
   enum class Disk : std::uint8_t { empty, kept };
 
