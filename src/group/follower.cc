@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "replica/copy/fetcher.h"
+
 namespace godwit::group {
 namespace {
 
@@ -113,9 +115,15 @@ Task<bool> replaces_unkept_version(const Context& context, replica::Replica& rep
   co_return kept.versions.empty();
 }
 
+/// Returns true if applying `offer` has brought new data into the store. A store can delete
+/// objects, and move versions to or from a history, while all uploads to the store hang.
+bool has_received_data(const catalog::FeedEntry& offer, const replica::Applied& applied) {
+  return applied.bytes > 0 && std::ranges::none_of(offer.record.versions, replica::is_moved);
+}
+
 /// Counts a push as pending until destruction. A push can end without a write to the store, for
 /// example if it repeats an earlier push. While the store is writing, its end is therefore no
-/// progress; only a change of the store is (`Follower::record_result`).
+/// progress; only new data in the store is (`Follower::record_result`).
 class WatchedPush {
  public:
   WatchedPush(World& world, Member& member)
@@ -638,7 +646,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
 
 void Follower::record_result(const catalog::FeedEntry& offer,
                              const Result<replica::Applied>& applied) {
-  if (applied && applied->has_changed_store && member_.progress->is_writing())
+  if (applied && member_.progress->is_writing() && has_received_data(offer, *applied))
     member_.pushes.ended_at = world_.mono_now();
   // The statistics omit godwit's internal keys, and keys that another follower has already copied.
   const bool is_client_key = catalog::kind_of(offer.key).is_user_data;

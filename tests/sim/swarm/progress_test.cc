@@ -116,6 +116,32 @@ TEST_P(TargetProgress, pushes_that_write_nothing_do_not_hide_that_writes_hang) {
   EXPECT_EQ(finish().status, Status::ok);
 }
 
+TEST_P(TargetProgress, deletes_and_moved_versions_do_not_hide_that_uploads_hang) {
+  constexpr int kKeys = 6;
+  Client other(world_, cluster_, story_);
+  const auto write = [&](Verb verb, int number) -> asio::awaitable<void> {
+    const Request request{verb, "docs", std::to_string(number), "", verb == Verb::put ? "old" : ""};
+    const Response response = co_await other.send(primary_node(), request);
+    EXPECT_EQ(response.status, Status::ok);
+  };
+  for (int i = 0; i < kKeys; ++i) run(write(Verb::put, i));
+  // An older upload keeps moving, so only the probe can reveal the hang.
+  MeteredCall upload(*target().progress, {.sent = kMiB});
+  const group::PendingPushes::Entry its_push(world_, target().pushes);
+  cluster_.set_stalled("b", true);
+  start({Verb::put, "docs", "k", "", "hung"});
+  TaskGroup deletes(world_.executor());
+  for (int tick = 0; tick < 10 * kKeys; ++tick) {
+    if (tick % 10 == 0) deletes.spawn(write(Verb::remove, tick / 10));
+    upload.advance(kKiB);
+    wait(100ms);
+  }
+  EXPECT_EQ(standing(), Standing::behind);
+  cluster_.set_stalled("b", false);
+  run(deletes.join());
+  EXPECT_EQ(finish().status, Status::ok);
+}
+
 TEST_P(TargetProgress, a_target_that_only_passes_probes_is_dropped) {
   paces_["b"].delay = 20s;
   expect_write_drops_target("small");
