@@ -22,6 +22,11 @@ bool holds_version_lock(const std::string& key, const std::optional<catalog::Ver
   return subject && key.starts_with(lock_records_of(subject->key));
 }
 
+/// Returns true if a client has replaced `version`, and only `keep_versions` has kept it.
+bool is_kept_after_replacement(const std::string& row_key, const catalog::Version& version) {
+  return kind_of(row_key).is_in_history && version.label().empty();
+}
+
 /// Returns true if `store` has an entry for the write. The kind of a put's entry depends on when
 /// the put was set aside.
 Task<bool> has_set_aside(const Context& context, Store& store, SetAside entry) {
@@ -98,8 +103,7 @@ Task<void> SetAsideWrites::add(const Context& context, const catalog::FeedEntry&
     co_return co_await fetcher_.archive_version(context, row.key, *version,
                                                 unacknowledged_key(version->dot, row.key));
   }
-  if (version && kind_of(row.key).is_in_history && version->label().empty()) {
-    // A client has replaced this version, and only `keep_versions` has kept it.
+  if (version && is_kept_after_replacement(row.key, *version)) {
     co_return co_await fetcher_.archive_version(context, row.key, *version,
                                                 resolved_key(version->dot, row.key));
   }
@@ -133,6 +137,15 @@ Task<bool> SetAsideWrites::add_hidden(const Context& context, Peer& peer,
         co_await fetcher_.archive_version(context, key, loser, spare_key(loser.dot, key)));
   }
   if (is_kept || !is_own_write) co_return is_kept;
+  if (!core_.is_target() && holds(offer.record.versions, loser.dot) &&
+      is_kept_after_replacement(key, loser)) {
+    const Result<void> archived =
+        co_await fetcher_.archive_version(context, key, loser, resolved_key(loser.dot, key));
+    // `peer` still has the body, and one refused key must not keep that store from rejoining.
+    if (!archived && !is_refusal(archived.error())) co_return std::unexpected(archived.error());
+    core_.report("archive a replaced version", archived);
+    co_return true;
+  }
   // The primary has not listed this write, and never will once the write is hidden.
   if (entry->kind == SetAside::Kind::put) entry->kind = SetAside::Kind::manual;
   if (entry->is_put() && last_change(offer.record) > entry->origin)

@@ -86,6 +86,27 @@ TEST_P(CleanFailoverWithKeptVersions, a_version_that_both_primaries_have_kept_ra
   must({Verb::get_version, "docs", "k", "null"});
 }
 
+class RefusedKeptVersion : public CleanFailoverWithKeptVersions {};
+INSTANTIATE_TEST_SUITE_P(, RefusedKeptVersion, Values(Variant{}), PrintToStringParamName());
+
+TEST_P(RefusedKeptVersion, needs_no_review_if_the_new_primary_has_a_hole_for_it) {
+  for (const char* const prefix : {"docs/k", ".godwit/versions/docs/k"})
+    cluster_.rejected("b")[prefix] = Code::invalid_argument;
+  put("old");
+  wait(20s);
+  interrupt({Verb::put, "docs", "k", "", "failed"});  // "a" keeps the old version
+  ASSERT_EQ(cluster_.primary(), "b");
+  cluster_.rejected("b").erase("docs/k");
+  must({Verb::remove, "docs", "k"});
+  wait(10s);
+  reconnect_all();
+  wait(30s);
+  cluster_.rejected("b").clear();
+  bring_back();
+  EXPECT_FALSE(is_set_aside("old"));
+  EXPECT_EQ(read(), "NoSuchKey");
+}
+
 class LossyFailover : public AfterFailover {};
 INSTANTIATE_TEST_SUITE_P(
     , LossyFailover,
