@@ -26,6 +26,18 @@ bool may_a_store_miss_deletes(const LocalNode& node) {
   });
 }
 
+/// Returns true if one marker has the group's state, and another reachable store lacks that state.
+/// The health check may have given that store a new marker already.
+bool is_partly_marked(ReplicaSet& replicas) {
+  bool has_marked = false;
+  bool has_unmarked = false;
+  for (const Member* const member : replicas.members()) {
+    const replica::Identity& identity = member->replica->trust().identity();
+    if (identity.is_reached()) (identity.note() ? has_marked : has_unmarked) = true;
+  }
+  return has_marked && has_unmarked;
+}
+
 /// Returns the current goal, or nullopt unless all stores are in sync and have been scanned.
 std::optional<JournalGoal> journal_goal(const LocalNode& node) {
   if (node.role.hold() || may_a_store_miss_deletes(node)) return std::nullopt;
@@ -52,9 +64,12 @@ bool have_all_reached(ReplicaSet& replicas, const JournalGoal& goal) {
 
 }  // namespace
 
+DeleteJournal::DeleteJournal(const LocalNode& node)
+    : node_(node), may_lack_a_disk_(is_partly_marked(node.group.replicas())), locks_(node.world) {}
+
 bool DeleteJournal::is_needed() const {
   return replica::may_have_journal(node_.group.replicas().home().replica->cuts().core()) &&
-         is_disk_in_doubt(node_) && may_a_store_miss_deletes(node_);
+         is_disk_in_doubt(node_) && (may_lack_a_disk_ || may_a_store_miss_deletes(node_));
 }
 
 Task<void> DeleteJournal::save(const Context& context, const std::string& key) {
@@ -125,6 +140,7 @@ Task<void> DeleteJournal::append(const Context& context, const Member& member,
 }
 
 asio::awaitable<void> DeleteJournal::run(Context context) {
+  if (may_lack_a_disk_) co_return;
   ReplicaSet& replicas = node_.group.replicas();
   // A journal may exist after each append, and after each claim, because of earlier processes.
   const auto causes = [&] { return std::pair(appends_, replicas.home().claimed_epoch); };

@@ -20,8 +20,8 @@ namespace godwit::primary {
 /// Thread safety: engine executor only.
 class DeleteJournal {
  public:
-  /// `node` must outlive this object.
-  explicit DeleteJournal(const LocalNode& node) : node_(node), locks_(node.world) {}
+  /// `node` must outlive this object. REQUIRES: the markers were read, and no new store is marked.
+  explicit DeleteJournal(const LocalNode& node);
 
   /// Returns true if a delete that has just committed must be saved before its acknowledgement.
   [[nodiscard]] bool is_needed() const;
@@ -52,6 +52,8 @@ class DeleteJournal {
   [[nodiscard]] Task<void> remove_up_to(const Context& context, std::uint64_t appends);
 
   const LocalNode& node_;
+  /// A store had lost its marker. It may be the mount point of a disk that misses every delete.
+  const bool may_lack_a_disk_;
   KeyLocks locks_;                           ///< by store; held while its journal changes
   std::map<std::string, Segment> segments_;  ///< by store
   std::uint64_t appends_ = 0;                ///< the number of calls of `append`

@@ -12,7 +12,8 @@ namespace godwit::replica {
   return core.options.uses_dumps && core.options.mode != Mode::async;
 }
 
-/// Returns true if the store key `name` is a segment, and the group uses segments.
+/// Returns true if the store key `name` is a segment, and the group uses dumps. An `async` process
+/// writes no segment, but obeys and keeps the segments of earlier processes.
 [[nodiscard]] bool is_journal_segment(const ReplicaCore& core, std::string_view name);
 
 /// Encodes `tombstone` for a segment. Encoded tombstones can be concatenated.

@@ -4,6 +4,7 @@
 #include "replica/trust/marker_note.h"
 #include "sim/region.h"
 #include "sim/swarm/programs.h"
+#include "store/objects.h"
 #include "support/run_task.h"
 #include "support/store_calls.h"
 
@@ -458,6 +459,31 @@ TEST_F(DeleteJournals, a_sync_delete_survives_a_kill_and_a_second_failover) {
   job({{"y", "2"}}, {successor});
   job();
   expect_everywhere({{"kept", "1"}, {"y", "2"}});
+}
+
+TEST_F(DeleteJournals, bind_a_later_async_job) {
+  job({{"x", "1"}});
+  begin({{"x", ""}}, {"a"});
+  const std::string successor = programs_.group().primary();
+  kill();
+  programs_.options().mode = Mode::async;
+  begin({{"y", "2"}}, {successor});
+  run(context_.sleep(1min));
+  EXPECT_EQ(run(programs_.read("x")), "");
+  EXPECT_EQ(segments(successor == "b" ? "c" : "b"), 1U);
+  run(programs_.close());
+}
+
+TEST_F(DeleteJournals, outlast_the_refill_of_a_store_that_may_be_unmounted) {
+  job({{"x", "1"}});
+  for (const char* const key : {"x", ".godwit/group", ".godwit/catalogs"})
+    run(remove_one(context_, programs_.store("a"), key));
+  begin({});
+  run(context_.sleep(2min));
+  run(programs_.write("x", ""));
+  run(context_.sleep(2min));
+  EXPECT_GE(segments("b") + segments("c"), 1U);
+  run(programs_.close());
 }
 
 TEST_F(DeleteJournals, exist_only_while_a_store_misses_deletes) {
