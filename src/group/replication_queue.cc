@@ -45,6 +45,9 @@ void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer
   if (!is_new) dequeue(item);
   if (item->second.is_active && item->second.next == 0) item->second.next = offer.position;
   item->second.offer = std::move(offer);
+  // A dead letter's delay doubles only while the same change keeps failing.
+  if (const auto& failure = item->second.failure)
+    failure->key_failures = std::min(failure->key_failures, limits_.attempts - 1);
   if (item->second.is_active) return;
   enqueue(item, waits_for_current_version(item->second) ? kAfterCurrent : kUntried);
 }

@@ -149,6 +149,15 @@ TEST_F(ReplicationQueueTest, the_delay_of_a_dead_letter_doubles_up_to_a_day) {
   }
 }
 
+TEST_F(ReplicationQueueTest, failures_of_earlier_changes_do_not_lengthen_the_delay) {
+  for (catalog::FeedPosition position = 1; position <= 30; ++position) {
+    add("a", position);
+    ASSERT_EQ(begin(), Keys{"a"});
+    fail("a", Fault::key);
+  }
+  EXPECT_EQ(queue_.dead_letters().at(0).next_try - now_, limits_.max_retry_delay);
+}
+
 TEST_F(ReplicationQueueTest, retries_of_an_unreachable_store_are_rate_limited) {
   for (catalog::FeedPosition i = 1; i <= 1000; ++i) add("k" + std::to_string(i), i);
   EXPECT_FALSE(queue_.wants_more(now_));
