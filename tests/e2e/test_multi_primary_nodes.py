@@ -2,6 +2,7 @@
 import contextlib
 import json
 import random
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -137,6 +138,29 @@ def test_all_nodes_report_a_region_whose_disk_is_not_mounted(nodes, tmp_path):
     eventually(lambda: "another directory" in fra1.daemon.log())
     assert sgp1.daemon.request("POST", f"{GROUP}/targets/fra1/pause")[0] == 204
     assert fra1.view_of("fra1")["state"] == "paused"
+
+
+def test_a_node_restored_to_before_its_first_write_reuses_no_write_id(nodes, tmp_path):
+    def write_and_await_copies(key):
+        restored.daemon.put(key)
+        eventually(lambda: [node.get(key) for node in nodes] == [b"x"] * 3)
+
+    start_all(nodes, "multi_primary")
+    restored = nodes[0]
+    folders = tmp_path / restored.region, restored.daemon.data_dir
+    with restored.killed():
+        for folder in folders:
+            shutil.copytree(folder, f"{folder}.snapshot")
+    wait_settled(nodes)
+    write_and_await_copies("before")
+    wait_settled(nodes)
+    with restored.killed():
+        for folder in folders:
+            shutil.rmtree(folder)
+            shutil.move(f"{folder}.snapshot", folder)
+    wait_settled(nodes)
+    write_and_await_copies("after")
+    assert restored.get("before") == b"x"
 
 
 class RandomWriter:

@@ -5,7 +5,15 @@
 namespace godwit::replica {
 namespace {
 
-/// Asks a remote node how many local writes it knows of, retrying until some node has responded.
+bool has_written(const Peer* replica) { return replica->self().counter > 0; }
+
+bool has_run_before(const Peer* replica) {
+  const catalog::ReplicaState& self = replica->self();
+  return has_written(replica) || self.last > 0 || self.is_complete;
+}
+
+/// Asks a remote node how many local writes it knows of. If the local catalogs know of any, retries
+/// until some node has responded.
 asio::awaitable<void> compare_counters(const Context& context, const std::vector<const Peer*>& own,
                                        RemoteReplica& other, std::optional<bool>& knows_more) {
   constexpr Duration kTimeout = std::chrono::seconds(1);
@@ -15,6 +23,7 @@ asio::awaitable<void> compare_counters(const Context& context, const std::vector
       const auto last = co_await other.last_of(context.with_timeout(kTimeout), replica->self().id);
       if (last) knows_more = knows_more.value_or(false) || *last > replica->self().counter;
     }
+    if (std::ranges::none_of(own, has_written)) co_return;
     if (!co_await context.sleep(kRetryDelay)) co_return;
   }
 }
@@ -24,13 +33,14 @@ asio::awaitable<void> compare_counters(const Context& context, const std::vector
 asio::awaitable<std::optional<bool>> was_restored_from_backup(
     const Context& context, const std::vector<const Peer*>& own,
     const std::vector<RemoteReplica*>& others) {
-  const auto is_new = [](const Peer* replica) { return replica->self().counter == 0; };
-  if (others.empty() || std::ranges::all_of(own, is_new)) co_return false;
+  if (others.empty() || std::ranges::none_of(own, has_run_before)) co_return false;
   std::optional<bool> knows_more;
   TaskGroup requests(context.world().executor());
   for (auto* const replica : others)
     requests.spawn(compare_counters(context, own, *replica, knows_more));
   co_await requests.join();
+  // A target that restarts after the loss of its primary must be able to take over at once.
+  if (!knows_more && std::ranges::none_of(own, has_written)) co_return false;
   co_return knows_more;
 }
 
