@@ -429,12 +429,14 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
           co_await is_denied_by_targets(context, node_, lease_, takeover_, peer, row, own.record);
       if (has_failed) acknowledged = replica::Acknowledged::never;
     }
-    // A target's copy does not tell whether its write failed, but the original row does, and a
-    // deleted version is no loss.
+    // A target's copy does not tell whether its write needed a target, but the original row does,
+    // and a protection always needs one. A deleted version is no loss.
     if (!row.own && takeover_.may_be_committed(row)) {
       GODWIT_CO_TRY(const bool is_deleted, co_await revives_deleted_version(context, primary, row));
       const auto* const original = queued_original_of(node_.group.replicas(), primary, row);
-      const bool has_failed = original != nullptr && !may_be_acknowledged(*original);
+      const bool has_failed = original != nullptr
+                                  ? !may_be_acknowledged(*original)
+                                  : catalog::is_protection(row.key) && !may_be_lost_protection(row);
       if (is_deleted || has_failed) acknowledged = replica::Acknowledged::never;
     }
     const Result<void> kept =
