@@ -253,6 +253,82 @@ TEST_P(SlowTakeover, a_change_awaits_review_if_the_other_target_is_unreachable) 
   EXPECT_THAT(keys_for_review(), testing::SizeIs(1));
 }
 
+/// A store that is behind has copied a protection that the next primary lacks, and returns before
+/// the former primary.
+class CopiedProtection : public HiddenProtection {
+ protected:
+  const GroupState& state_at(const std::string& store) {
+    return cluster_.node_of(store).group->role().state();
+  }
+  /// Reconnects the isolated `store`, which stays behind because one copy keeps failing.
+  void reconnect_behind(const std::string& store) {
+    cluster_.rejected(store)["docs/stuck"] = Code::unavailable;
+    must({Verb::put, "docs", "stuck", "", "committed"});
+    ASSERT_TRUE(until([&] { return state_at(cluster_.primary()).member(store).is_behind(); }));
+    set_reachable(store, true);
+  }
+  void reach_only(const std::string& survivor) {
+    for (const std::string& store : cluster_.options().stores) {
+      set_reachable(store, store == survivor);
+      cluster_.rejected(store).clear();
+    }
+  }
+  void rejoin(const std::string& store) {
+    set_reachable(store, true);
+    ASSERT_TRUE(until([&] { return state_at(cluster_.primary()).member(store).is_in_sync(); }));
+  }
+  /// Adds a right that reaches "c", which is behind, but not "b". Returns true if acknowledged.
+  bool allow_without_b() {
+    set_reachable("b", false);
+    const auto allowed = result_of(keys_at("a").allow("edited", {"docs", {Right::list}}));
+    wait(1s);
+    EXPECT_EQ(records_at("c", "keys/"), records_at("a", "keys/"));
+    EXPECT_NE(records_at("c", "keys/"), records_at("b", "keys/"));
+    return allowed.has_value();
+  }
+  /// Returns the versions of the system records in `folder` that `store` holds.
+  std::vector<catalog::Version> records_at(const std::string& store, const std::string& folder) {
+    replica::Peer& peer = *cluster_.node_of(store).stores().replicas().peer(store);
+    const catalog::FeedPage page = result_of(peer.read_feed(context_, 0, 1000)).value();
+    std::vector<catalog::Version> versions;
+    for (const catalog::FeedEntry& row : page.offers) {
+      if (row.key.starts_with(std::string(catalog::kSystemKeys) + folder))
+        versions.insert(versions.end(), row.record.versions.begin(), row.record.versions.end());
+    }
+    return versions;
+  }
+  void leave_c_behind() {
+    create_key("a", "edited");
+    settle();
+    set_reachable("c", false);
+    reconnect_behind("c");
+    wait(10s);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, CopiedProtection, testing::Values(Variant{.degrades = true}),
+                         testing::PrintToStringParamName());
+
+TEST_P(CopiedProtection, needs_no_review_if_it_has_failed) {
+  leave_c_behind();
+  cluster_.node_of("a").reaches_etcd = false;  // "b" stays in sync
+  ASSERT_FALSE(allow_without_b());
+  reach_only("b");
+  ASSERT_TRUE(until([this] { return state_at("b").primary == "b"; }));
+  rejoin("c");
+  bring_back();
+  EXPECT_THAT(keys_with(Right::list, "c"), testing::IsEmpty());
+  EXPECT_THAT(keys_for_review(), testing::IsEmpty());
+}
+
+TEST_P(CopiedProtection, awaits_review_if_it_was_acknowledged) {
+  leave_c_behind();
+  ASSERT_TRUE(allow_without_b());
+  reach_only("b");
+  force_failover("b");
+  rejoin("c");
+  EXPECT_THAT(keys_for_review(), testing::SizeIs(1));
+}
+
 class SharedProtection : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mode::async}),
                          testing::PrintToStringParamName());
