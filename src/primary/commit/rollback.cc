@@ -119,6 +119,12 @@ const catalog::FeedEntry* queued_original_of(ReplicaSet& replicas, const Member&
   return nullptr;
 }
 
+/// Returns true for all protections but locks, which `replay_lock` writes without a target.
+bool always_needs_target(std::string_view key) {
+  return catalog::is_protection(key) &&
+         !key.substr(catalog::kSystemKeys.size()).starts_with("locks/");
+}
+
 /// Returns true if `row` is a put that only `peer` holds, a store that the markers showed as
 /// behind. A commit leaves two copies, so the put has failed, or a process whose tombstones are
 /// lost has deleted the object. An unreachable, incomplete or removed store may have a copy.
@@ -430,13 +436,13 @@ Task<void> Rollback::roll_back(const Context& context, Member& primary, replica:
       if (has_failed) acknowledged = replica::Acknowledged::never;
     }
     // A target's copy does not tell whether its write needed a target, but the original row does,
-    // and a protection always needs one. A deleted version is no loss.
+    // and most protections always need one. A deleted version is no loss.
     if (!row.own && takeover_.may_be_committed(row)) {
       GODWIT_CO_TRY(const bool is_deleted, co_await revives_deleted_version(context, primary, row));
       const auto* const original = queued_original_of(node_.group.replicas(), primary, row);
       const bool has_failed = original != nullptr
                                   ? !may_be_acknowledged(*original)
-                                  : catalog::is_protection(row.key) && !may_be_lost_protection(row);
+                                  : always_needs_target(row.key) && !may_be_lost_protection(row);
       if (is_deleted || has_failed) acknowledged = replica::Acknowledged::never;
     }
     const Result<void> kept =

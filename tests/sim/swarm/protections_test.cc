@@ -329,6 +329,26 @@ TEST_P(CopiedProtection, awaits_review_if_it_was_acknowledged) {
   EXPECT_THAT(keys_for_review(), testing::SizeIs(1));
 }
 
+TEST_P(CopiedProtection, a_replayed_lock_is_not_lost_silently_in_the_next_failover) {
+  create_vault();
+  const std::string version = add_version("k");
+  lose_targets();
+  hold(version);
+  promote_b();
+  rejoin("c");
+  wait(10min);  // the cooldown of failovers
+  reconnect_behind("a");
+  set_reachable("c", false);
+  ASSERT_TRUE(until([this] { return !state_at("b").may_lack_commits; }));
+  cluster_.rejected("a").clear();
+  ASSERT_TRUE(until([this] { return records_at("a", "locks/") == records_at("b", "locks/"); }));
+  reach_only("c");
+  ASSERT_TRUE(until([this] { return state_at("c").primary == "c"; }));
+  rejoin("a");
+  bring_back();
+  EXPECT_TRUE(lock_of(version) == "ON/" || !keys_for_review().empty());
+}
+
 class SharedProtection : public ScriptedTest {};
 INSTANTIATE_TEST_SUITE_P(, SharedProtection, testing::Values(Variant{.mode = Mode::async}),
                          testing::PrintToStringParamName());
