@@ -181,7 +181,7 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
       victim_returns_ = now() + dice.between(0s, 4s);
       co_await wait_until(victim_returns_);
       story_.add("another machine serves " + store);
-      if (!node.is_up && !node.config.empty()) co_await cluster_.start(node);
+      if (!node.is_up && !node.config.empty()) co_await restart(node);
       break;
     case Ingredient::freeze:
       victim_returns_ = now() + dice.between(1s, 10s);
@@ -297,7 +297,7 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
   co_await cluster_.kill(*successor, Crash::process);
   co_await move_primary(cluster_.node_of(third), {.kind = MoveKind::failover, .to = third});
   story_.add("start of " + successor->name);
-  co_await cluster_.start(*successor);
+  co_await restart(*successor);
 }
 
 asio::awaitable<void> Nemesis::move_primary(Node& node, MoveOptions options) {
@@ -307,6 +307,12 @@ asio::awaitable<void> Nemesis::move_primary(Node& node, MoveOptions options) {
   const auto moved = co_await node.group->move_primary(context, options);
   story_.add(fmt::format("the operator moves the primary at {}: {}", node.name,
                          moved ? "done" : moved.error().message()));
+}
+
+asio::awaitable<void> Nemesis::restart(Node& node) {
+  co_await cluster_.start(node);
+  // A primary can drop an omitted store from the group's state before any store changes.
+  if (plan_.has(Ingredient::leaving)) watch_leaving_store();
 }
 
 asio::awaitable<void> Nemesis::heal() {
@@ -322,7 +328,7 @@ asio::awaitable<void> Nemesis::heal() {
     }
   }
   for (Node& node : cluster_.nodes()) {
-    if (!node.is_up && !node.config.empty()) co_await cluster_.start(node);
+    if (!node.is_up && !node.config.empty()) co_await restart(node);
   }
 }
 

@@ -48,6 +48,7 @@ class Nemesis {
   [[nodiscard]] asio::awaitable<void> replace_successor(std::string former, Duration end,
                                                         Dice dice);
   [[nodiscard]] asio::awaitable<void> move_primary(Node& node, MoveOptions options);
+  [[nodiscard]] asio::awaitable<void> restart(Node& node);
   [[nodiscard]] asio::awaitable<void> heal();
   [[nodiscard]] asio::awaitable<void> wait_until(Duration time);
   [[nodiscard]] Node* running_node_of(const std::string& store);
