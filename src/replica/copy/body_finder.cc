@@ -61,8 +61,8 @@ BodyFinder::BodyFinder(const ReplicaCore& core, Peer* self, const std::string& k
 }
 
 Task<FoundBody> BodyFinder::next(const Context& context) {
-  // With `degrade`, a second pass looks for the bodies that primaries have replaced.
-  const std::size_t passes = commits_with_holes(core_) ? 2 : 1;
+  // A second pass looks for the bodies that primaries have replaced.
+  const std::size_t passes = keeps_bodies_for_holes(core_) ? 2 : 1;
   while (searched_ < passes * replicas_.size()) {
     const auto look = searched_ < replicas_.size() ? body_in_row : body_kept_for_hole;
     Peer& replica = *replicas_[searched_++ % replicas_.size()];

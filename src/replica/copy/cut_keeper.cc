@@ -194,7 +194,7 @@ Task<void> CutKeeper::release(const Context& context) {
   const auto is_needed = [this](const std::string& key) { return bodies_.contains(key); };
   const Result<void> swept = co_await sweep_folder(context, core_.store, kKeptKeys, is_needed);
   if (!swept) next_sweep_ = MonoTime::min();
-  if (!swept || !commits_with_holes(core_)) co_return swept;
+  if (!swept || !keeps_bodies_for_holes(core_)) co_return swept;
   const Result<bool> has_rest = co_await sweep_kept_for_holes(context, core_);
   if (has_rest.value_or(true))
     next_sweep_ = std::min(next_sweep_, core_.world.mono_now() + kHoleSweepInterval);

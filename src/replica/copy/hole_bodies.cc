@@ -42,6 +42,7 @@ asio::awaitable<bool> do_targets_hold(const Context& context, const ReplicaCore&
 /// `error`.
 bool may_replace_unkept(const ReplicaCore& core, const std::string& key, const std::string& body,
                         const Error& error) {
+  if (!commits_with_holes(core)) return true;  // no acknowledged put rests on a hole
   const auto next = core.winner(core.catalog.pending().at(key).change.versions);
   if (next && body_id(key, *next) == body) return true;  // a rewrite preserves the body
   // A full store must accept deletes, which may write a marker or make an older version current.
@@ -93,16 +94,19 @@ bool commits_with_holes(const ReplicaCore& core) {
   return core.options.mode != Mode::async && !core.options.undoes_refused_writes;
 }
 
+bool keeps_bodies_for_holes(const ReplicaCore& core) { return core.options.mode != Mode::async; }
+
 std::string hole_body_key(const std::string& key, const std::string& body) {
   return copy_key(kHoleKeys, {}, key, "." + body);
 }
 
 bool may_fail_over_to_hole(const ReplicaCore& core, const std::string& key) {
-  if (!commits_with_holes(core) || core.is_target()) return false;
+  if (!keeps_bodies_for_holes(core) || core.is_target()) return false;
   if (!kind_of(key).is_user_data && !kind_of(key).is_in_history) return false;
   return std::ranges::any_of(core.peers, [&core](const Peer* peer) {
     const bool has_reported = peer->self().id != 0;  // since this process started
-    return (peer->self().holes > 0 || !has_reported) && is_primary_or_in_sync(core, *peer);
+    const bool assumes_holes = !has_reported && commits_with_holes(core);
+    return (peer->self().holes > 0 || assumes_holes) && is_primary_or_in_sync(core, *peer);
   });
 }
 

@@ -10,11 +10,17 @@
 /// 1. A write that begins while the primary knows of holes first copies the body that it replaces.
 /// 2. A write that began earlier must commit before the put is acknowledged.
 ///
+/// Without `degrade`, a hole commits only a failed put that cannot be undone. Rule 1 keeps that put
+/// readable too, but never fails a write, because no acknowledged data is at risk.
+///
 /// Thread safety: engine executor only.
 namespace godwit::replica {
 
-/// Returns true with `degrade`, where the primary may have the only body of a committed put.
+/// Returns true with `degrade`, where the primary may have the only body of an acknowledged put.
 [[nodiscard]] bool commits_with_holes(const ReplicaCore& core);
+
+/// Returns true if the group's primaries follow rule 1.
+[[nodiscard]] bool keeps_bodies_for_holes(const ReplicaCore& core);
 
 /// Returns the name of the kept copy of `body`, which is a `body_id` of `key`.
 [[nodiscard]] std::string hole_body_key(const std::string& key, const std::string& body);
@@ -25,7 +31,8 @@ namespace godwit::replica {
 /// Copies the body of `old` to its `hole_body_key`, unless the body is safe elsewhere. Succeeds
 /// without a copy if no retry could make one, or if a delete finds the store full.
 /// REQUIRES: the intent of the write that replaces `old` is logged.
-/// Errors: no_space, throttled or unavailable, all not_applied. The write must then fail.
+/// Errors, only with `degrade`: no_space, throttled or unavailable, all not_applied. The write must
+/// then fail.
 [[nodiscard]] Task<void> keep_for_hole(const Context& context, ReplicaCore& core, Fetcher& fetcher,
                                        const Held& held, const catalog::Entry& old);
 

@@ -85,6 +85,9 @@ class OnlyBody : public RefusedKey {
   /// Puts "second", which only "a" accepts. Returns the name under which "a" would keep the body.
   std::string put_only_body() {
     put("second");
+    return name_of_kept_body();
+  }
+  std::string name_of_kept_body() {
     const std::string key = "docs/k";
     const auto row =
         result_of(primary_node().stores().replicas().peer("a")->read_key(context_, key));
@@ -185,6 +188,39 @@ TEST_P(OnlyBody, is_not_acknowledged_after_a_failed_put_has_destroyed_it) {
   EXPECT_TRUE(holds("a", "docs/k", "third"));
   EXPECT_NE(finish().status, Status::ok);
   cluster_.set_stalled("b", false);
+}
+
+/// A refused put takes effect, because "c" accepts it at the primary's node.
+class StandingPut : public OnlyBody {
+ protected:
+  void SetUp() override {
+    OnlyBody::SetUp();
+    EXPECT_NE(send({Verb::put, "docs", "k", "", "second"}).status, Status::ok);
+    EXPECT_EQ(read(), "second");
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, StandingPut,
+                         testing::Values(Variant{.host = "a"},
+                                         Variant{.versioning = "Suspended", .host = "a"}),
+                         testing::PrintToStringParamName());
+
+TEST_P(StandingPut, survives_a_put_that_a_failover_undoes) {
+  const std::string kept = name_of_kept_body();
+  set_reachable("a", false);
+  EXPECT_NE(send({Verb::put, "docs", "k", "", "third"}, "a").status, Status::ok);
+  EXPECT_TRUE(holds("a", "docs/k", "third") && holds("c", "docs/k", "third"));
+  ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }));
+  wait(1min);
+  rejoin();
+  ASSERT_EQ(read(), "second");
+  heal();
+  wait(30s);
+  EXPECT_FALSE(holds("a", kept, "second"));
+}
+
+TEST_P(StandingPut, stays_replaceable_while_its_copy_fails) {
+  fail_copies(Code::unavailable);
+  must({Verb::remove, "docs", "k"});
 }
 
 class VersionedHoles : public RefusedKey {};
