@@ -39,7 +39,7 @@ asio::awaitable<std::optional<bool>> was_restored_from_backup(
   for (auto* const replica : others)
     requests.spawn(compare_counters(context, own, *replica, knows_more));
   co_await requests.join();
-  // A target that restarts after the loss of its primary must be able to take over at once.
+  // Silence is normal for a target that restarts after the loss of its primary.
   if (!knows_more && std::ranges::none_of(own, has_written)) co_return false;
   co_return knows_more;
 }
