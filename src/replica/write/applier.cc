@@ -580,7 +580,15 @@ Task<StoredObject> Applier::update_store(const Context& context, const Held& hel
     assembly = co_await gather_parts(context, peer, offer.key, effect.after->dot);
     if (assembly) source.assembly = &*assembly;  // otherwise, the object is copied as usual
   }
+  const MonoTime slow_after = core_.world.mono_now() + std::chrono::seconds(1);
   auto stored = co_await installer_.install(context, held, effect.after, replaced, source);
+  // Callers repeat a refused copy under the key's lock, and would wait for a silent peer each time.
+  // The store that has supplied the data instead offers the change too.
+  if (!stored && is_refusal(stored.error()) && core_.is_own(stored.error()) &&
+      !peer.last_error().empty() && core_.world.mono_now() > slow_after) {
+    co_return fail(Error(Code::unavailable, peer.name() + " is unreachable: " + peer.last_error())
+                       .with(Outcome::not_applied));
+  }
   if (stored && kind.has_draft) co_await fetcher_.assembler().update_draft(context, held);
   co_return stored;
 }

@@ -223,6 +223,28 @@ TEST_P(StandingPut, stays_replaceable_while_its_copy_fails) {
   must({Verb::remove, "docs", "k"});
 }
 
+class SilentSource : public RefusedKey {};
+INSTANTIATE_TEST_SUITE_P(, SilentSource, testing::Values(Variant{.degrades = true}),
+                         testing::PrintToStringParamName());
+
+TEST_P(SilentSource, is_not_awaited_again_after_a_refusal) {
+  set_reachable("b", false);
+  put("second");
+  const std::string key = "docs/k";
+  const auto row = result_of(primary_node().stores().replicas().peer("c")->read_key(context_, key));
+  auto& replicas = cluster_.node_of("b").stores().replicas();
+  replica::Replica& target = *replicas.find("b").value()->replica;
+  replica::Peer& source = *replicas.peer("c");
+  ASSERT_TRUE(until([&] { return !source.last_error().empty(); }));
+  set_reachable("c", false);
+  set_reachable("b", true);
+  const MonoTime begun = world_.mono_now();
+  EXPECT_FALSE(result_of(target.applier().apply(context_, source, row.value())));
+  EXPECT_LT(world_.mono_now() - begun, 12s);  // one get and one lookup time out
+  EXPECT_TRUE(until([&] { return target.self().holes > 0; }));
+  heal();
+}
+
 class VersionedHoles : public RefusedKey {};
 INSTANTIATE_TEST_SUITE_P(, VersionedHoles,
                          testing::Values(Variant{
