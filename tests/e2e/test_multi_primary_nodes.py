@@ -140,6 +140,14 @@ def test_all_nodes_report_a_region_whose_disk_is_not_mounted(nodes, tmp_path):
     assert fra1.view_of("fra1")["state"] == "paused"
 
 
+def roll_back(folder, snapshot):
+    """Keeps the inodes, as a disk snapshot does, so that godwit cannot recognise a copy."""
+    for path in list(folder.rglob("*")):
+        if path.is_file() and not (snapshot / path.relative_to(folder)).exists():
+            path.unlink()
+    shutil.copytree(snapshot, folder, dirs_exist_ok=True)
+
+
 def test_a_node_restored_to_before_its_first_write_reuses_no_write_id(nodes, tmp_path):
     def write_and_await_copies(key):
         restored.daemon.put(key)
@@ -150,14 +158,13 @@ def test_a_node_restored_to_before_its_first_write_reuses_no_write_id(nodes, tmp
     folders = tmp_path / restored.region, restored.daemon.data_dir
     with restored.killed():
         for folder in folders:
-            shutil.copytree(folder, f"{folder}.snapshot")
+            shutil.copytree(folder, folder.with_suffix(".snapshot"))
     wait_settled(nodes)
     write_and_await_copies("before")
     wait_settled(nodes)
     with restored.killed():
         for folder in folders:
-            shutil.rmtree(folder)
-            shutil.move(f"{folder}.snapshot", folder)
+            roll_back(folder, folder.with_suffix(".snapshot"))
     wait_settled(nodes)
     write_and_await_copies("after")
     assert restored.get("before") == b"x"
