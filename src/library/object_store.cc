@@ -16,6 +16,7 @@
 #include "store/schemes/schemes.h"
 #include "transfer/content_type.h"
 #include "transfer/copies.h"
+#include "world/process_local.h"
 
 namespace godwit {
 namespace {
@@ -29,10 +30,27 @@ constexpr auto kProgressInterval = std::chrono::milliseconds(200);
 }  // namespace
 
 /// The implementation of ObjectStore. Its coroutines run on the engine thread.
-struct ObjectStore::Impl {
+struct ObjectStore::Impl : ProcessLocal<Impl> {
   enum class Direction : std::uint8_t { upload, download };
 
-  Task<void> open(StoreSpec spec) {
+  explicit Impl(StoreSpec given) : spec(std::move(given)) {}
+  /// Returns the state of `store` in this process. Errors: a forked child cannot open the store.
+  static Result<Impl*> of(ObjectStore& store) {
+    Impl& impl = store.impl_->in_this_process();
+    if (!impl.reopened) return fail(Error(impl.reopened.error()));
+    return &impl;
+  }
+  std::unique_ptr<Impl> reopen() const {
+    auto fresh = std::make_unique<Impl>(spec);
+    if (spec.scheme == "memory") {
+      fresh->reopened = fail(Code::precondition_failed, url + " was opened before a fork");
+    } else {
+      fresh->reopened = library::run(fresh->engine, fresh->open());
+    }
+    return fresh;
+  }
+
+  Task<void> open() {
     client = http::make_client(engine.world(), {});
     add_schemes(registry, *client, databases);
     GODWIT_CO_TRY(auto opened, registry.open(engine.world(), spec));
@@ -117,8 +135,8 @@ struct ObjectStore::Impl {
     std::error_code error;
     const auto absolute = std::filesystem::absolute(path, error);
     if (error) return fail(Code::invalid_argument, "'" + path + "': " + error.message());
-    const StoreSpec spec{.scheme = "file", .prefix = absolute.parent_path()};
-    return registry.open(engine.world(), spec);
+    const StoreSpec parent{.scheme = "file", .prefix = absolute.parent_path()};
+    return registry.open(engine.world(), parent);
   }
 
   Task<std::vector<ListEntry>> list(ListOptions options, std::size_t max_entries) {
@@ -135,7 +153,9 @@ struct ObjectStore::Impl {
 
   node::Engine engine{kMaxCalls, nullptr};
   Context context{engine.world()};
-  std::string url;
+  const StoreSpec spec;
+  const std::string url = spec.to_url();
+  Result<void> reopened;
   std::unique_ptr<http::Client> client;
   kv::RocksEngine databases;
   StoreRegistry registry;
@@ -149,14 +169,15 @@ Result<std::unique_ptr<ObjectStore>> ObjectStore::open(const std::string& url,
   GODWIT_TRY(StoreSpec spec, node::parse_url(url));
   spec.secrets = std::move(secrets);
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
-  std::unique_ptr<ObjectStore> opened(new ObjectStore(std::make_unique<Impl>()));
+  std::unique_ptr<ObjectStore> opened(new ObjectStore(std::make_unique<Impl>(std::move(spec))));
   Impl& impl = *opened->impl_;
-  impl.url = spec.to_url();
-  GODWIT_CHECK(library::run(impl.engine, impl.open(std::move(spec))));
+  GODWIT_CHECK(library::run(impl.engine, impl.open()));
   return opened;
 }
 
 ObjectStore::~ObjectStore() {
+  Impl::leak_inherited(impl_);
+  if (!impl_) return;
   (void)node::thrown_by([this] { (void)library::run_unadmitted(impl_->engine, impl_->close()); });
 }
 
@@ -164,38 +185,45 @@ const std::string& ObjectStore::url() const { return impl_->url; }
 
 Result<void> ObjectStore::put(const std::string& key, std::string_view body,
                               const Metadata& metadata) {
-  return library::run(impl_->engine, impl_->put(key, body, metadata));
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  return library::run(impl->engine, impl->put(key, body, metadata));
 }
 
 Result<StoredObject> ObjectStore::get(const std::string& key) {
-  return library::run(impl_->engine, impl_->get(key));
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  return library::run(impl->engine, impl->get(key));
 }
 
 Result<ObjectInfo> ObjectStore::head(const std::string& key) {
-  const auto head = [&] { return impl_->store->head(impl_->context, key); };
-  return library::run(impl_->engine, node::deferred(head));
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  const auto head = [&] { return impl->store->head(impl->context, key); };
+  return library::run(impl->engine, node::deferred(head));
 }
 
 Result<void> ObjectStore::remove(const std::string& key) {
-  const auto remove = [&] { return remove_one(impl_->context, *impl_->store, key); };
-  return library::run(impl_->engine, node::deferred(remove));
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  const auto remove = [&] { return remove_one(impl->context, *impl->store, key); };
+  return library::run(impl->engine, node::deferred(remove));
 }
 
 Result<void> ObjectStore::upload(const std::string& path, const std::string& key,
                                  const Metadata& metadata, const BytesSink& progress) {
-  return impl_->copy_file(Impl::Direction::upload, path, key, metadata, progress);
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  return impl->copy_file(Impl::Direction::upload, path, key, metadata, progress);
 }
 
 Result<void> ObjectStore::download(const std::string& key, const std::string& path,
                                    const BytesSink& progress) {
-  return impl_->copy_file(Impl::Direction::download, path, key, {}, progress);
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  return impl->copy_file(Impl::Direction::download, path, key, {}, progress);
 }
 
 Result<std::vector<ListEntry>> ObjectStore::list(const std::string& prefix,
                                                  const std::string& start_after,
                                                  std::size_t max_entries) {
-  return library::run(impl_->engine,
-                      impl_->list({.prefix = prefix, .start_after = start_after}, max_entries));
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  return library::run(impl->engine,
+                      impl->list({.prefix = prefix, .start_after = start_after}, max_entries));
 }
 
 }  // namespace godwit

@@ -90,7 +90,7 @@ Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::connect(const ConnectC
 }
 
 ReplicatedStore::~ReplicatedStore() {
-  while (impl_ && impl_->is_inherited()) impl_.reset(impl_.release()->replacement);
+  Impl::leak_inherited(impl_);
   if (!impl_) return;
   GODWIT_ASSERT(!impl_->engine.is_current());
   const auto thrown = node::thrown_by([this] {

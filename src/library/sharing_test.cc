@@ -4,6 +4,7 @@
 #include <future>
 
 #include "godwit/replication_manager.h"
+#include "godwit/store.h"
 #include "library/call_client.h"
 #include "library/runner.h"
 #include "support/store_fixture.h"
@@ -166,6 +167,26 @@ TEST_F(Sharing, a_forked_child_uses_the_store_of_its_parent) {
   ASSERT_EQ(::waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);
   EXPECT_EQ(body_in_b("k"), "1");
+}
+
+TEST_F(Sharing, a_forked_child_uses_a_single_store_of_its_parent_unless_it_is_in_memory) {
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
+  GTEST_SKIP() << "the sanitizers' locks do not survive a fork";
+#endif
+  auto directory = ObjectStore::open("file://" + path("single")).value();
+  auto memory = ObjectStore::open("memory:single").value();
+  const pid_t child = ::fork();
+  if (child == 0) {
+    ::alarm(60);
+    const bool is_right = directory->put("k", "1") && !memory->put("k", "1");
+    directory.reset();
+    memory.reset();
+    ::_exit(is_right ? 0 : 1);
+  }
+  int status = -1;
+  ASSERT_EQ(::waitpid(child, &status, 0), child);
+  ASSERT_EQ(status, 0);
+  EXPECT_EQ(directory->get("k").value().body, "1");
 }
 
 /// Deletes "k" through `socket`, after `distort` has changed the link or the call.

@@ -47,21 +47,15 @@ Result<void> ReplicatedStore::Impl::check_attached() const {
   return {};
 }
 
-ReplicatedStore::Impl& ReplicatedStore::Impl::in_this_process() {
-  Impl* newest = this;
-  while (newest->replacement != nullptr) newest = newest->replacement;
-  if (!newest->is_inherited()) return *newest;
-  const std::lock_guard lock(newest->replacing);
-  if (newest->replacement != nullptr) return *newest->replacement;
+std::unique_ptr<ReplicatedStore::Impl> ReplicatedStore::Impl::reopen() const {
   library::Destination where = destination;
   where.config.event_loop = nullptr;
   auto fresh = std::make_unique<Impl>(std::move(where));
   Result<void> opened;
-  if (reader && !newest->is_closing) opened = library::run(fresh->engine, fresh->reader->open());
+  if (reader && !is_closing) opened = library::run(fresh->engine, fresh->reader->open());
   if (!opened) fresh->attachment.log().write(LogLevel::error, opened.error().to_string(), {});
-  if (!opened || newest->is_closing) fresh->is_closing = fresh->engine.refuse_calls().has_value();
-  newest->replacement = fresh.release();
-  return *newest->replacement;
+  if (!opened || is_closing) fresh->is_closing = fresh->engine.refuse_calls().has_value();
+  return fresh;
 }
 
 }  // namespace godwit

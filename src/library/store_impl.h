@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <mutex>
 #include <utility>
 
 #include "library/attachment.h"
@@ -9,13 +8,13 @@
 #include "library/runner.h"
 #include "library/update_relay.h"
 #include "node/thrown_by.h"
-#include "world/fork.h"
 #include "world/log_limiter.h"
+#include "world/process_local.h"
 
 namespace godwit {
 
 /// The state of a ReplicatedStore in one process.
-struct ReplicatedStore::Impl {
+struct ReplicatedStore::Impl : ProcessLocal<Impl> {
   explicit Impl(library::Destination where);
   [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(library::Destination where);
   /// Closes the store, and logs the outstanding work. Errors: those of ReplicatedStore::close.
@@ -63,15 +62,8 @@ struct ReplicatedStore::Impl {
     return library::start<T>(engine, std::move(task), std::move(guarded));
   }
 
-  /// Returns true in a forked child, which lacks the threads of this object and must leak it.
-  [[nodiscard]] bool is_inherited() const { return depth != fork_depth(); }
-  /// Returns this object, or in a forked child its replacement, which the first call creates.
-  [[nodiscard]] Impl& in_this_process();
+  [[nodiscard]] std::unique_ptr<Impl> reopen() const;
   [[nodiscard]] static Impl& of(ReplicatedStore& store) { return store.impl_->in_this_process(); }
-
-  const std::uint32_t depth = fork_depth();
-  std::atomic<Impl*> replacement = nullptr;
-  std::mutex replacing;
 
   const library::Destination destination;
   std::atomic<bool> is_closing = false;

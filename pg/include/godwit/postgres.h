@@ -153,6 +153,7 @@ class Transaction {
 /// (which PostgreSQL reports as success). A write with an unknown outcome is never retried.
 ///
 /// Thread safety: all methods are thread-safe. The class runs one polling thread per server.
+/// In a forked child, the first call of any method connects again, and waits as `open` does.
 /// Cost: each call occupies one of a server's `max_connections` pooled connections.
 class Cluster {
  public:
@@ -184,7 +185,7 @@ class Cluster {
   [[nodiscard]] Result<Rows> read(std::string_view sql, const Values& parameters = {},
                                   const ReadOptions& options = {});
 
-  /// Returns PostgreSQL's system identifier, or 0 until a server has responded. Never blocks.
+  /// Returns PostgreSQL's system identifier, or 0 until a server has responded.
   [[nodiscard]] std::uint64_t identifier() const;
 
   // The following methods return the last polled state and contact no server. They block only

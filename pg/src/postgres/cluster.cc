@@ -38,6 +38,14 @@ Cluster::Impl::~Impl() {
   for (RealThread& thread : watchers) thread.join();
 }
 
+std::unique_ptr<Cluster::Impl> Cluster::Impl::reopen() const {
+  std::vector<Address> addresses;
+  for (const auto& server : servers) addresses.push_back(server->address());
+  auto fresh = std::make_unique<Impl>(options, std::move(addresses));
+  fresh->start();
+  return fresh;
+}
+
 void Cluster::Impl::start() {
   for (std::size_t i = 0; i < servers.size(); ++i) {
     watchers.emplace_back([this, i] { watch(i); });
@@ -69,7 +77,10 @@ void Cluster::Impl::watch(std::size_t server) {
     Reached reached{};
     const WaitLimit limit{.deadline = now + options.connect_timeout,
                           .should_abort = [this] { return is_stopping.load(); }};
-    const Result<Watcher::Poll> poll = watcher.poll(limit, reached);
+    const Result<Watcher::Poll> poll = [&] {
+      const DelayFork until_polled;  // libpq and OpenSSL take process-wide locks
+      return watcher.poll(limit, reached);
+    }();
     std::unique_lock lock(mutex);
     if (poll) {
       view.record_timeline_ends(poll->ends);
@@ -85,7 +96,7 @@ void Cluster::Impl::watch(std::size_t server) {
 }
 
 Cluster::Cluster(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Cluster::~Cluster() = default;
+Cluster::~Cluster() { Impl::leak_inherited(impl_); }
 
 Result<std::unique_ptr<Cluster>> Cluster::open(const ClusterOptions& options) {
   GODWIT_TRY(std::vector<Address> addresses, parse_servers(options.servers));
@@ -108,14 +119,16 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const ClusterOptions& options) {
 }
 
 std::uint64_t Cluster::identifier() const {
-  const std::scoped_lock lock(impl_->mutex);
-  return impl_->view.identifier();
+  Impl& impl = impl_->in_this_process();
+  const std::scoped_lock lock(impl.mutex);
+  return impl.view.identifier();
 }
 
 ClusterStatus Cluster::health() const {
-  std::unique_lock lock(impl_->mutex);
-  impl_->changed.wait(lock, [this] { return impl_->view.are_all_polled(); });
-  return impl_->view.status(real_mono_now());
+  Impl& impl = impl_->in_this_process();
+  std::unique_lock lock(impl.mutex);
+  impl.changed.wait(lock, [&impl] { return impl.view.are_all_polled(); });
+  return impl.view.status(real_mono_now());
 }
 
 std::optional<Duration> Cluster::lag() const {

@@ -10,6 +10,7 @@
 #include "postgres/server.h"
 #include "postgres/view.h"
 #include "postgres/watcher.h"
+#include "world/process_local.h"
 #include "world/real/real_clock.h"
 #include "world/real/real_thread.h"
 
@@ -19,10 +20,11 @@ namespace godwit::postgres {
 inline constexpr std::size_t kMaxServers = 32;
 
 /// State shared by all calls on a cluster. `mutex` guards `view`; each `Server` has its own lock.
-struct Cluster::Impl {
+struct Cluster::Impl : ProcessLocal<Impl> {
   Impl(const ClusterOptions& given, std::vector<Address> addresses);
   Impl(Impl&&) = delete;
   ~Impl();
+  [[nodiscard]] std::unique_ptr<Impl> reopen() const;
 
   /// Starts the watcher threads and waits for the first results.
   void start();

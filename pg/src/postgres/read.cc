@@ -176,7 +176,7 @@ class Cluster::Reading {
 Result<Rows> Cluster::read(std::string_view sql, const Values& parameters,
                            const ReadOptions& options) {
   const Statement statement{.sql = sql, .parameters = &parameters};
-  Result<Rows> rows = Reading(*impl_, statement, options).run();
+  Result<Rows> rows = Reading(impl_->in_this_process(), statement, options).run();
   if (rows || rows.error().service_code() != "25006") return rows;
   return fail(std::move(rows).error().with_hint("use write() for statements that modify data"));
 }

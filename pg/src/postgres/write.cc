@@ -72,11 +72,12 @@ WaitLimit Cluster::Impl::wait_limit_for_primary(const Server& server, MonoTime d
 
 Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
                                const WriteOptions& options) {
-  const MonoTime deadline = impl_->deadline(options.timeout);
-  GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
+  Impl& impl = impl_->in_this_process();
+  const MonoTime deadline = impl.deadline(options.timeout);
+  GODWIT_TRY(Server::Lease lease, impl.lease_primary(deadline));
   std::vector<Result<Rows>> results =
       lease->exchange({{.sql = sql, .parameters = &parameters}, kWalPosition},
-                      impl_->wait_limit_for_primary(lease.server(), deadline));
+                      impl.wait_limit_for_primary(lease.server(), deadline));
   if (!results[0]) return std::unexpected(std::move(results[0]).error());
   if (lease->is_in_transaction()) {
     return fail(Error(Code::invalid_argument,
@@ -134,9 +135,10 @@ Result<Rows> Transaction::run(std::string_view sql, const Values& parameters) {
 
 Result<Token> Cluster::transaction(const std::function<Result<void>(Transaction&)>& work,
                                    const WriteOptions& options) {
-  const MonoTime deadline = impl_->deadline(options.timeout);
-  GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
-  const WaitLimit limit = impl_->wait_limit_for_primary(lease.server(), deadline);
+  Impl& impl = impl_->in_this_process();
+  const MonoTime deadline = impl.deadline(options.timeout);
+  GODWIT_TRY(Server::Lease lease, impl.lease_primary(deadline));
+  const WaitLimit limit = impl.wait_limit_for_primary(lease.server(), deadline);
   Transaction::Session session(std::move(lease), limit);
   Transaction transaction(session);
   if (Result<void> done = work(transaction); !done) {

@@ -57,6 +57,24 @@ def test_guide_program_runs(servers, a, b, c):
         eventually(lambda: cluster.is_synchronized(max_lag=5))
 
 
+FORKING_PROGRAM = """
+import os, sys
+from godwit.postgres import ReplicaPool
+pool = ReplicaPool(sys.argv[1:])
+session = pool.read("select pg_backend_pid()")
+for child_reads in (True, False):
+    if os.fork() == 0:
+        sys.exit(child_reads and pool.read("select pg_backend_pid()") == session)
+    assert os.wait()[1] == 0
+assert pool.read("select pg_backend_pid()") == session
+"""
+
+
+def test_a_forked_worker_has_its_own_connections_and_exits_cleanly(a):
+    subprocess.run([sys.executable, "-B", "-c", FORKING_PROGRAM, a.url], check=True, timeout=120,
+                   env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+
+
 def test_guide_program_accepts_psycopg2_connections(a, b, connect):
     db = PrimaryDatabase(connect(a))
     db.write("INSERT INTO t VALUES (1, %(text)s)", {"text": "x"})

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextvars
 import json
-import os
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
@@ -18,9 +17,6 @@ T = TypeVar("T")
 
 # The token of this thread's or task's last write, by cluster.
 _own_writes: contextvars.ContextVar[dict[str, str]] = contextvars.ContextVar("godwit_own_writes")
-# Clusters inherited across fork(). Their threads do not exist in the child, so the clusters can be
-# neither used nor destroyed.
-_inherited: list[_postgres.Cluster] = []
 
 
 class LostWriteError(GodwitError):
@@ -77,7 +73,7 @@ class Cluster:
         if not self._servers:
             raise InvalidArgumentError("no server specified")
         self._options = (max_lag, timeout, max_connections, check_interval)
-        self._opened: tuple[int, _postgres.Cluster] | None = None
+        self._opened: _postgres.Cluster | None = None
 
     def __enter__(self) -> Cluster:
         return self
@@ -91,11 +87,9 @@ class Cluster:
 
     def _native(self) -> _postgres.Cluster:
         opened = self._opened
-        if opened is None or opened[0] != os.getpid():
-            if opened is not None:
-                _inherited.append(opened[1])
-            opened = self._opened = (os.getpid(), _postgres.Cluster(self._servers, *self._options))
-        return opened[1]
+        if opened is None:
+            opened = self._opened = _postgres.Cluster(self._servers, *self._options)
+        return opened
 
     @as_psycopg2_errors()
     def write(self, query: str, params: Parameters = None, *, timeout: float = 0.0) -> Written:
