@@ -102,6 +102,7 @@ struct ServerStatus {
   /// healthy: usable; degraded: reachable but not usable; unhealthy: unreachable.
   Health health = Health::unknown;
   std::string why;  ///< why the server is not healthy; PostgreSQL's message if there is one
+  std::uint64_t cluster = 0;  ///< the server's system identifier; 0 until the server responds
   std::uint32_t timeline = 0;
   std::uint64_t position = 0;  ///< WAL position written (primary) or replayed (standby)
   /// How long ago the primary was at this standby's current position; 0 if the standby is caught

@@ -80,15 +80,36 @@ asio::awaitable<void> ServerMonitor::follow_members(const std::optional<State>& 
     // A cluster that Patroni has bootstrapped again has a new identifier.
     const bool is_new_cluster = state && std::exchange(system_id, state->system_id) != system_id;
     const bool has_configured_member = servers.has_configured_member;
-    is_confirmed_ = is_confirmed_ || has_configured_member;
+    if (has_configured_member) match_ = Result<void>();
     if (opened_ && !is_new_cluster && servers.connection_strings == servers_.connection_strings) {
       servers_ = std::move(servers);
     } else {
       opened_ = co_await reopen(std::move(servers));
     }
-    // Servers of different clusters fail to open.
-    if (!members.empty()) is_confirmed_ = has_configured_member || opened_;
+    if (state && !members.empty() && !has_configured_member) match_ = compare_clusters(*state);
   } while (co_await context_.sleep(until_next(world_, kMemberInterval)));
+}
+
+Result<void> ServerMonitor::compare_clusters(const State& state) const {
+  // Servers of different clusters fail to open, but only if they all respond at once.
+  GODWIT_CHECK(opened_);
+  const std::vector<postgres::ServerStatus> servers = status().servers;
+  std::string system_id = state.system_id;  // empty without etcd
+  for (const postgres::ServerStatus& server : servers) {
+    if (system_id.empty() && !is_listed(logins_, server.name) && server.cluster != 0)
+      system_id = std::to_string(server.cluster);
+  }
+  Result<void> match = match_.value_or(Result<void>());
+  for (const postgres::ServerStatus& server : servers) {
+    if (system_id.empty() || !is_listed(logins_, server.name) || server.cluster == 0) continue;
+    if (system_id != std::to_string(server.cluster)) {
+      return fail(Code::invalid_argument,
+                  fmt::format("the servers belong to different clusters: {} of {}, Patroni's of {}",
+                              server.name, server.cluster, system_id));
+    }
+    match = {};
+  }
+  return match;
 }
 
 Task<void> ServerMonitor::reopen(ServerList servers) {
@@ -140,7 +161,7 @@ void ServerMonitor::amend(State& state) const {
   const auto is_configured = [this](const Member& member) {
     return is_listed(logins_, fmt::format("{}:{}", member.host, member.port));
   };
-  if (is_confirmed_ || std::ranges::any_of(state.members, is_configured)) return;
+  if ((match_ && *match_) || std::ranges::any_of(state.members, is_configured)) return;
   state.leader.clear();
   state.lease = 0;
   for (Member& member : state.members) member.serves_reads = false;
@@ -163,7 +184,8 @@ bool ServerMonitor::is_unresponsive(const std::string& member) const {
 
 postgres::ClusterStatus ServerMonitor::status() const {
   postgres::ClusterStatus status = cluster_ ? cluster_->health() : postgres::ClusterStatus();
-  if (!opened_) status.alarms.push_back(opened_.error().to_string());
+  const Result<void>& checked = opened_ && match_ ? *match_ : opened_;
+  if (!checked) status.alarms.push_back(checked.error().to_string());
   for (const auto& [member, name] : servers_.names) {
     const auto server = std::ranges::find(status.servers, name, &postgres::ServerStatus::name);
     const bool seems_reachable =

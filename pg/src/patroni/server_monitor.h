@@ -55,7 +55,7 @@ class ServerMonitor {
   /// a state that may describe another cluster than the config does, as with a wrong `scope`.
   void amend(State& state) const;
   /// Returns true if Patroni's members and the configured servers are different clusters.
-  [[nodiscard]] bool is_wrong_cluster() const { return !is_confirmed_ && !opened_; }
+  [[nodiscard]] bool is_wrong_cluster() const { return !match_.value_or(opened_); }
   /// Returns the round-trip time to the farthest member, or 400 ms before the first measurement.
   [[nodiscard]] Duration round_trip() const { return round_trip_; }
 
@@ -69,6 +69,9 @@ class ServerMonitor {
   [[nodiscard]] asio::awaitable<void> follow_members(const std::optional<State>& state);
   /// Replaces `cluster_` with one that polls `servers`.
   [[nodiscard]] Task<void> reopen(ServerList servers);
+  /// Returns an error if a configured server belongs to another cluster than `state` describes.
+  /// Returns the previous result while the identifier of either side is unknown.
+  [[nodiscard]] Result<void> compare_clusters(const State& state) const;
   [[nodiscard]] asio::awaitable<void> probe_members(const std::optional<State>& state);
   [[nodiscard]] asio::awaitable<void> probe(Member member, Probe& result);
 
@@ -80,7 +83,7 @@ class ServerMonitor {
   ServerList servers_;                          ///< the servers that `cluster_` polls
   std::unique_ptr<postgres::Cluster> cluster_;  ///< null until it has opened
   Result<void> opened_;                         ///< the result of the last `reopen`
-  bool is_confirmed_ = false;                   ///< no configured server contradicts the members
+  std::optional<Result<void>> match_;           ///< the last result of `compare_clusters`
   std::map<std::string, Probe> probes_;         ///< by member name
   Duration round_trip_ = std::chrono::milliseconds(400);
   CancelSource stop_;

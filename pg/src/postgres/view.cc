@@ -268,6 +268,7 @@ ServerStatus View::status_of(std::size_t server, MonoTime now) const {
   ServerStatus status{.name = state.name};
   if (state.report) {
     status.role = state.report->is_standby ? ServerRole::standby : ServerRole::primary;
+    status.cluster = state.report->cluster;
     status.timeline = state.report->timeline;
     status.position = state.report->position;
     status.lag = lag(server, now);
@@ -312,6 +313,7 @@ ServerStatus View::status_of(const Follower& follower, const Server& primary) co
   ServerStatus status{.name = follower.name, .role = ServerRole::standby};
   status.health = follower.is_streaming ? Health::healthy : Health::unhealthy;
   if (!follower.is_streaming) status.why = "not streaming from " + primary.name;
+  status.cluster = primary.report->cluster;
   status.timeline = primary.report->timeline;
   if (!follower.position) return status;
   status.position = *follower.position;

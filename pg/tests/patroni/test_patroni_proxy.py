@@ -80,20 +80,44 @@ def test_a_daemon_that_starts_before_the_cluster_and_on_a_busy_port_serves_later
     assert lab.api("/readyz")[0] == 200
 
 
-def test_a_scope_of_another_cluster_than_the_servers_gets_no_clients(lab):
+@pytest.fixture
+def stranger():
+    """A stopped server of another cluster, which the proxy can reach once the server runs."""
     with Servers("a", segment_mb=2) as other:  # The segment size selects a template of its own.
         other["a"].stop()
         other["a"].configure(listen_addresses=ROUTER)
         with open(f"{other['a'].directory}/pg_hba.conf", "a") as file:
             file.write("host all all all trust\n")
-        other["a"].start(wait=False)
-        server = f"host={ROUTER} port={other['a'].port} user=postgres"
-        lab.wait_for("the server runs", lambda: subprocess.check_output(["pg_isready", "-d", server]))
-        lab.start_godwit("proxy", servers=[server], leader_timeout="1s", wait=False)
-        lab.wait_for("a report", lambda: "wrong_cluster" in lab.api("/readyz")[1])
-        for port in (5000, 5001):
-            with pytest.raises(OSError, match="no leader"):
-                lab.sql("proxy", "select 1", port)
+        yield other["a"]
+
+
+def address_of(server):
+    return f"host={ROUTER} port={server.port} user=postgres"
+
+
+def wait_until_refused(lab):
+    """Waits until the proxy reports a wrong cluster, and checks that it routes no client."""
+    lab.wait_for("a report", lambda: "wrong_cluster" in lab.api("/readyz")[1])
+    for port in (5000, 5001):
+        with pytest.raises(OSError, match="no leader"):
+            lab.sql("proxy", "select 1", port)
+
+
+def test_a_scope_of_another_cluster_than_the_servers_gets_no_clients(lab, stranger):
+    stranger.start(wait=False)
+    lab.wait_for("the server runs", lambda: subprocess.check_output(["pg_isready", "-d", address_of(stranger)]))
+    lab.start_godwit("proxy", servers=[address_of(stranger)], leader_timeout="1s", wait=False)
+    wait_until_refused(lab)
+    stranger.stop()
+    lab.wait_for("the server counts as down", lambda: "onnection refused" in lab.api("/api/v1/doctor")[1])
+    wait_until_refused(lab)
+
+
+def test_a_server_of_another_cluster_that_starts_late_ends_the_routing(lab, stranger):
+    lab.start_godwit("proxy", servers=[address_of(stranger)], leader_timeout="1s", wait=False)
+    lab.wait_for("the proxy serves", lambda: lab.sql("proxy", "select 1", 5000))
+    stranger.start(wait=False)
+    wait_until_refused(lab)
 
 
 def test_a_frozen_postmaster_is_reported(lab):
