@@ -115,7 +115,7 @@ MUTANTS = [
      "if (BUG || !name) co_return"),
     ("hole_acknowledges", "src/group/write_path.cc", "if (*holding != replica::Holding::hole)",
      "if (BUG || *holding != replica::Holding::hole)"),
-    ("hole_for_undecided_put", "src/replica/write/applier.cc", "if (!core.options.undoes_refused_writes ||",
+    ("hole_for_undecided_put", "src/replica/write/refused_copies.cc", "if (!core.options.undoes_refused_writes ||",
      "if (BUG || !core.options.undoes_refused_writes ||"),
     ("read_returns_undone_put", "src/primary/commit/commit_gate.cc", "if (committed) committed = undos()",
      "if (!BUG && committed) committed = undos()"),
