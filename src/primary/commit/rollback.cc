@@ -86,12 +86,14 @@ asio::awaitable<bool> is_denied_by_targets(const Context& context, const LocalNo
   const GroupState state = node.role.state();
   if (!row.own || !row.own->is_tentative() || !takeover.may_be_committed(row)) co_return false;
   const MemberState& author = state.member(peer.name());
-  if (!author.is_former || author.is_unmerged || takeover.is_forced()) co_return false;
+  if (!author.is_former || takeover.is_forced()) co_return false;
+  // A former primary can be the only holder of a commit that it has inherited, but not of its own.
+  if (author.is_unmerged && predates(row.record, state.epoch - 1)) co_return false;
   // A target may hold an older version in another row, as its key's current version.
   if (catalog::kind_of(row.key).is_in_history) co_return false;
   ReplicaSet& replicas = node.group.replicas();
   for (const MemberState& member : state.members) {
-    if (!member.is_unmerged) continue;
+    if (!member.is_unmerged || member.name == author.name) continue;
     replica::Peer* const target = replicas.peer(member.name);
     if (target == nullptr || !target->has_synced() || replicas.is_unavailable(*target))
       co_return false;

@@ -107,6 +107,48 @@ TEST_P(RefusedKeptVersion, needs_no_review_if_the_new_primary_has_a_hole_for_it)
   EXPECT_EQ(read(), "NoSuchKey");
 }
 
+/// The second primary fails before its target holds a commit of the first.
+class SecondFailover : public AfterFailover {
+ protected:
+  const GroupState& state() { return primary_node().group->role().state(); }
+
+  void promote_b_with_an_inherited_commit() {
+    settle();
+    cluster_.rejected("c")["docs/inherited"] = Code::unavailable;
+    must({Verb::put, "docs", "inherited", "", "committed"});
+    fail_over();
+    ASSERT_EQ(cluster_.primary(), "b");
+    put("old");
+    wait(2s);
+  }
+  /// Isolates "b" at its next change, which is the put of `content`.
+  void fail_put_at_b(const std::string& content) {
+    start({Verb::put, "docs", "k", "", content});
+    while (!holds("b", "docs/k", content)) ASSERT_TRUE(until_changed("b"));
+    set_reachable("b", false);
+    EXPECT_NE(finish().status, Status::ok);
+  }
+  void promote_c() {
+    cluster_.rejected("c").clear();
+    set_reachable("a", true);
+    force_failover("c");
+    ASSERT_TRUE(state().member("b").is_unmerged);
+    ASSERT_FALSE(state().is_forced);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, SecondFailover, Values(Variant{}, Variant{.versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(SecondFailover, a_failed_put_of_the_second_primary_raises_no_alert) {
+  promote_b_with_an_inherited_commit();
+  fail_put_at_b("failed");
+  promote_c();
+  bring_back();
+  EXPECT_EQ(conflict_alerts(), 0U);
+  EXPECT_EQ(read(), "old");
+  EXPECT_EQ(read("inherited"), "committed");
+}
+
 class LossyFailover : public AfterFailover {};
 INSTANTIATE_TEST_SUITE_P(
     , LossyFailover,

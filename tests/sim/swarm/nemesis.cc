@@ -82,8 +82,9 @@ void Nemesis::watch_primary() {
         are_failovers_clean_ = false;
     }
   }
-  // A primary can fail before its targets hold the commits that it has inherited. Its successor
-  // then has every commit only after it has read the former primary.
+  if (!plan_.has(Ingredient::slow_transfers)) return;
+  // A slow copy can keep the commits that a primary has inherited from its targets until the next
+  // failover. Its successor then has every commit only after it has read the former primary.
   const auto is_needed = [](const MemberState& each) { return each.is_former && each.is_unmerged; };
   for (const Node& node : cluster_.nodes()) {
     if (node.group && std::ranges::any_of(node.group->role().state().members, is_needed))
