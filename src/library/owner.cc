@@ -94,7 +94,7 @@ Task<std::unique_ptr<Owner>> Owner::try_open(node::Engine& engine, GroupConfig c
   if (!lock) co_return nullptr;
   std::unique_ptr<Owner> owner(new Owner(engine, std::move(config), std::move(lock)));
   GODWIT_CO_CHECK(co_await owner->session_.open(owner->config_));
-  // The request precedes the first write, because it also affects primary::deletes_need_spares.
+  // The request precedes the first write, because it also affects primary::DeleteJournal.
   owner->session_.stores().dumps().request();
   owner->listen();
   co_return owner;

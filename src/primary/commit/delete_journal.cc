@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "primary/role/tombstones.h"
 #include "replica/reconcile/journal_segments.h"
 #include "world/signal.h"
 
@@ -65,16 +64,26 @@ bool have_all_reached(ReplicaSet& replicas, const JournalGoal& goal) {
 }  // namespace
 
 DeleteJournal::DeleteJournal(const LocalNode& node)
-    : node_(node), may_lack_a_disk_(is_partly_marked(node.group.replicas())), locks_(node.world) {}
+    : node_(node),
+      was_partly_marked_(is_partly_marked(node.group.replicas())),
+      locks_(node.world) {}
 
 bool DeleteJournal::is_needed() const {
-  return replica::may_have_journal(node_.group.replicas().home().replica->cuts().core()) &&
-         is_disk_in_doubt(node_) && (may_lack_a_disk_ || may_a_store_miss_deletes(node_));
+  return may_lack_a_disk() || may_a_store_miss_deletes(node_);
+}
+
+/// Returns true if a store without a marker may be the mount point of a disk that misses every
+/// delete. A process with a current `data_dir` recognizes such a mount point by its catalog.
+bool DeleteJournal::may_lack_a_disk() const {
+  return was_partly_marked_ &&
+         (node_.group.replicas().home().claimed_epoch != 0 || node_.group.dumps().is_due());
 }
 
 Task<void> DeleteJournal::save(const Context& context, const std::string& key) {
-  if (!catalog::kind_of(key).is_user_data) co_return Result<void>();
   ReplicaSet& replicas = node_.group.replicas();
+  if (!replica::may_have_journal(replicas.home().replica->cuts().core()) ||
+      !catalog::kind_of(key).is_user_data)
+    co_return Result<void>();
   std::vector<Member*> stores = replicas.members();
   std::erase_if(stores, [&](const Member* member) {
     return member->name() != node_.role.primary() &&
@@ -140,7 +149,6 @@ Task<void> DeleteJournal::append(const Context& context, const Member& member,
 }
 
 asio::awaitable<void> DeleteJournal::run(Context context) {
-  if (may_lack_a_disk_) co_return;
   ReplicaSet& replicas = node_.group.replicas();
   // A journal may exist after each append, and after each claim, because of earlier processes.
   const auto causes = [&] { return std::pair(appends_, replicas.home().claimed_epoch); };
@@ -148,7 +156,7 @@ asio::awaitable<void> DeleteJournal::run(Context context) {
   decltype(causes()) goal_for;
   std::optional<JournalGoal> goal;
   while (co_await context.sleep(kJournalCheckInterval)) {
-    if (causes() == removed_for) continue;
+    if (causes() == removed_for || may_lack_a_disk()) continue;
     std::optional<JournalGoal> latest = journal_goal(node_);
     if (!goal || !latest || causes() != goal_for) {
       goal = std::move(latest);

@@ -10,7 +10,7 @@
 namespace godwit::primary {
 
 /// Keeps the tombstones of committed deletes in the stores, while a store misses those deletes and
-/// the catalogs may end with this process. A put leaves its stamp, but a delete leaves no trace:
+/// all catalogs are on one disk. A put leaves its stamp, but a delete leaves no trace:
 ///
 ///   run 1  deletes `x` from B and C while A is behind, and is killed.
 ///   run 2  reaches A and C. Without C's journal, the `x` in A could be a commit that C lacks.
@@ -23,10 +23,12 @@ class DeleteJournal {
   /// `node` must outlive this object. REQUIRES: the markers were read, and no new store is marked.
   explicit DeleteJournal(const LocalNode& node);
 
-  /// Returns true if a delete that has just committed must be saved before its acknowledgement.
+  /// Returns true if a store is known to miss deletes, so that a delete that has just committed
+  /// must be saved before its acknowledgement.
   [[nodiscard]] bool is_needed() const;
   /// Saves the tombstone of `key` in each store that has committed the delete. Skips a store that
-  /// is full or refuses the journal. Cost: one PUT per store, which concurrent calls share.
+  /// is full or refuses the journal. Does nothing unless `replica::may_have_journal`.
+  /// Cost: one PUT per store, which concurrent calls share.
   /// Errors: unavailable, with Outcome::applied.
   [[nodiscard]] Task<void> save(const Context& context, const std::string& key);
   /// Removes the journals whenever all stores have caught up, until `context` is cancelled.
@@ -45,6 +47,7 @@ class DeleteJournal {
     std::shared_ptr<Batch> next = std::make_shared<Batch>();
   };
 
+  [[nodiscard]] bool may_lack_a_disk() const;
   [[nodiscard]] Task<void> save_at(const Context& context, const Member& member,
                                    const std::string& key);
   [[nodiscard]] Task<void> append(const Context& context, const Member& member,
@@ -52,8 +55,7 @@ class DeleteJournal {
   [[nodiscard]] Task<void> remove_up_to(const Context& context, std::uint64_t appends);
 
   const LocalNode& node_;
-  /// A store had lost its marker. It may be the mount point of a disk that misses every delete.
-  const bool may_lack_a_disk_;
+  const bool was_partly_marked_;             ///< a store lacked its marker at the start
   KeyLocks locks_;                           ///< by store; held while its journal changes
   std::map<std::string, Segment> segments_;  ///< by store
   std::uint64_t appends_ = 0;                ///< the number of calls of `append`

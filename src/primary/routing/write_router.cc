@@ -22,39 +22,39 @@ asio::awaitable<bool> is_idempotent(const Context& context, const Member& primar
   co_return is_versioned && !*is_versioned;
 }
 
-/// Waits until `target` has the primary's delete of `key`, or is no longer in sync.
-Task<void> until_deleted_at(const Context& context, const LocalNode& node, const Member& primary,
-                            const Member& target, const std::string& key) {
+/// Returns true once `target` has the primary's delete of `key`. Returns false once `target` is no
+/// longer in sync, or `context` ends.
+asio::awaitable<bool> until_deleted_at(const Context& context, const LocalNode& node,
+                                       const Member& primary, const Member& target,
+                                       const std::string& key) {
   constexpr Duration kRetryDelay = std::chrono::milliseconds(250);
   ReplicaSet& replicas = node.group.replicas();
   while (node.role.state().member(target.name()).is_in_sync()) {
     if (!replicas.is_unavailable(*target.replica)) {
-      const Context attempt = context.with_timeout(replicas.options().health_check_timeout);
-      if (co_await replicas.follower(target, *primary.replica).replicate_key(attempt, key)) break;
+      if (co_await replicas.follower(target, *primary.replica).replicate_key(context, key))
+        co_return true;
       target.replica->report_failure();
     } else if (replicas.role_of(target.name()).is_read_replica) {
       break;  // such a store keeps its standing
     }
-    GODWIT_CO_CHECK(co_await context.sleep(kRetryDelay));
+    if (!co_await context.sleep(kRetryDelay)) break;
   }
-  co_return Result<void>();
+  co_return false;
 }
 
-/// Extends a committed `semi_sync` delete to the spare targets. See `deletes_need_spares`.
-Task<void> delete_at_spares(const Context& context, const LocalNode& node, const Member& primary,
-                            const std::string& key) {
-  const Context bounded = context.with_timeout(std::chrono::minutes(1));
-  const std::vector<Member*> members = node.group.replicas().members();
-  for (const Member* const target : members) {
-    if (target == &primary) continue;
-    const Result<void> deleted = co_await until_deleted_at(bounded, node, primary, *target, key);
-    if (deleted) continue;
-    co_return fail(
-        Error(Code::unavailable, "the delete has not reached the store " + target->name())
-            .caused_by(deleted.error())
-            .with(Outcome::applied));
+/// Extends a committed `semi_sync` delete to the targets that have not acknowledged the delete in
+/// `receipt`. Returns false if a target misses the delete. See `deletes_need_spares`.
+asio::awaitable<bool> delete_at_spares(const Context& context, const LocalNode& node,
+                                       const Member& primary, const std::string& key,
+                                       const Receipt& receipt) {
+  const Context bounded = context.with_timeout(node.group.options().health_check_timeout);
+  bool is_everywhere = true;
+  for (const auto& [name, ack] : receipt.targets) {
+    const Member* const target = node.group.replicas().find(name).value_or(nullptr);
+    if (target == nullptr || ack == Ack::acknowledged) continue;
+    if (!co_await until_deleted_at(bounded, node, primary, *target, key)) is_everywhere = false;
   }
-  co_return Result<void>();
+  co_return is_everywhere;
 }
 
 /// Waits during the first seconds of an epoch until the inherited commits have their copies. Until
@@ -221,7 +221,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
   if (written && mode != Mode::async && replica::is_any<replica::Delete>(write.operation))
-    GODWIT_CO_CHECK(co_await secure_delete(context, primary, write.key, mode));
+    GODWIT_CO_CHECK(co_await secure_delete(context, primary, write.key, mode, *written));
   // The commit may rely on a standing that it has changed itself.
   if (written && !markers_.is_recorded(mode)) {
     const Result<void> recorded = co_await markers_.until_recorded(context, mode);
@@ -235,16 +235,15 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   co_return written;
 }
 
-/// Makes the committed delete of `key` outlive a disk that is in doubt: either all stores apply the
-/// delete, or the stores that have committed it keep its tombstone.
+/// Makes the committed delete of `key` outlive the catalogs: either all stores apply the delete, or
+/// the stores that have committed it keep its tombstone.
 Task<void> WriteRouter::secure_delete(const Context& context, const Member& primary,
-                                      const std::string& key, Mode mode) {
+                                      const std::string& key, Mode mode, const Receipt& receipt) {
   const bool is_journaled = journal_.is_needed();
   if (is_journaled) GODWIT_CO_CHECK(co_await journal_.save(context, key));
   if (mode != Mode::semi_sync || !deletes_need_spares(node_)) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await delete_at_spares(context, node_, primary, key));
-  // A spare may have fallen behind instead of applying the delete.
-  if (!is_journaled && journal_.is_needed()) GODWIT_CO_CHECK(co_await journal_.save(context, key));
+  const bool is_everywhere = co_await delete_at_spares(context, node_, primary, key, receipt);
+  if (!is_everywhere && !is_journaled) GODWIT_CO_CHECK(co_await journal_.save(context, key));
   co_await until_taken_over(context, node_);
   co_return Result<void>();
 }

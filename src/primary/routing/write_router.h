@@ -51,7 +51,7 @@ class WriteRouter {
   [[nodiscard]] Task<Receipt> commit(const Context& context, Member& primary,
                                      group::ClientWrite& write);
   [[nodiscard]] Task<void> secure_delete(const Context& context, const Member& primary,
-                                         const std::string& key, Mode mode);
+                                         const std::string& key, Mode mode, const Receipt& receipt);
 
   const LocalNode& node_;
   PrimaryRole& role_;

@@ -355,6 +355,21 @@ TEST_F(CatalogDumpsWithASpare, a_delete_of_the_first_job_survives_a_kill) {
   expect_everywhere({{"y", "1"}});
 }
 
+TEST_F(CatalogDumpsWithASpare, a_delete_survives_the_loss_of_a_machine_that_had_kept_its_disk) {
+  job({{"x", "1"}, {"kept", "1"}});
+  run(programs_.start(Programs::Disk::kept));
+  run(programs_.write("y", "2"));
+  run(context_.sleep(1s));
+  programs_.set_down({"b"});
+  for (const char* const key : {"x", "y"}) run(programs_.write(key, ""));
+  kill();
+  begin({}, {"a"});
+  for (const char* const key : {"x", "y"}) EXPECT_EQ(run(programs_.read(key)), "");
+  run(programs_.close());
+  job();
+  expect_everywhere({{"kept", "1"}});
+}
+
 TEST_F(CatalogDumpsWithASpare, a_store_that_is_behind_revives_no_deleted_object) {
   for (const char* const away : {"b", "a"}) {
     begin({{"x", "1"}});
@@ -459,6 +474,19 @@ TEST_F(DeleteJournals, a_sync_delete_survives_a_kill_and_a_second_failover) {
   job({{"y", "2"}}, {successor});
   job();
   expect_everywhere({{"kept", "1"}, {"y", "2"}});
+}
+
+TEST_F(DeleteJournals, survive_the_loss_of_a_kept_disk_together_with_the_primary) {
+  job({{"kept", "1"}});
+  run(programs_.start(Programs::Disk::kept));
+  run(programs_.write("x", "1"));
+  run(context_.sleep(1s));
+  programs_.set_down({"c"});
+  run(programs_.write("x", ""));
+  kill();
+  ASSERT_TRUE(world_.run(sim::remove_all(context_, programs_.store("a"))));
+  job();
+  expect_everywhere({{"kept", "1"}});
 }
 
 TEST_F(DeleteJournals, bind_a_later_async_job) {
