@@ -188,7 +188,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
       background, std::bind_front(&ReadRouter::progress, &opened->reads_)));
   if (opened->group_->options().remembers_state)
     opened->tasks_.spawn(opened->markers_.run(background));
-  if (opened->group_->options().uses_dumps && opened->group_->options().mode != Mode::async)
+  if (opened->group_->options().remembers_state && opened->group_->options().mode != Mode::async)
     opened->tasks_.spawn(opened->journal_.run(background));
   co_return opened;
 }

@@ -79,7 +79,7 @@ Task<void> import_segments(const Context& context, const ReplicaCore& core,
 }  // namespace
 
 bool is_journal_segment(const ReplicaCore& core, std::string_view name) {
-  return core.options.uses_dumps && name.starts_with(kJournalFolder);
+  return core.options.remembers_state && name.starts_with(kJournalFolder);
 }
 
 std::string encode_for_journal(const catalog::FeedEntry& tombstone) {

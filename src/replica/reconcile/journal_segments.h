@@ -9,11 +9,11 @@ namespace godwit::replica {
 
 /// Returns true if the group's deletes must last, and all catalogs can be lost with one disk.
 [[nodiscard]] inline bool may_have_journal(const ReplicaCore& core) {
-  return core.options.uses_dumps && core.options.mode != Mode::async;
+  return core.options.remembers_state && core.options.mode != Mode::async;
 }
 
-/// Returns true if the store key `name` is a segment, and the group uses dumps. An `async` process
-/// writes no segment, but obeys and keeps the segments of earlier processes.
+/// Returns true if the store key `name` is a segment, and one process serves all stores. An `async`
+/// process writes no segment, but obeys and keeps the segments of earlier processes.
 [[nodiscard]] bool is_journal_segment(const ReplicaCore& core, std::string_view name);
 
 /// Encodes `tombstone` for a segment. Encoded tombstones can be concatenated.
