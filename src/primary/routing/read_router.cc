@@ -76,6 +76,16 @@ Task<std::vector<Member*>> fresh_stores(const Context& context, const std::vecto
   co_return fresh;
 }
 
+/// Returns true if `primary` has read the change feed of `store` to its end at least once. A store
+/// that has joined through another target can hold objects whose tombstones the primary has
+/// collected. The primary repeats those deletes when it finds the objects in that feed.
+bool has_examined(ReplicaSet& replicas, const Member& primary, const std::string& store) {
+  const replica::Peer* const peer = replicas.peer(store);
+  if (peer == nullptr || peer == primary.replica.get() || peer->self().id == 0) return false;
+  const catalog::FeedPosition any = std::min<catalog::FeedPosition>(peer->self().last, 1);
+  return replicas.follower(primary, *peer).has_all_up_to(any);
+}
+
 /// Returns the time of the version that a get or a head returned, if any.
 template <class T>
 std::optional<HybridTime> version_time(const Result<T>& result) {
@@ -294,6 +304,7 @@ Task<FeedProgress> ReadRouter::progress_of(const Context& context, const Member&
   FeedProgress progress{.epoch = node_.role.epoch()};
   replica::Replica& source = *primary.replica;
   if (!takeover_.is_done() || primary.lacks_keys || !source.self().is_complete) co_return progress;
+  if (!has_examined(node_.group.replicas(), primary, holder)) co_return progress;
   // Grant first, so that `end` includes all writes that can commit without the holder.
   const bool is_leased = members_.grant_read_lease(holder);
   if (source.uncommitted_writes() > 0) GODWIT_CO_CHECK(co_await source.catalog().drain(context));

@@ -114,6 +114,25 @@ TEST_P(SyncStaleReads, never_show_an_uncommitted_write) {
   cluster_.set_stalled("c", false);
 }
 
+class JoiningReads : public StaleReads {};
+INSTANTIATE_TEST_SUITE_P(, JoiningReads,
+                         Values(Variant{.mode = Mode::async, .stores = 2, .has_spare = true}),
+                         PrintToStringParamName());
+
+TEST_P(JoiningReads, return_no_object_that_was_deleted_before_the_primary_knew_the_store) {
+  const sim::Cluster::Names all{"a", "b", "d"};
+  for (const char* const store : {"d", "b"})
+    ASSERT_TRUE(result_of(cluster_.reconfigure(cluster_.node_of(store), all)));
+  run(cluster_.start(cluster_.node_of("d")));
+  ASSERT_TRUE(until([this] { return holds("d", "docs/k", "old"); }));
+  wait(5s);
+  must({Verb::remove, "docs", "k"});
+  wait(1min);  // "a" collects the tombstone
+  ASSERT_TRUE(result_of(cluster_.reconfigure(cluster_.node_of("a"), all)));
+  EXPECT_FALSE(until([this] { return read_at("d") == "old"; }, 20s));
+  bring_back();
+}
+
 class UnboundedReads : public StaleReads {
  protected:
   UnboundedReads() { cluster_.options().max_staleness = kUnboundedStaleness; }
