@@ -236,9 +236,12 @@ class Judge {
     }
     model.hindsight = KeyModel::Hindsight::of(keys_.at({bucket, key}));
     // The rollback of a lost write repeats the key's version, and so races with a conditional put.
+    // The history omits the deletes of lifecycle rules, and any fault can lose such a delete.
     const Failovers failovers = failovers_of(bucket);
     for (const Operation* const operation : keys_.at({bucket, key})) {
-      if (!failovers.empty() && operation->end >= failovers.front().time)
+      const bool may_lose_expiry =
+          model.expires_after && operation->end >= expectations_.first_fault;
+      if (may_lose_expiry || (!failovers.empty() && operation->end >= failovers.front().time))
         model.hindsight.raced.insert(operation);
     }
     const auto is_early = [&](const Operation* operation) {
