@@ -33,7 +33,7 @@ void order_optional_writes(std::vector<Candidate>& candidates,
   for (Candidate& candidate : candidates) {
     const Operation& write = *candidate.operation;
     candidate.precedes.clear();
-    if (!candidate.is_optional || !is_ordered(write)) continue;
+    if (!candidate.is_optional || candidate.may_overtake || !is_ordered(write)) continue;
     for (std::size_t i = 0; i < candidates.size(); ++i) {
       const Operation& later = *candidates[i].operation;
       if (!candidates[i].is_optional && later.is_write() && later.is_ok() &&

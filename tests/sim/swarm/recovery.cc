@@ -120,6 +120,9 @@ class SubjectReigns {
       const auto [operation, first, last] = placements_[i];
       Candidate candidate = subject_.candidates[i];
       const bool may_return = is_replayed(operation->request) && first < reign;
+      // After a forced failover, no store can tell that a legal hold has failed.
+      candidate.may_overtake =
+          may_return && operation->request.verb == Verb::set_hold && failovers_[first].is_forced;
       if (fates[i] != Fate::kept) {
         if (candidate.is_observer || !may_have_written(*operation)) continue;
         if (fates[i] == Fate::lost && !may_return) continue;

@@ -21,6 +21,7 @@ struct Candidate {
   bool is_unseen = false;    ///< a plain put whose content no response shows
   bool is_observer = false;  ///< an object request, which only reads the state of its bucket
   Duration latest = Duration::max();  ///< an optional operation takes effect by then, or never
+  bool may_overtake = false;          ///< G2 does not apply
 };
 
 /// The furthest point that a failed search has reached.
