@@ -234,6 +234,9 @@ Task<replica::Applied> Rollback::judge(const Context& context, Member& primary, 
   if (epoch_of(offer.record) > node_.role.epoch()) {
     // This primary has been replaced. The new state tells whether its leftovers need a review.
     co_await lease_.refresh(context, peer.name());
+    // The store must first close its timeline, or its last state would mix two epochs.
+    if (primary.replica->is_target())
+      co_return fail(Code::cancelled, "the change must wait for its cut");
     co_return co_await primary.replica->applier().apply(context, peer, offer);
   }
   GODWIT_CO_TRY(Rows rows, co_await related_rows(context, primary, peer, offer));

@@ -58,6 +58,25 @@ Task<void> extend_by_stamps(const Context& context, replica::Replica& store,
   co_return Result<void>();
 }
 
+/// Returns true if `store` holds a write of its own clients that `donor` has neither copied nor
+/// seen rolled back. A timeline cannot tell, because one rollback makes it include all earlier
+/// writes.
+Task<bool> has_diverged_from(const Context& context, replica::Replica& store,
+                             replica::Peer& donor) {
+  const catalog::VersionVector known = donor.self().clock;
+  if (known.of(store.self().id) >= store.self().counter) co_return false;
+  for (catalog::FeedPage page; !page.is_last;) {
+    GODWIT_CO_TRY(page, co_await store.read_feed(context, page.end, kLandingPageSize));
+    for (const catalog::FeedEntry& row : page.offers) {
+      if (!row.own || known.covers(row.own->id) || replica::overtakes_cuts(row)) continue;
+      const Context bounded = context.with_timeout(kDonorTimeout);
+      GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await donor.read_key(bounded, row.key));
+      if (!theirs.record.context.covers(row.own->id)) co_return true;
+    }
+  }
+  co_return false;
+}
+
 }  // namespace
 
 bool Landing::is_done() const {
@@ -120,6 +139,13 @@ Task<Landing::Plan> Landing::make_plan(const Context& context, const Member& pri
     }
     if (theirs && theirs->is_open_ended) plan.complete = store;
     if (!theirs || !theirs->timeline || plan.own.includes(*theirs->timeline)) continue;
+    // An operator can promote a former primary whose lost writes have not been rolled back.
+    if (role_.state().forced_epoch == plan.epoch && theirs->timeline->epoch > plan.own.epoch &&
+        !primary.replica->cuts().core().options.replays_diverged_writes) {
+      GODWIT_CO_TRY(const bool has_diverged,
+                    co_await has_diverged_from(context, *primary.replica, *store));
+      if (has_diverged) continue;
+    }
     plan.newest.join(*theirs->timeline);
     donors.emplace(std::pair(theirs->timeline->epoch, theirs->timeline->end), store);
   }

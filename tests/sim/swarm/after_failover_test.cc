@@ -149,6 +149,35 @@ TEST_P(SecondFailover, a_failed_put_of_the_second_primary_raises_no_alert) {
   EXPECT_EQ(read("inherited"), "committed");
 }
 
+class DivergedSuccessor : public AfterFailover {};
+INSTANTIATE_TEST_SUITE_P(
+    , DivergedSuccessor,
+    Values(Variant{.mode = Mode::async},
+           Variant{.mode = Mode::async, .stores = 2, .coordination = Coordination::witness},
+           kTwoSites),
+    PrintToStringParamName());
+
+TEST_P(DivergedSuccessor, does_not_mix_its_lost_writes_with_the_cut_of_a_later_epoch) {
+  put("old");
+  settle();
+  set_reachable("b", false);
+  if (GetParam().stores > 2) set_reachable("c", false);
+  put("only at a");
+  isolate_only_a();
+  force_failover("b");
+  must({Verb::put, "docs", "later", "", "of b"});
+  cluster_.rejected("b")[".godwit/conflicts/"] = Code::unavailable;  // delays the rollback
+  set_reachable("a", true);
+  wait(10s);
+  set_reachable("b", false);
+  cluster_.rejected("b").clear();
+  force_failover("a");
+  bring_back();
+  EXPECT_EQ(read(), "only at a");
+  EXPECT_EQ(read("later"), "NoSuchKey");
+  EXPECT_TRUE(is_set_aside("of b"));
+}
+
 class LossyFailover : public AfterFailover {};
 INSTANTIATE_TEST_SUITE_P(
     , LossyFailover,
