@@ -128,8 +128,7 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
   options.log = &log();
   options.is_shared = hosting_.tenure != nullptr;
-  options.remembers_state =
-      decides_primary && !options.is_shared && !plan.witness && config.etcd.endpoints.empty();
+  options.remembers_state = decides_primary && !options.is_shared;
   options.uses_dumps = options.remembers_state && hosting_.shard.count == 1 &&
                        std::ranges::all_of(plan.members, &std::string::empty, &Member::catalog);
   auto naming = options.remembers_state && is_first_open
