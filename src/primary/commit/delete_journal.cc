@@ -82,7 +82,7 @@ bool DeleteJournal::may_lack_a_disk() const {
 Task<void> DeleteJournal::save(const Context& context, const std::string& key) {
   ReplicaSet& replicas = node_.group.replicas();
   if (!replica::may_have_journal(replicas.home().replica->cuts().core()) ||
-      !catalog::kind_of(key).is_user_data)
+      !catalog::kind_of(catalog::client_key_of(key)).is_user_data)
     co_return Result<void>();
   std::vector<Member*> stores = replicas.members();
   std::erase_if(stores, [&](const Member* member) {

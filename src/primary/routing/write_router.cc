@@ -1,12 +1,15 @@
 #include "primary/routing/write_router.h"
 
 #include <utility>
+#include <vector>
 
 #include "primary/role/tombstones.h"
 #include "primary/role/write_fence.h"
 #include "primary/routing/request_forwarder.h"
 #include "primary/routing/stream_watch.h"
 #include "replica/format/bucket_record.h"
+#include "replica/format/version_key.h"
+#include "replica/format/versioning.h"
 
 namespace godwit::primary {
 namespace {
@@ -42,19 +45,33 @@ asio::awaitable<bool> until_deleted_at(const Context& context, const LocalNode& 
   co_return false;
 }
 
+/// Returns the rows that a delete of `key`, or of one of its versions, has changed.
+std::vector<std::string> rows_of_delete(const std::string& key, const Receipt& receipt) {
+  if (receipt.label.empty()) return {key};
+  return {replica::version_key(key, replica::Label::parse(receipt.label).id), key};
+}
+
 /// Extends a committed `semi_sync` delete to the targets that have not acknowledged the delete in
 /// `receipt`. Returns false if a target misses the delete. See `deletes_need_spares`.
 asio::awaitable<bool> delete_at_spares(const Context& context, const LocalNode& node,
-                                       const Member& primary, const std::string& key,
+                                       const Member& primary, const std::vector<std::string>& rows,
                                        const Receipt& receipt) {
   const Context bounded = context.with_timeout(node.group.options().health_check_timeout);
   bool is_everywhere = true;
   for (const auto& [name, ack] : receipt.targets) {
     const Member* const target = node.group.replicas().find(name).value_or(nullptr);
     if (target == nullptr || ack == Ack::acknowledged) continue;
-    if (!co_await until_deleted_at(bounded, node, primary, *target, key)) is_everywhere = false;
+    for (const std::string& row : rows) {
+      if (!co_await until_deleted_at(bounded, node, primary, *target, row)) is_everywhere = false;
+    }
   }
   co_return is_everywhere;
+}
+
+Task<void> save_all(const Context& context, DeleteJournal& journal,
+                    const std::vector<std::string>& rows) {
+  for (const std::string& row : rows) GODWIT_CO_CHECK(co_await journal.save(context, row));
+  co_return Result<void>();
 }
 
 /// Waits during the first seconds of an epoch until the inherited commits have their copies. Until
@@ -220,7 +237,8 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(co_await inherited_.secure(context, primary, write.key));
     GODWIT_CO_CHECK(co_await gate_.confirm_read(context, primary, write.key, observed));
   }
-  if (written && mode != Mode::async && replica::is_any<replica::Delete>(write.operation))
+  const bool is_delete = replica::is_any<replica::Delete, replica::DeleteVersion>(write.operation);
+  if (written && mode != Mode::async && is_delete)
     GODWIT_CO_CHECK(co_await secure_delete(context, primary, write.key, mode, *written));
   // The commit may rely on a standing that it has changed itself.
   if (written && !markers_.is_recorded(mode)) {
@@ -239,11 +257,12 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
 /// the stores that have committed it keep its tombstone.
 Task<void> WriteRouter::secure_delete(const Context& context, const Member& primary,
                                       const std::string& key, Mode mode, const Receipt& receipt) {
+  const std::vector<std::string> rows = rows_of_delete(key, receipt);
   const bool is_journaled = journal_.is_needed();
-  if (is_journaled) GODWIT_CO_CHECK(co_await journal_.save(context, key));
+  if (is_journaled) GODWIT_CO_CHECK(co_await save_all(context, journal_, rows));
   if (mode != Mode::semi_sync || !deletes_need_spares(node_)) co_return Result<void>();
-  const bool is_everywhere = co_await delete_at_spares(context, node_, primary, key, receipt);
-  if (!is_everywhere && !is_journaled) GODWIT_CO_CHECK(co_await journal_.save(context, key));
+  const bool is_everywhere = co_await delete_at_spares(context, node_, primary, rows, receipt);
+  if (!is_everywhere && !is_journaled) GODWIT_CO_CHECK(co_await save_all(context, journal_, rows));
   co_await until_taken_over(context, node_);
   co_return Result<void>();
 }

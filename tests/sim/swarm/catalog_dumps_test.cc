@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "replica/format/versioning.h"
 #include "replica/trust/marker_note.h"
 #include "sim/region.h"
 #include "sim/swarm/programs.h"
@@ -242,6 +243,7 @@ TEST_F(CatalogDumps, a_late_copy_of_a_killed_job_revives_no_deleted_key) {
   programs_.options().round_trip = 100ms;
   job();
   begin({{"y", "1"}});
+  // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto delay_the_copy = [this]() -> asio::awaitable<void> {
     (co_await context_.sleep(35ms)).value();  // the primary has the object by then
     programs_.options().late = 1;
@@ -487,6 +489,46 @@ TEST_F(DeleteJournals, survive_the_loss_of_a_kept_disk_together_with_the_primary
   ASSERT_TRUE(world_.run(sim::remove_all(context_, programs_.store("a"))));
   job();
   expect_everywhere({{"kept", "1"}});
+}
+
+/// Deletes one version of a key while the store "c" is down, and loses the primary's machine.
+class DeletedVersions : public DeleteJournals {
+ protected:
+  /// Returns the bodies that remain in "c" after the delete of the version `deleted` of `values`.
+  std::multiset<std::string> remains(const std::vector<std::string>& values, std::size_t deleted) {
+    const replica::VersioningPolicy enabled{.state = replica::Versioning::enabled};
+    begin({{replica::policy_key("b/"), enabled.to_text()}});
+    std::vector<std::string> ids;
+    for (const std::string& value : values) {
+      run(programs_.write("b/x", value));
+      const ObjectInfo info = run(programs_.group().head(context_, "b/x", {})).info;
+      ids.push_back(replica::Label::parse(info.label).id);
+    }
+    run(context_.sleep(1s));
+    programs_.set_down({"c"});
+    run(programs_.group().apply(context_, "b/x", replica::DeleteVersion{ids.at(deleted)}, {}));
+    kill();
+    EXPECT_TRUE(world_.run(sim::remove_all(context_, programs_.store("a"))));
+    job();
+    job();
+    std::multiset<std::string> bodies;
+    for (const char* const prefix : {"b/", ".godwit/versions/"}) {
+      for (const auto& [key, body] : run(programs_.contents("c", prefix))) bodies.insert(body);
+    }
+    return bodies;
+  }
+};
+
+TEST_F(DeletedVersions, an_older_version_stays_deleted) {
+  EXPECT_THAT(remains({"1", "2"}, 0), testing::ElementsAre("2"));
+}
+
+TEST_F(DeletedVersions, the_current_version_stays_deleted) {
+  EXPECT_THAT(remains({"1", "2"}, 1), testing::AllOf(testing::Contains("1"), testing::Each("1")));
+}
+
+TEST_F(DeletedVersions, the_only_version_stays_deleted) {
+  EXPECT_THAT(remains({"1"}, 0), testing::IsEmpty());
 }
 
 TEST_F(DeleteJournals, bind_a_later_async_job) {
