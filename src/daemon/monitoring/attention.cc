@@ -63,6 +63,8 @@ bool may_hold_set_aside(const TargetStatus& target, const GroupStatus& status,
                         const GroupConfig& config) {
   if (status.set_aside > 0) return true;
   if (status.epoch <= 1) return false;
+  const std::optional<LastMove>& move = status.last_move;
+  if (move && move->from == target.name && !move->may_lack_commits) return false;
   // After a restart, this node cannot count the set-aside writes of an unreachable store.
   if (!target.is_remote || !target.is_known || !fenced_store(status).empty()) return true;
   // The store's last report had none, but a store that was a primary may have yet to find some.

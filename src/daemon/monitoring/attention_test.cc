@@ -109,6 +109,21 @@ TEST(Attention, does_not_advise_a_failover_to_a_target_that_is_behind) {
   EXPECT_TRUE(attention_of(status, group_config(), "").front().todo().starts_with("bring a back"));
 }
 
+TEST(Attention, warns_of_set_aside_writes_only_if_the_failover_may_have_lost_a_commit) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy, .epoch = 2};
+  status.targets = {target("b")};
+  status.targets[0].health = Health::unhealthy;
+  status.last_move = LastMove{.from = "b", .is_fenced = true};
+  const auto warns = [&status] {
+    return attention_of(status, group_config()).at(0).todo().contains("set aside");
+  };
+  EXPECT_TRUE(warns());
+  status.last_move->may_lack_commits = false;
+  EXPECT_FALSE(warns());
+  status.last_move->from = "c";  // "b" may have been the primary before "c"
+  EXPECT_TRUE(warns());
+}
+
 TEST(Attention, reports_comparison_results_with_a_remedy) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);
