@@ -123,6 +123,8 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
   GODWIT_CO_CHECK(co_await fetch_review(session, client, filter, group, list));
   GODWIT_CO_TRY(ServiceJson chosen, choose_items(list.items, action, a.names));
   if (chosen.empty()) print_text(session, fmt::format("There is nothing to {}.\n", a.action));
+  if (list.items.empty() && !a.prefix.empty())
+    print_text(session, review_view(list.items, a.prefix));
   int exit_code = list.is_complete ? kDone : kPartial;
   StatusLine line(session);
   for (std::size_t i = 0; i < chosen.size(); ++i) {

@@ -115,6 +115,7 @@ def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
     assert re.search(r"\n  g +dead_letter +b .* dead_letter/b/dead ", listed)
     assert "/both" not in cli("review", "--kind", "dead_letter", "--store", "b", expect=1).stdout
     assert "nothing to restore at 'dead'" in cli("review", "restore", "dead", expect=4).stderr
+    assert "starts with the bucket" in cli("review", "restore", "--prefix", "s3://both").stdout
     assert re.fullmatch(r"restored  conflict/\S+/both\n", cli("review", "restore", "both").stdout)
     assert re.search(r"dead_letter/b/dead.*\[request ",
                      cli("review", "retry", "dead", expect=3).stderr)
