@@ -190,16 +190,16 @@ def test_aws_chunked_bodies_are_decoded_before_they_are_stored(gateway):
                      aws_chunked.UNSIGNED_WITH_TRAILER):
         key = encoding
         headers = gateway.sign("PUT", f"/bucket/{key}", {**aws_chunked.headers_for(encoding, body),
-                                                         "Content-Encoding": "aws-chunked,br"})
+                                                         "Content-Encoding": "aws-chunked, gzip, br"})
         sent = aws_chunked.encode(chunks, None if "UNSIGNED" in encoding else headers,
                                   aws_chunked.crc32_trailer(body) if "TRAILER" in encoding else "")
         # An iterator makes http.client add HTTP's own chunked transfer encoding.
         assert gateway.send("PUT", f"/bucket/{key}", iter([sent[:5], sent[5:]]), headers)[0] == 200
         gateway.assert_replicated(key, body, etag_of(body))
-        assert gateway.head(key)["ContentEncoding"] == "br"
+        assert gateway.head(key)["ContentEncoding"] == "gzip, br"
         if gateway.ceph:
             stored = gateway.ceph.client.head_object(Bucket=gateway.ceph_bucket, Key=key)
-            assert stored["ContentEncoding"] == "br"
+            assert stored["ContentEncoding"] == "gzip, br"
 
 
 @with_directory_or_ceph

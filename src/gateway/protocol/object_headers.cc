@@ -29,10 +29,11 @@ std::string without_aws_chunked(std::string_view codings) {
   if (!codings.contains("aws-chunked")) return std::string(codings);
   std::string remaining;
   while (!codings.empty()) {
-    const std::string_view coding = trim(take_until(codings, ','));
-    if (coding != "aws-chunked") remaining.append(remaining.empty() ? "" : ",").append(coding);
+    const std::string_view coding = take_until(codings, ',');
+    if (trim(coding) == "aws-chunked") continue;
+    remaining.append(remaining.empty() ? "" : ",").append(coding);
   }
-  return remaining;
+  return std::string(trim(remaining));
 }
 
 S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
