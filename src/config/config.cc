@@ -295,6 +295,7 @@ Result<void> Reader::read_targets(const toml::node& targets, ReplicationConfig& 
 
 /// Converts `primary`, `targets` and `replicas` to the group's list of stores.
 Result<void> Reader::read_members(const toml::table& table, GroupDraft& draft) {
+  // NOLINTNEXTLINE(*-slicing): only the common settings are copied.
   ReplicationConfig group{draft.config};
   // Read `primary` even if the topology has none, so that the conversion rejects the setting.
   if (group.topology == Topology::primary_replica || table.contains(kPrimary)) {

@@ -112,7 +112,7 @@ Task<bool> replaces_unkept_version(const Context& context, replica::Replica& rep
   if (!current || !is_news(offer.record, own)) co_return false;
   const std::string older = replica::version_key(offer.key, replica::version_id(*current));
   GODWIT_CO_TRY(const auto kept, co_await replica.record_of(context, older, kFinished));
-  co_return kept.versions.empty();
+  co_return kept.versions.empty();  // NOLINT(*-standalone-empty): co_return uses the result
 }
 
 /// Returns true if applying `offer` has brought new data into the store. A store can delete

@@ -154,6 +154,7 @@ asio::awaitable<bool> Inlet::serve(Exchange& exchange) {
   co_return true;
 }
 
+// NOLINTNEXTLINE(*-unnecessary-value-param): the handler is moved.
 asio::awaitable<void> serve_on(World& world, Handler handler, World& home, Exchange& exchange) {
   Inlet inlet(home, {});
   const auto server = inlet.factory()(world, {}, std::move(handler));

@@ -23,7 +23,7 @@ EmptyRanges::Read::Read(EmptyRanges& ranges, Span bounds)
     : ranges_(ranges), bounds_(std::move(bounds)) {
   const std::lock_guard lock(ranges_.mutex_);
   entry_ = ranges_.reads_.insert(ranges_.reads_.end(), this);
-  last_serial_ = ranges_.serial_;
+  last_serial_ = ranges_.serial_;  // NOLINT(*-prefer-member-initializer): it needs the lock
   for (const Batch* const batch : ranges_.writes_) note(*batch);
 }
 

@@ -107,7 +107,7 @@ struct CallInfo {
 template <auto function>
 struct CallType;
 template <class R, class First, class... Args, R (*function)(First&, Args...)>
-struct CallType<function> {
+struct CallType<function> {  // NOLINT(*-member-init): each call gives its kind
   using Arguments = std::tuple<std::remove_cvref_t<Args>...>;
   using Value = typename AsResult<R>::type::value_type;
 

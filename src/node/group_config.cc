@@ -34,6 +34,7 @@ Result<GroupConfig> from_primary_and_targets(const ReplicationConfig& config) {
   }
   StoreConfig primary = config.primary;
   if (primary.name.empty()) primary.name = "primary";
+  // NOLINTNEXTLINE(*-slicing): only the common settings are copied.
   GroupConfig group{config, config.targets, primary.name};
   group.stores.insert(group.stores.begin(), std::move(primary));
   return group;
@@ -51,6 +52,7 @@ Result<GroupConfig> from_replicas(const ReplicationConfig& config) {
                          "the settings of a target apply only to a group with a primary",
                          "keep the defaults of the settings from `priority` to `bandwidth`");
   }
+  // NOLINTNEXTLINE(*-slicing): only the common settings are copied.
   return GroupConfig{config, config.replicas};
 }
 

@@ -51,7 +51,7 @@ TEST(ForkTest, a_child_inherits_no_lock_of_an_event_loop) {
 
 TEST(ForkTest, a_child_inherits_no_lock_of_a_blocking_job) {
   BlockingPool pool(1);
-  expect_children_find_lock_free([&pool](auto job) { pool.post(job); });
+  expect_children_find_lock_free([&pool](auto job) { pool.post(std::move(job)); });
 }
 
 TEST(ForkTest, a_job_that_waits_for_the_forking_thread_does_not_prevent_the_fork) {

@@ -10,7 +10,7 @@ namespace godwit::sim {
 
 /// The keys and leases of a simulated etcd.
 struct EtcdState {
-  struct Lease {
+  struct Lease {  // NOLINT(*-member-init): each lease gives both fields
     Duration ttl;
     MonoTime end;
   };

@@ -63,7 +63,7 @@ struct Attention {
 template <class Kind>
 class ProblemTable {
  public:
-  struct Row {
+  struct Row {  // NOLINT(*-member-init): each row gives its kind and severity
     Kind kind;
     Severity severity;
     std::string_view consequence;
@@ -80,7 +80,7 @@ class ProblemTable {
 
   /// Returns an occurrence of `kind`. A caller that knows the cause may then replace the remedy.
   [[nodiscard]] Attention describe(Kind kind, const ProblemSubject& subject,
-                                   std::string message) const {
+                                   std::string message) const {  // NOLINT(*-value-param): moved
     const Row& row = *std::ranges::find(rows_, kind, &Row::kind);
     return {.kind = std::string(enum_name(kind)),
             .severity = row.severity,

@@ -113,7 +113,7 @@ Result<S3Endpoint*> ServedShard::find_s3() {
 }
 
 http::ServerFactory ServedShard::listener(peers::Door door, const std::string& group,
-                                          http::Endpoint address) {
+                                          http::Endpoint address) {  // NOLINT(*-value-param): moved
   const auto is_owner = [tenure = groups_.hosting().tenure] {
     return !tenure || tenure->is_valid();
   };

@@ -410,7 +410,7 @@ Response Client::decode(const Request& request, const S3Response& received) cons
 }
 
 std::string Client::decode_content(const Request& request, const S3Response& received) const {
-  const std::string content = content_of(between(received.header("ETag"), "\"", "\""));
+  std::string content = content_of(between(received.header("ETag"), "\"", "\""));
   if (body_of(content) != received.body)
     return content + " with the body " + received.body.substr(0, 40);
   for (const auto& [name, value] : metadata_of(request, content)) {

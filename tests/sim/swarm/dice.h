@@ -21,7 +21,7 @@ class Dice {
   /// Creates dice that are independent of those for any other name.
   Dice(std::uint64_t seed, std::string_view name) {
     for (const char letter : name) seed = Dice{seed, static_cast<std::uint64_t>(letter)}.next();
-    state_ = next() ^ seed;
+    state_ = next() ^ seed;  // NOLINT(*-prefer-member-initializer): `next` reads the state
   }
 
   std::uint64_t next() {
