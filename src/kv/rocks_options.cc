@@ -6,12 +6,17 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 #include <rocksdb/write_buffer_manager.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <memory>
 #include <utility>
+
+#if ROCKSDB_MAJOR >= 8  // <rocksdb/cache.h> now only declares Cache
+#include <rocksdb/advanced_cache.h>
+#endif
 
 namespace godwit::kv {
 namespace {
