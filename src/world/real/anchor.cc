@@ -7,6 +7,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
+#include <span>
 
 namespace godwit {
 namespace {
@@ -14,13 +16,23 @@ namespace {
 // NOLINTNEXTLINE(*-avoid-non-const-global-variables): each thread runs one operation at a time.
 thread_local Anchor::OpenDirectories* current_operation = nullptr;
 
+// The headers of the portable release predate STATX_MNT_ID and `stx_mnt_id` (Linux 5.8).
+constexpr unsigned kStatxMountId = 0x1000;
+constexpr std::size_t kMountIdOffset = 0x90;
+
+std::uint64_t mount_id_of(const struct statx& found) {
+  std::uint64_t id = 0;
+  std::memcpy(&id, std::as_bytes(std::span(&found, 1)).subspan(kMountIdOffset).data(), sizeof id);
+  return id;
+}
+
 bool identify(int at, const char* path, struct statx& found) {
-  return ::statx(at, path, AT_EMPTY_PATH, STATX_INO | STATX_BTIME | STATX_MNT_ID, &found) == 0;
+  return ::statx(at, path, AT_EMPTY_PATH, STATX_INO | STATX_BTIME | kStatxMountId, &found) == 0;
 }
 
 /// REQUIRES: one of the directories is open, so that its numbers cannot have been reused.
 bool is_same_directory(const struct statx& a, const struct statx& b) {
-  return a.stx_ino == b.stx_ino && a.stx_mnt_id == b.stx_mnt_id &&
+  return a.stx_ino == b.stx_ino && mount_id_of(a) == mount_id_of(b) &&
          a.stx_dev_major == b.stx_dev_major && a.stx_dev_minor == b.stx_dev_minor;
 }
 

@@ -23,11 +23,13 @@ namespace {
 constexpr std::uint32_t kZfsMagic = 0x2fc12fc1;
 /// The number of cachestat(2), which older C libraries lack.
 constexpr int kCachestat = 451;
+/// RESOLVE_CACHED of openat2(2), which older kernel headers lack.
+constexpr std::uint64_t kResolveCached = 0x20;
 /// How far beyond a read the kernel is assumed to read ahead.
 constexpr Bytes kMaxReadahead = 8 * kMiB;
 
 Descriptor open_cached(const std::string& path, Links links, unsigned flags) {
-  open_how how{.flags = flags | O_CLOEXEC, .mode = 0, .resolve = RESOLVE_CACHED};
+  open_how how{.flags = flags | O_CLOEXEC, .mode = 0, .resolve = kResolveCached};
   if (links == Links::refuse) how.resolve |= RESOLVE_NO_SYMLINKS;
   return Descriptor(
       static_cast<int>(::syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how)));
