@@ -44,10 +44,21 @@ std::string lengthened(const std::string& name) {
 
 using Names = std::map<std::string, std::string>;
 
-Names with_names(const Names& pairs, std::string (*changed)(const std::string& name)) {
-  Names all;
-  for (const auto& [name, value] : pairs) all[changed(name)] = value;
-  return all;
+void pack_names(Packer& packer, const Names& pairs) {
+  packer.add(std::uint64_t{pairs.size()});
+  for (const auto& [name, value] : pairs) {
+    packer.add(std::string_view(shortened(name)));
+    packer.add(std::string_view(value));
+  }
+}
+
+Names unpack_names(Unpacker& from) {
+  Names pairs;
+  for (std::uint64_t left = from.number(); left > 0 && !from.is_broken(); --left) {
+    std::string name = lengthened(from.text());
+    pairs[std::move(name)] = from.text();
+  }
+  return pairs;
 }
 
 std::uint64_t contents_of(const Record& record) {
@@ -78,8 +89,8 @@ std::string encode(const Record& record) {
     const std::string& value = record.metadata.*field;
     if (!value.empty()) packer.add(std::string_view(value));
   }
-  packer.add(with_names(record.metadata.user, shortened));
-  packer.add(with_names(record.metadata.tags, shortened));
+  pack_names(packer, record.metadata.user);
+  pack_names(packer, record.metadata.tags);
   if (record.packed_at) packer.add(*record.packed_at);
   return packer.take();
 }
@@ -96,8 +107,8 @@ std::optional<Record> decode(const std::string& packed) {
     const bool has = (contents >> (kFirstField + i) & 1) != 0;
     if (has) record.metadata.*kFields[i] = from.text();
   }
-  record.metadata.user = with_names(from.pairs(), lengthened);
-  record.metadata.tags = with_names(from.pairs(), lengthened);
+  record.metadata.user = unpack_names(from);
+  record.metadata.tags = unpack_names(from);
   if ((contents & kPacked) != 0) record.packed_at = from.number();
   if (!from.is_complete()) return std::nullopt;
   return record;

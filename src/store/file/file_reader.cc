@@ -182,18 +182,17 @@ Task<GetResult> FileReader::get(const Context& context, const std::string& key,
   if (!options.if_match.empty() && options.if_match != object->info.etag)
     co_return version_mismatch();
   GODWIT_CO_TRY(const ByteRange range, resolve_range(options, object->info.size));
-  GetResult result;
-  // The first append to a client's object changes its ETag, so a retry treats the file as a log.
-  object->may_grow = !uses_caches_ || !ContentEtag::parse(object->info.etag);
-  result.info = std::move(object->info);
+  Result<GetResult> result(std::in_place, std::move(object->info));
   if (!object->file) {
     object->head.erase(0, range.offset).resize(range.size);
-    result.body = std::make_unique<MemoryBody>(std::move(object->head));
+    result->body = std::make_unique<MemoryBody>(std::move(object->head));
     co_return result;
   }
-  result.is_local_file = true;
-  result.body = std::make_unique<FileBody>(world_, threads_, std::move(object), range,
-                                           location_of(store_, "get", key));
+  // The first append to a client's object changes its ETag, so a retry treats the file as a log.
+  object->may_grow = !uses_caches_ || !ContentEtag::parse(result->info.etag);
+  result->is_local_file = true;
+  result->body = std::make_unique<FileBody>(world_, threads_, std::move(object), range,
+                                            location_of(store_, "get", key));
   co_return result;
 }
 

@@ -144,11 +144,12 @@ class RetryStore final : public ForwardingStore {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     const auto open = [&] { return inner().get(context, key, options); };
-    GODWIT_CO_TRY(GetResult got, co_await retry<GetResult>(context, policy_, open));
-    const Result<ByteRange> range = resolve_range(options, got.info.size);
+    Result<GetResult> got = co_await retry<GetResult>(context, policy_, open);
     const bool is_embedded = capabilities().no_late_writes;
-    if (!is_embedded && range && range->size >= kMinResumedSize && !got.info.etag.empty())
-      got.body = std::make_unique<ResumingBody>(context, inner(), policy_, key, got, *range);
+    if (!got || is_embedded) co_return got;
+    const Result<ByteRange> range = resolve_range(options, got->info.size);
+    if (range && range->size >= kMinResumedSize && !got->info.etag.empty())
+      got->body = std::make_unique<ResumingBody>(context, inner(), policy_, key, *got, *range);
     co_return got;
   }
 
