@@ -3,6 +3,8 @@
 
 One daemon serves a `semi_sync` group of two directories. The count covers all threads, but not the
 kernel. It includes periodic work, so use an idle machine. Give two builds to compare them.
+RocksDB's share is counted separately, because the random shape of its skip list changes the total by
+up to 8 % between runs.
 """
 import argparse
 import pathlib
@@ -16,26 +18,41 @@ from support.daemon import Daemon  # noqa: E402
 from support.gateway import Gateway, client_of, noise  # noqa: E402
 
 BODY = noise(4096)
+# RocksDB's functions, of which some have no symbol, and the helpers of its key comparisons.
+ROCKSDB = re.compile(r"rocksdb|^0x|__tls_get_addr|memcmp")
+
+
+def count_by_share(dump):
+    """Returns the instructions in a Callgrind dump outside RocksDB, and those inside."""
+    counts, is_rocksdb, is_call = [0, 0], False, False
+    for line in dump.splitlines():
+        if line.startswith("fn="):
+            is_rocksdb = bool(ROCKSDB.search(line[3:]))
+        elif re.match(r"[\d+*-]", line) and not is_call:  # The line after a call has the callee's cost.
+            counts[is_rocksdb] += int(line.split()[1])
+        is_call = line.startswith("calls=")
+    return counts
 
 
 def instructions_since_last_call(daemon):
     subprocess.run(["callgrind_control", "--dump", str(daemon.process.pid)], check=True,
                    capture_output=True)
     (dump,) = daemon.home.glob("counts.*")
-    count = int(re.search(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)[1])
+    counts = count_by_share(dump.read_text())
     dump.unlink()
-    return count
+    return counts
 
 
 def measure(program, requests):
-    """Returns the instructions per request, by method."""
+    """Returns the instructions per request outside and inside RocksDB, by method."""
     with tempfile.TemporaryDirectory() as home, Daemon(f"{home}/godwit", home) as daemon:
         # Valgrind 3.19 cannot read the debug information of Clang 19.
         subprocess.run(["strip", "--strip-debug", "-o", f"{home}/godwit", program], check=True)
         gateway = Gateway(daemon)
         del gateway.stores["rocks"]
         gateway.configure(group='mode = "semi_sync"\n')
-        daemon.start(under=("valgrind", "--tool=callgrind", "--callgrind-out-file=counts"))
+        daemon.start(under=("valgrind", "--tool=callgrind", "--callgrind-out-file=counts",
+                            "--compress-strings=no"))
         daemon.wait_settled()
         s3 = client_of(gateway.endpoint)
         counts = {}
@@ -46,7 +63,7 @@ def measure(program, requests):
             instructions_since_last_call(daemon)
             for number in range(requests):
                 send(f"key-{number}")
-            counts[method] = instructions_since_last_call(daemon) // requests
+            counts[method] = [count // requests for count in instructions_since_last_call(daemon)]
         return counts
 
 
@@ -56,8 +73,8 @@ def main():
     parser.add_argument("--requests", type=int, default=300)
     options = parser.parse_args()
     for program in options.programs:
-        counts = measure(program, options.requests)
-        print(f"{program}: {counts['PUT']:,} per PUT, {counts['GET']:,} per GET")
+        for method, (own, rocksdb) in measure(program, options.requests).items():
+            print(f"{program}: {method}: {own:,}, and {rocksdb:,} in RocksDB")
 
 
 if __name__ == "__main__":
