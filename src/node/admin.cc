@@ -47,6 +47,23 @@ asio::awaitable<std::uint64_t> writes_only_at(const Context& context,
   co_return elsewhere.lacks_of(own);
 }
 
+/// Fails if the group has used the name of `target` with other settings. The group keeps a removed
+/// store open, and would ignore the new settings.
+Result<void> check_unchanged(Session& session, const StoreConfig& target, const Member& wanted) {
+  const auto used = session.used_stores().find(target.name);
+  if (used == session.used_stores().end()) return {};
+  GODWIT_TRY(const Member before, member_of(used->second));
+  const bool keeps_region = target.region.empty() || target.region == used->second.region;
+  if (before.spec.to_url() == wanted.spec.to_url() && before.spec.secrets == wanted.spec.secrets &&
+      before.catalog == wanted.catalog && keeps_region)
+    return {};
+  return fail(Error(Code::precondition_failed,
+                    fmt::format("'{}' was previously used with another URL, region, catalog or "
+                                "credentials",
+                                target.name))
+                  .with_hint("choose another name, or add the target to the config and restart"));
+}
+
 }  // namespace
 
 Result<void> check_single_node(Session& session) {
@@ -67,16 +84,17 @@ Task<void> add_local_target(Session& session, const StoreConfig& target) {
   const Context context = session.context({});
   GODWIT_CO_TRY(const Member member, member_of(target));
   GODWIT_CO_CHECK(co_await session.opener().check_location(member));
+  const Result<void> unchanged = check_unchanged(session, target, member);
+  const bool is_member = session.stores().replicas().find(target.name).has_value();
+  if (!is_member) GODWIT_CO_CHECK(unchanged);
+  if (is_member && unchanged && session.membership().keep(target.name)) co_return Result<void>();
   GODWIT_CO_TRY(auto store, session.opener().open(member));
-  const auto leaving = session.stores().replicas().find(target.name);
-  const bool is_same =
-      leaving && (*leaving)->replica->store().identity().url == store->identity().url;
-  if (is_same && session.membership().keep(target.name)) co_return co_await store->close();
   const group::GroupOptions& options = session.stores().options();
   session.catalogs().place(
       home_of(session.world(), options.data_dir, options.group, member, session.hosting()));
   group::ReplicaStore replica{target.name, target.region, std::move(store)};
   GODWIT_CO_CHECK(co_await group->add_target(context, std::move(replica), role_of(target)));
+  session.used_stores().try_emplace(target.name, target);
   session.links().set_setting(read_replica_setting(target.name),
                               fmt::to_string(target.is_read_replica));
   GODWIT_CO_TRY(const group::Member* const added, session.stores().replicas().find(target.name));

@@ -121,9 +121,8 @@ Task<void> Session::open_group(const Context& context, const GroupConfig& config
     catalogs_.place(home_of(world(), plan.data_dir, config.name, member, hosting_));
     // Create a store's directory only at the first open. Later, its absence means a lost disk.
     if (is_first_open) co_await opener_->try_create(context, member, *store);
-    stores.push_back({.name = member.name,
-                      .region = config.find_store(member.name)->region,
-                      .store = std::move(store)});
+    const StoreConfig& settings = used_stores_[member.name] = *config.find_store(member.name);
+    stores.push_back({.name = member.name, .region = settings.region, .store = std::move(store)});
   }
   GODWIT_CO_TRY(group::GroupOptions options, group_options_of(config, plan, links_->peers()));
   options.log = &log();
@@ -237,6 +236,7 @@ Task<void> Session::release() {
   stores_ = nullptr;
   with_primary_ = nullptr;
   group_.reset();
+  used_stores_.clear();
   if (coordinator_) record(co_await coordinator_->close());
   coordinator_.reset();
   if (etcd_members_) co_await etcd_members_->stop();

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,6 +59,8 @@ class Session {
   [[nodiscard]] GroupStatus status() const;
   /// Returns the interface for reading and writing the group's objects, whatever the topology.
   [[nodiscard]] group::GroupInterface& group() { return *group_; }
+  /// Returns the settings of each local store that has been in the group, by name.
+  [[nodiscard]] std::map<std::string, StoreConfig>& used_stores() { return used_stores_; }
   /// Returns the stores of the group, without the routing to a primary.
   [[nodiscard]] group::Group& stores() { return *stores_; }
   /// Returns the primary-replica interface of the group. Errors: unsupported in other topologies.
@@ -99,6 +102,7 @@ class Session {
   kv::RocksEngine databases_;
   CatalogOpener catalogs_{log()};
   std::optional<StoreOpener> opener_;
+  std::map<std::string, StoreConfig> used_stores_;
   std::unique_ptr<Coordinator> coordinator_;
   std::optional<etcd::MemberMonitor> etcd_members_;
   std::unique_ptr<group::GroupInterface> group_;

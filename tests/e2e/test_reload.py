@@ -34,6 +34,16 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
     eventually(lambda: targets_of(daemon) == ["b", "d"])
 
 
+def test_a_removed_store_returns_only_with_its_old_settings(daemon):
+    daemon.configure().start().wait_settled()
+    daemon.configure(stores=stores(daemon, "ab")).cli("config", "reload")
+    eventually(lambda: targets_of(daemon) == ["b"])
+    config = daemon.configure().config_path.read_text()
+    daemon.write_config(config.replace("[stores.c]\n", '[stores.c]\nregion = "cloud"\n'))
+    assert "previously used with another" in daemon.cli("config", "reload", expect=3).stdout
+    assert targets_of(daemon) == ["b"]
+
+
 def test_only_the_url_of_a_node_in_use_needs_a_restart(make_daemon):
     sites = {name: make_daemon(name) for name in "ab"}
     first = sites["a"]
