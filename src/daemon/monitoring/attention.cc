@@ -34,11 +34,19 @@ std::string last_error_of(const TargetStatus& target) {
   return target.last_error.empty() ? "" : "; last error: " + target.last_error;
 }
 
-/// Lists the unreachable stores of other nodes, whose recent writes are unknown: "nyc3, fra1".
+/// Returns true if `store` may have acknowledged writes that no other store has.
+bool may_have_own_writes(const TargetStatus& store, const GroupStatus& status) {
+  if (status.primary.empty()) return true;
+  const std::optional<LastMove>& move = status.last_move;
+  return move && move->from == store.name && move->is_fenced && move->may_lack_commits;
+}
+
+/// Lists the unreachable stores of other nodes whose recent writes are unknown: "nyc3, fra1".
 std::string unreachable_replicas(const GroupStatus& status) {
   std::vector<std::string_view> names;
   for (const TargetStatus& target : status.targets) {
-    if (target.is_remote && target.health == Health::unhealthy) names.push_back(target.name);
+    const bool is_unreachable = target.is_remote && target.health == Health::unhealthy;
+    if (is_unreachable && may_have_own_writes(target, status)) names.push_back(target.name);
   }
   return fmt::to_string(fmt::join(names, ", "));
 }

@@ -268,6 +268,8 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
             "godwit targets resume nyc3 --group g");
   EXPECT_EQ(summary_of(status.targets[0], status),
             "has every known write; later writes to nyc3 are unknown");
+  const GroupStatus with_primary{.primary = "fra1", .targets = status.targets};
+  EXPECT_EQ(summary_of(status.targets[0], with_primary), "has every write made through godwit");
   away.is_known = false;
   EXPECT_EQ(summary_of(away), "fails: connection refused; the number of pending writes is unknown");
   EXPECT_EQ(readiness_of(status, {}), "open");
