@@ -103,12 +103,13 @@ void print_access(const SavedStarter& saved, const GlobalOptions& options, const
 S3 endpoint  {}
 Credentials  export AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY=$(cat '{}')
 Console      {} (log in with the token in {})
-Commands     {}godwit bucket create NAME; godwit cp FILE main:NAME/
+Commands     {}godwit bucket create NAME; godwit cp FILE {}:NAME/
              godwit key create; godwit status
 )",
                              access.value("endpoint", ""), config::Starter::kAccessKey,
                              saved.generated.secret_file, access.value("console", ""),
-                             access.value("token_file", ""), variable)
+                             access.value("token_file", ""), variable,
+                             saved.generated.config.groups.front().name)
               << '\n'
               << std::flush;
 }

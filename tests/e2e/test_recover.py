@@ -169,6 +169,7 @@ def test_recover_keeps_the_names_and_reuses_no_state(godwit):
                      for name in ("1.toml", "2.toml")]
     assert first["data_dir"] != second["data_dir"]
     assert '[groups.backups]\nprimary = "nyc3"' in (godwit.home / "1.toml").read_text()
+    assert "cp FILE backups:NAME/" in godwit("recover", "b", "--new-secret", "--config", "3.toml").stdout
     assert_error(godwit("recover", "b", "--new-secret", "--config", "1.toml", expect=4), "exists")
 
 
