@@ -123,10 +123,11 @@ bool is_replicated(const std::string& key) {
 /// events.
 bool may_be_at_home(const std::string& key) {
   constexpr std::array kAllowed{
-      ".godwit/cut/",        ".godwit/group",           ".godwit/overflow/",
-      ".godwit/probes/",     ".godwit/system/buckets/", ".godwit/system/data-keys/",
-      ".godwit/system/keys/"};
+      ".godwit/cut/",         ".godwit/group",           ".godwit/overflow/",
+      ".godwit/probes/",      ".godwit/system/buckets/", ".godwit/system/data-keys/",
+      ".godwit/system/keys/", ".godwit/safety/deletes/"};
   // A body that waits for a cut is named after its write, whose key the home group has received.
+  // The delete journal likewise holds only rows of the home group's own catalog.
   return key.contains(kRoamingPrefix) ||
          std::ranges::any_of(kAllowed, [&](const char* part) { return key.contains(part); });
 }
