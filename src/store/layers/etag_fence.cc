@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "store/errors.h"
 #include "store/layers/forwarding.h"
 #include "store/objects.h"
 #include "store/shard.h"
@@ -19,7 +20,7 @@ bool needs_fence(std::string_view key) {
 /// Hides a failed condition from a caller that has not set that condition.
 template <class T>
 Result<T> as_unconditional(Result<T> result) {
-  if (result || result.error().code() != Code::precondition_failed) return result;
+  if (result || !is_unmet_condition(result.error())) return result;
   return fail(Error(Code::unavailable, "another process has changed the object during the write")
                   .with(result.error().outcome()));
 }

@@ -103,5 +103,20 @@ TEST_F(SharedStoreTest, a_delayed_write_does_not_undo_the_write_of_a_successor) 
   EXPECT_EQ(read(*former, "k"), "3");
 }
 
+/// Answers every put with a conflict that has nothing to do with the put's condition.
+class ImmutableStore final : public ForwardingStore {
+ public:
+  using ForwardingStore::ForwardingStore;
+  Task<PutResult> put(const Context& /*context*/, const std::string& /*key*/, Upload /*upload*/,
+                      const PutOptions& /*options*/) override {
+    co_return fail(Error(Code::precondition_failed, "immutable").with_service_code("Immutable"));
+  }
+};
+
+TEST_F(SharedStoreTest, the_fence_does_not_take_a_refusal_for_a_concurrent_write) {
+  const auto fenced = with_etag_fence(std::make_unique<ImmutableStore>(whole()));
+  EXPECT_EQ(put(*fenced, "k").error().code(), Code::precondition_failed);
+}
+
 }  // namespace
 }  // namespace godwit
