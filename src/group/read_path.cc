@@ -19,8 +19,10 @@ std::vector<Member*> filter_members(std::vector<Member*> order,
 
 Task<ReadResult> get_at(const Context& context, const Member& member, const std::string& key,
                         const GetOptions& options) {
-  GODWIT_CO_TRY(replica::ReadResult got, co_await member.replica->get(context, key, options));
-  co_return ReadResult{std::move(got.object), std::move(got.version), member.name()};
+  Result<replica::ReadResult> got = co_await member.replica->get(context, key, options);
+  if (!got) co_return fail(std::move(got).error());
+  co_return Result<ReadResult>(std::in_place, std::move(got->object), std::move(got->version),
+                               member.name());
 }
 
 /// Reads a key that `member`, a replica in initial sync, lacks. Copies a small object and calls

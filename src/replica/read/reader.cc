@@ -78,11 +78,11 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
         trust_.report_failure();  // wakes the maintenance task, which starts the repair
       });
     }
-    ReadResult current{*std::move(response), *std::move(version)};
+    Result<ReadResult> current(std::in_place, *std::move(response), *std::move(version));
     if (!merges) co_return current;
-    current.object.info.attributes.clear();  // they describe only one of the merged versions
+    current->object.info.attributes.clear();  // they describe only one of the merged versions
     const auto missing = attempt + 1 == kMaxAttempts ? IfMissing::skip : IfMissing::fail;
-    auto merged = co_await merger_.read_merged(context, key, options, std::move(current), missing);
+    auto merged = co_await merger_.read_merged(context, key, options, *std::move(current), missing);
     if (!is_not_found(merged)) co_return merged;
     co_await applier_.catch_up(context, key);
     (void)co_await context.sleep(kMergeRetryDelay * (1 << attempt));

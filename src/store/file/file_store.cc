@@ -129,7 +129,9 @@ class FileStore final : public Driver, public MountPoint {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "get", key));
-    co_return located(co_await reader_.get(context, key, options), "get", key);
+    Result<GetResult> got = co_await reader_.get(context, key, options);
+    if (!got) co_return located(std::move(got), "get", key);
+    co_return got;
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,

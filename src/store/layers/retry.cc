@@ -143,14 +143,10 @@ class RetryStore final : public ForwardingStore {
 
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    const auto open = [&] { return inner().get(context, key, options); };
-    Result<GetResult> got = co_await retry<GetResult>(context, policy_, open);
+    auto opening =
+        retry<GetResult>(context, policy_, [&] { return inner().get(context, key, options); });
     const bool is_embedded = capabilities().no_late_writes;
-    if (!got || is_embedded) co_return got;
-    const Result<ByteRange> range = resolve_range(options, got->info.size);
-    if (range && range->size >= kMinResumedSize && !got->info.etag.empty())
-      got->body = std::make_unique<ResumingBody>(context, inner(), policy_, key, *got, *range);
-    co_return got;
+    return is_embedded ? std::move(opening) : resuming(context, key, options, std::move(opening));
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -191,6 +187,17 @@ class RetryStore final : public ForwardingStore {
   }
 
  private:
+  /// Awaits `opening`, and makes a large body resume after a broken connection.
+  Task<GetResult> resuming(const Context& context, const std::string& key,
+                           const GetOptions& options, Task<GetResult> opening) {
+    Result<GetResult> got = co_await std::move(opening);
+    if (!got) co_return got;
+    const Result<ByteRange> range = resolve_range(options, got->info.size);
+    if (range && range->size >= kMinResumedSize && !got->info.etag.empty())
+      got->body = std::make_unique<ResumingBody>(context, inner(), policy_, key, *got, *range);
+    co_return got;
+  }
+
   /// Returns true if the policy allows retrying a delete that failed with `error`.
   [[nodiscard]] bool may_repeat(const Error& error) const {
     return policy_.removals == LostDeletePolicy::repeat || error.outcome() != Outcome::unknown;
