@@ -28,16 +28,20 @@ const char* describe_change(Standing from, Standing to) {
   return from == Standing::joining ? "a store has joined the group" : "a store is in sync again";
 }
 
-/// Returns the stores that may lack commits, and must therefore catch up from cut to cut. Without
-/// `degrade`, commits count on such a store at once, and cannot wait for its whole backlog.
-std::vector<std::string> cut_followers(const group::Roster& roster,
-                                       const group::GroupOptions& options) {
+/// Returns the stores that may lack commits, and must therefore move from cut to cut: those that
+/// are catching up, and those that no write waits for. Without `degrade`, commits count on a
+/// returning store at once, and cannot wait for its whole backlog.
+std::vector<std::string> cut_followers(const LocalNode& node, const std::string& primary) {
+  ReplicaSet& replicas = node.group.replicas();
+  const group::GroupOptions& options = replicas.options();
   std::vector<std::string> stores;
   if (options.mode == Mode::async) return stores;  // all targets follow cuts
-  for (const auto& [store, seat] : roster.seats) {
+  for (const auto& [store, seat] : replicas.roster().seats) {
+    const bool is_awaited = store == primary || deletes_need_spares(node) ||
+                            may_acknowledge(replicas, store, primary, options.mode);
     const bool is_needed =
         seat.is_counted && options.on_insufficient_acks == OnInsufficientAcks::fail;
-    if (seat.standing != Standing::in_sync && !is_needed) stores.push_back(store);
+    if (!is_awaited || (seat.standing != Standing::in_sync && !is_needed)) stores.push_back(store);
   }
   return stores;
 }
@@ -141,7 +145,7 @@ void Members::publish() {
         LogLevel::info, describe_change(old->second.standing, member.standing), {{"store", store}});
   }
   replica::Roles roles = replicas_.roles();
-  roles.cut_followers = cut_followers(roster, replicas_.options());
+  roles.cut_followers = cut_followers(node_, state_.primary);
   if (roles.is_known) replicas_.set_roles(roles);
 }
 

@@ -208,7 +208,8 @@ TEST_P(StandingPut, survives_a_put_that_a_failover_undoes) {
   const std::string kept = name_of_kept_body();
   set_reachable("a", false);
   EXPECT_NE(send({Verb::put, "docs", "k", "", "third"}, "a").status, Status::ok);
-  EXPECT_TRUE(holds("a", "docs/k", "third") && holds("c", "docs/k", "third"));
+  EXPECT_TRUE(holds("a", "docs/k", "third"));
+  EXPECT_TRUE(until([this] { return holds("c", "docs/k", "third"); }, 2s));
   ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }));
   wait(1min);
   rejoin();

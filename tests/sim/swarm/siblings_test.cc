@@ -50,6 +50,20 @@ TEST_P(AnySibling, the_group_survives_the_loss_of_each_node_in_turn) {
   }
 }
 
+TEST_P(AnySibling, a_store_that_no_write_waits_for_keeps_a_state_that_the_primary_had) {
+  if (GetParam().mode == Mode::sync) GTEST_SKIP() << "every write waits for every store";
+  put("names nothing");
+  settle();
+  cluster_.rejected("c") = {{"docs/pack", Code::throttled}};
+  must({Verb::put, "docs", "pack", "", "data"});
+  put("names the pack");
+  wait(5s);
+  EXPECT_TRUE(holds("c", "docs/k", "names nothing"));
+  cluster_.rejected("c").clear();
+  settle();
+  EXPECT_TRUE(holds("c", "docs/k", "names the pack"));
+}
+
 TEST_P(AnySibling, a_stopping_node_hands_over_to_the_other_node) {
   cluster_.node_of("a").stores().replicas().set_role("b", {.priority = 2});
   run(cluster_.stop(cluster_.node_of("a")));
