@@ -49,6 +49,12 @@ S3Task<void> check_deletable(const Bucket& bucket, replica::DeleteBucket request
                    "the bucket is not empty: it has objects, versions or delete markers");
 }
 
+Task<std::vector<ListEntry>> first_entry(const Bucket& bucket, const ReadOptions& reads) {
+  const Context context = bucket.operation_context();
+  const auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1}, reads);
+  co_return co_await listing->next(context);
+}
+
 RecordFolder::Edit field_edit(Buckets::Edit change) {
   return [change = std::move(change)](std::optional<std::string>& record) -> Result<void> {
     GODWIT_TRY(Fields fields, record ? decode_fields(*record) : Fields());
@@ -154,16 +160,20 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
            (config_.locations.empty() || records.values().contains(name) ||
             state_of(name)->exists_until != MonoTime());
   };
-  const Result<void> reloaded = co_await records.reload(name);
-  if (!reloaded && was_found_here()) co_return S3Result<void>();
-  GODWIT_CO_CHECK(reloaded);
-  if (states_.contains(name)) state_of(name)->is_outdated = false;
-  if (records.values().contains(name)) co_return S3Result<void>();
-
-  const Context context = bucket.operation_context();
-  const auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1},
-                                          groups_.at(config_.new_buckets_in).latest_reads());
-  const Result<std::vector<ListEntry>> first = co_await listing->next(context);
+  const ReadOptions latest = groups_.at(config_.new_buckets_in).latest_reads();
+  Result<std::vector<ListEntry>> first;
+  // The first record of a known folder arrives like any change of settings. A read of that record
+  // would wait for its commit.
+  const bool was_folder = known != states_.end() && known->second->exists_until != MonoTime();
+  if (was_folder && !is_outdated) first = co_await first_entry(bucket, latest);
+  if (first && first->empty()) {
+    const Result<void> reloaded = co_await records.reload(name);
+    if (!reloaded && was_found_here()) co_return S3Result<void>();
+    GODWIT_CO_CHECK(reloaded);
+    if (states_.contains(name)) state_of(name)->is_outdated = false;
+    if (records.values().contains(name)) co_return S3Result<void>();
+    first = co_await first_entry(bucket, latest);
+  }
   // A group that cannot list, as during a rebuild, may still serve the objects of a known bucket.
   if (!first && was_found_here()) co_return S3Result<void>();
   GODWIT_CO_CHECK(first);

@@ -1,6 +1,7 @@
 // Changes of access keys and buckets take effect, and are pushed to the nodes.
 #include <fmt/format.h>
 
+#include "replica/format/bucket_record.h"
 #include "sim/swarm/script_fixture.h"
 
 namespace godwit::swarm {
@@ -98,6 +99,29 @@ TEST_P(PushedRecords, a_restart_does_not_put_an_uncommitted_key_into_force) {
   EXPECT_TRUE(accepts("b", "committed"));
   bring_back();
   EXPECT_TRUE(accepts("a", "committed"));
+}
+
+class FolderBucket : public ScriptedTest {
+ protected:
+  Result<Receipt> put_directly(const std::string& key, const std::string& content) {
+    ViewBody body{as_bytes(content)};
+    const transfer::Incoming upload{.body = &body, .size = content.size()};
+    return result_of(primary_node().group->put(context_.with_timeout(3s), key, upload, {}));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(, FolderBucket, testing::Values(Variant{.mode = Mode::sync}),
+                         testing::PrintToStringParamName());
+
+TEST_P(FolderBucket, reads_do_not_wait_for_its_uncommitted_first_record) {
+  ASSERT_TRUE(put_directly("folder/k", "data"));
+  ASSERT_EQ(send_unjudged({"GET", "/folder/k"}).summary(), "200");
+  cluster_.set_stalled("c", true);
+  ASSERT_FALSE(put_directly(replica::bucket_key("folder"), objects::encode_fields({})));
+  wait(20s);
+  const MonoTime begun = world_.mono_now();
+  EXPECT_EQ(send_unjudged({"GET", "/folder/k"}).summary(), "200");
+  EXPECT_LT(world_.mono_now() - begun, 1s);
+  cluster_.set_stalled("c", false);
 }
 
 class RecreatedBucket : public ScriptedTest {};
