@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "base/duration.h"
+#include "catalog/rules.h"
 
 namespace godwit::daemon {
 namespace {
@@ -38,7 +39,10 @@ std::string last_error_of(const TargetStatus& target) {
 bool may_have_own_writes(const TargetStatus& store, const GroupStatus& status) {
   if (status.primary.empty()) return true;
   const std::optional<LastMove>& move = status.last_move;
-  return move && move->from == store.name && move->is_fenced && move->may_lack_commits;
+  if (move && move->from == store.name) return move->is_fenced && move->may_lack_commits;
+  // The status describes only the last move. Any store that is behind may have lost an earlier one.
+  const std::uint32_t described = catalog::kFirstEpoch + (move ? 1 : 0);
+  return status.epoch > described && store.standing == Standing::behind;
 }
 
 /// Lists the unreachable stores of other nodes whose recent writes are unknown: "nyc3, fra1".
@@ -49,6 +53,17 @@ std::string unreachable_replicas(const GroupStatus& status) {
     if (is_unreachable && may_have_own_writes(target, status)) names.push_back(target.name);
   }
   return fmt::to_string(fmt::join(names, ", "));
+}
+
+/// Returns the end of a message that names the in-sync targets, if no write waits for any.
+std::string later_copies(const GroupStatus& status) {
+  std::vector<std::string_view> names;
+  for (const TargetStatus& target : status.targets) {
+    if (target.health == Health::healthy && target.standing == Standing::in_sync)
+      names.push_back(target.name);
+  }
+  if (names.empty()) return "";
+  return fmt::format("; writes reach {} only after they are acknowledged", fmt::join(names, ", "));
 }
 
 /// Returns the name of the group's coordinator, for messages.
@@ -399,7 +414,8 @@ std::vector<Attention> group_problems(const GroupStatus& status, const GroupConf
   if (status.targets.empty()) {
     add(Problem::one_copy, status.primary + " has the only copy");
   } else if (status.copies_written == 1U && status.primary_health != Health::unhealthy) {
-    add(Problem::one_copy_written, "only one copy is being written, at " + status.primary);
+    add(Problem::one_copy_written,
+        "only one copy is being written, at " + status.primary + later_copies(status));
   }
   if (!last_scan_error.empty()) {
     add(Problem::scan, "some external changes may be undetected: " + last_scan_error);

@@ -95,7 +95,8 @@ TEST(Attention, reports_a_single_written_copy_and_targets_outside_the_in_sync_se
   status.targets[1].standing = Standing::joining;
   status.targets[2].is_leaving = true;
   EXPECT_EQ(lines_of(status), (std::vector<std::string>{
-                                  "one_copy_written||only one copy is being written, at a",
+                                  "one_copy_written||only one copy is being written, at a; writes "
+                                  "reach d, e only after they are acknowledged",
                                   "behind|b|is behind, and cannot take over automatically",
                                   "joining|c|is joining, and cannot take over automatically",
                                   "leaving|d|is leaving, but the group still needs this store"}));
@@ -270,6 +271,12 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
             "has every known write; later writes to nyc3 are unknown");
   const GroupStatus with_primary{.primary = "fra1", .targets = status.targets};
   EXPECT_EQ(summary_of(status.targets[0], with_primary), "has every write made through godwit");
+  GroupStatus moved_twice = with_primary;
+  moved_twice.epoch = 3;
+  moved_twice.last_move = LastMove{.from = "sgp1"};
+  moved_twice.targets.back().standing = Standing::behind;
+  EXPECT_EQ(summary_of(status.targets[0], moved_twice),
+            "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;
   EXPECT_EQ(summary_of(away), "fails: connection refused; the number of pending writes is unknown");
   EXPECT_EQ(readiness_of(status, {}), "open");
