@@ -24,6 +24,7 @@ def test_a_dry_run_predicts_the_reload_and_changes_nothing(daemon):
                      api='operate_token = "the-operate-token"\n')
     lines = daemon.cli("config", "reload", "--dry-run", expect=1).stdout.splitlines()
     assert {"would apply    api.operate_token", "needs restart  groups.g.mode"} <= set(lines)
+    assert lines[-2].startswith("note           'd' joins the group")
     assert lines[-1].startswith("note           'c' stays in the group")
     plan = json.loads(daemon.cli("config", "reload", "--dry-run", "--json", expect=1).stdout)
     assert targets_of(daemon) == ["b", "c"]

@@ -92,6 +92,11 @@ GroupConfig without_refused(GroupConfig wanted, const GroupConfig& running,
   return wanted;
 }
 
+std::string arrival_note(const std::string& group, const std::string& store) {
+  return fmt::format("'{}' joins the group '{}'; `godwit status` shows the progress of its copy",
+                     store, group);
+}
+
 /// A key is applied only if no shard has refused it.
 void combine_reloads(ReloadReport& all, const ReloadReport& part) {
   using namespace combining;
@@ -412,8 +417,9 @@ asio::awaitable<void> Reload::apply_regions(ServedGroup& group, const GroupConfi
   if (is_reloadable) set = co_await perform(Groups::set_remote_stores(group, wanted));
   std::vector<std::string> keys{path_of(wanted.name) + "replicas"};
   for (const std::string& store : changed) {
-    if (is_reloadable && set && !remote_names(wanted).contains(store))
-      note_departure(wanted.name, store);
+    const bool joins = remote_names(wanted).contains(store);
+    if (is_reloadable && set && joins) report_.notes.push_back(arrival_note(wanted.name, store));
+    if (is_reloadable && set && !joins) note_departure(wanted.name, store);
     keys.push_back(path_of(wanted.name, store));
   }
   for (const std::string& key : keys) {
@@ -464,6 +470,7 @@ asio::awaitable<void> Reload::apply_target(ServedGroup& group, const StoreConfig
   } else if (served == nullptr) {
     const auto added = co_await perform(shard_->add_target(group, wanted));
     mark_result(path, added);
+    if (added) report_.notes.push_back(arrival_note(group.config->name, wanted.name));
   } else if (was_configured(path + "store")) {
     co_await apply_role(group, wanted);
   } else if (wanted.url != served->url) {
