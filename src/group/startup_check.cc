@@ -12,6 +12,9 @@ asio::awaitable<void> add_if_outdated(const Context& context, Member& member,
                                       std::vector<Member*>& outdated) {
   const auto is_outdated = co_await member.replica->trust().is_outdated(context);
   if (is_outdated.value_or(false)) outdated.push_back(&member);
+  // Otherwise requests would wait for a hung store again, until its first health check ends.
+  if (!is_outdated && is_outdated.error().code() == Code::timed_out)
+    member.health.record(fail(Error(is_outdated.error())));
 }
 
 /// Overwrites the markers of `members`, so that the previous `data_dir` counts as outdated. Only

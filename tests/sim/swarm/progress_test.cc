@@ -13,7 +13,8 @@ using namespace std::chrono_literals;
 /// How a store delays the puts and copies of objects.
 struct WritePace {
   Duration delay{};
-  int refusals = 0;  ///< so many of the next writes are throttled
+  int refusals = 0;    ///< so many of the next writes are throttled
+  bool hangs = false;  ///< no request of any kind gets a response
 };
 
 class PacedWritesStore final : public Around {
@@ -23,6 +24,10 @@ class PacedWritesStore final : public Around {
 
  protected:
   Task<Context> before(const Context& context, StoreCall call) override {
+    if (pace_.hangs) {
+      GODWIT_CO_CHECK(co_await context.world().sleep_until(context.deadline(), context.cancel()));
+      co_return fail(Code::timed_out, "the store hangs");
+    }
     const bool is_write =
         call.operation == godwit::Operation::put || call.operation == godwit::Operation::copy;
     if (!is_write || is_health_check_key(call.key)) co_return context;
@@ -173,6 +178,33 @@ TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) 
   EXPECT_FALSE(holds("b", "docs/k", large_));
   EXPECT_EQ(finish().status, Status::ok);
   EXPECT_TRUE(holds("b", "docs/k", large_));
+}
+
+class HungAtStart : public TargetProgress {};
+INSTANTIATE_TEST_SUITE_P(, HungAtStart,
+                         testing::Values(Variant{.mode = Mode::async,
+                                                 .stores = 2,
+                                                 .has_node_per_store = false,
+                                                 .coordination = Coordination::none},
+                                         Variant{.stores = 2,
+                                                 .has_node_per_store = false,
+                                                 .degrades = true,
+                                                 .coordination = Coordination::none}),
+                         testing::PrintToStringParamName());
+
+TEST_P(HungAtStart, a_single_process_waits_for_the_target_only_once) {
+  put("before");
+  settle();
+  sim::Cluster::Node& node = primary_node();
+  run(cluster_.stop(node));
+  paces_["b"].hangs = true;
+  const MonoTime begun = world_.mono_now();
+  run(cluster_.start(node));
+  put("after");
+  EXPECT_LT(world_.mono_now() - begun, 7s) << "simulated time";
+  paces_["b"].hangs = false;
+  settle();
+  EXPECT_TRUE(holds("b", "docs/k", "after"));
 }
 
 }  // namespace
