@@ -362,7 +362,8 @@ TEST_F(CutsTest, a_promoted_store_is_no_longer_torn) {
   ASSERT_TRUE(status("nyc3").is_torn);
   lose_primary();
   wait(30s);
-  EXPECT_FALSE(status("nyc3").is_torn);
+  ASSERT_EQ(group_->primary(), "nyc3");
+  EXPECT_FALSE(stores().replicas().peer("nyc3")->self().cut.is_torn);
 }
 
 TEST_F(CutsTest, a_cut_with_a_hole_keeps_what_it_deletes) {

@@ -291,7 +291,9 @@ class PrimaryReplicaTest : public testing::Test {
   }
   TargetStatus status(const std::string& target) {
     const GroupStatus all = group_->status();
-    return *std::ranges::find(all.targets, target, &TargetStatus::name);
+    const auto found = std::ranges::find(all.targets, target, &TargetStatus::name);
+    if (found == all.targets.end()) throw std::out_of_range(target + " is no target");
+    return *found;
   }
   Result<MoveReport> move(const MoveOptions& options) {
     return run(group_->move_primary(context_, options));
