@@ -533,7 +533,7 @@ void add_init_command(CLI::App& app, StandaloneCommand& chosen) {
   command
       .add_option("--shards", cluster->shards,
                   "number of parts, 1 to 64, that divide the buckets among cores and nodes; cannot "
-                  "change later")
+                  "change later; without --nodes, set `shards` in the config instead")
       ->check(CLI::Range(1, 64))
       ->capture_default_str()
       ->needs("--nodes");
