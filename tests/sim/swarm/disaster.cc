@@ -133,7 +133,8 @@ asio::awaitable<std::optional<Violation>> Disaster::leave_only_stale_sites() {
   loss.survivors = 1;
   if (!loss.permits_writes()) co_return std::nullopt;
   if (auto late = judge_outage(loss, co_await measure_outage(loss, now()))) co_return late;
-  co_await write_until(now() + kStaleAfter);
+  // The primary's timestamps stand still until its clock has passed that of its predecessor.
+  co_await write_until(now() + kStaleAfter + 2 * cluster_.options().clock_skew);
 
   story_.add(fmt::format("the site {} is lost for good, and the targets start", primary.name));
   world_.mark("only stale sites remain");
