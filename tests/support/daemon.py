@@ -121,7 +121,8 @@ class Cli:
 
     def environment(self, extra=None):
         """Returns this process's environment plus `extra`. A value of None removes a variable."""
-        merged = {**os.environ, "HOME": self.home, "XDG_STATE_HOME": None,
+        # The interpreter may preload a sanitizer's runtime, but the binary contains its own.
+        merged = {**os.environ, "HOME": self.home, "XDG_STATE_HOME": None, "LD_PRELOAD": None,
                   "no_proxy": "127.0.0.1,localhost", **(extra or {})}
         return {name: str(value) for name, value in merged.items() if value is not None}
 
