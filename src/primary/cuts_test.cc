@@ -301,6 +301,24 @@ TEST_F(CutsTest, a_new_primary_takes_the_newer_cut_of_another_target) {
   EXPECT_EQ(repository(), second_backup_);
 }
 
+TEST_F(CutsTest, a_delete_is_at_risk_if_another_target_supplies_the_deleted_object) {
+  names_ = kStores;
+  open_with_first_backup();
+  brakes_["nyc3"] = {"pack"};
+  replace_backup();
+  wait(2s);
+  brakes_["fra1"] = {"pack4"};
+  ASSERT_TRUE(put("pack4", "3"));
+  ASSERT_TRUE(remove("pack2"));
+  wait(2s);
+  only_fails("sgp1");
+  const Result<MoveReport> report = move({.kind = MoveKind::failover, .to = "nyc3"});
+  ASSERT_TRUE(report);
+  EXPECT_EQ(std::ranges::count(report->at_risk, "pack2", &WriteAtRisk::key), 1);
+  brakes_["nyc3"] = {};
+  EXPECT_EQ(repository(), second_backup_);
+}
+
 TEST_F(CutsTest, a_key_that_is_rewritten_constantly_does_not_stop_the_cuts) {
   open_with_first_backup();
   // Each copy begins after its version has been replaced.

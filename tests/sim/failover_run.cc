@@ -117,6 +117,8 @@ class FailoverRun {
     co_await check_older_versions();
     outcome_.moves = cluster_.nodes().front().group->status().epoch - 1;
     outcome_.simulated = now();
+    for (const auto& [time, report] : cluster_.moves())
+      story_ += " a move" + at(time.time_since_epoch()) + " " + report + ";";
     if (!outcome_.violations.empty()) violate("the faults:" + story_);
     co_await cluster_.close();
   }

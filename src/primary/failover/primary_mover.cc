@@ -205,6 +205,22 @@ Succession succession_of(replica::Peer& to, const ReplicaSet& replicas, const Gr
   return succession;
 }
 
+/// Returns true if `record` is a delete, and the deleted version remains once `to` has copied from
+/// the suppliers. A store that has never held that version looks as if it had applied the delete.
+asio::awaitable<bool> undoes_delete(const Context& context, replica::Peer& to,
+                                    const Succession& succession, const std::string& key,
+                                    const catalog::Record& record) {
+  if (!record.versions.empty() || succession.suppliers.empty()) co_return false;
+  catalog::Record merged;
+  std::vector<replica::Peer*> stores = succession.suppliers;
+  stores.push_back(&to);
+  for (replica::Peer* const store : stores) {
+    if (const auto entry = co_await store->read_key(context, key))
+      merged = join(merged, entry->record);
+  }
+  co_return is_news(record, merged);
+}
+
 /// Returns true if `store` lacks only tentative writes of `key`, which need a target to succeed.
 asio::awaitable<bool> lacks_only_tentative(const Context& context, replica::Replica& primary,
                                            replica::Peer& store, const std::string& key) {
@@ -605,12 +621,13 @@ Task<void> PrimaryMover::find_at_risk(const Context& context, replica::Peer& to,
     if (!catalog::kind_of(key).is_user_data) continue;
     GODWIT_CO_TRY(const auto record,
                   co_await primary.record_of(context, key, replica::Pending::included));
-    const bool is_ahead = succession.sets_aside(key, record, changed);
-    bool is_safe = !is_ahead && co_await has_applied(limited, to, key, record);
+    const bool is_undone = succession.sets_aside(key, record, changed) ||
+                           co_await undoes_delete(limited, to, succession, key, record);
+    bool is_safe = !is_undone && co_await has_applied(limited, to, key, record);
     if (is_safe) continue;
     ++report.lacking;
     for (replica::Peer* const other : succession.suppliers) {
-      if (!is_safe && !is_ahead) is_safe = co_await has_applied(limited, *other, key, record);
+      if (!is_safe && !is_undone) is_safe = co_await has_applied(limited, *other, key, record);
     }
     if (is_safe) continue;
     if (has_commits && co_await lacks_only_tentative(limited, primary, to, key)) {
