@@ -7,7 +7,6 @@
 #include <optional>
 
 #include "base/duration.h"
-#include "catalog/rules.h"
 
 namespace godwit::daemon {
 namespace {
@@ -41,8 +40,8 @@ bool may_have_own_writes(const TargetStatus& store, const GroupStatus& status) {
   const std::optional<LastMove>& move = status.last_move;
   if (move && move->from == store.name) return move->is_fenced && move->may_lack_commits;
   // The status describes only the last move. Any store that is behind may have lost an earlier one.
-  const std::uint32_t described = catalog::kFirstEpoch + (move ? 1 : 0);
-  return status.epoch > described && store.standing == Standing::behind;
+  const bool has_earlier_move = status.epoch > (move ? 2 : 1);
+  return has_earlier_move && store.standing == Standing::behind;
 }
 
 /// Lists the unreachable stores of other nodes whose recent writes are unknown: "nyc3, fra1".
