@@ -51,7 +51,6 @@ TEST_P(AnySibling, the_group_survives_the_loss_of_each_node_in_turn) {
 }
 
 TEST_P(AnySibling, a_store_that_no_write_waits_for_keeps_a_state_that_the_primary_had) {
-  if (GetParam().mode == Mode::sync) GTEST_SKIP() << "every write waits for every store";
   put("names nothing");
   settle();
   cluster_.rejected("c") = {{"docs/pack", Code::throttled}};
