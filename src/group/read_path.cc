@@ -19,6 +19,7 @@ std::vector<Member*> filter_members(std::vector<Member*> order,
 
 Task<ReadResult> get_at(const Context& context, const Member& member, const std::string& key,
                         const GetOptions& options) {
+  // GODWIT_CO_TRY would move the metadata once more, which bench/instructions.py notices.
   Result<replica::ReadResult> got = co_await member.replica->get(context, key, options);
   if (!got) co_return fail(std::move(got).error());
   co_return Result<ReadResult>(std::in_place, std::move(got->object), std::move(got->version),

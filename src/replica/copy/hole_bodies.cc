@@ -13,7 +13,8 @@
 namespace godwit::replica {
 namespace {
 
-bool is_primary_or_in_sync(const ReplicaCore& core, const Peer& peer) {
+/// Returns true for the primary, and for a target that does not follow cuts.
+bool receives_each_write(const ReplicaCore& core, const Peer& peer) {
   return peer.name() == core.roles.primary ||
          std::ranges::count(core.roles.cut_followers, peer.name()) == 0;
 }
@@ -24,13 +25,13 @@ std::array<std::string, 2> rows_of_body(const std::string& key, const std::strin
   return {current, version_key(current, body)};
 }
 
-/// Returns true if all in-sync targets promptly confirm that they hold `body` as `key`.
+/// Returns true if the targets that receive each write promptly confirm `body` as `key`.
 asio::awaitable<bool> do_targets_hold(const Context& context, const ReplicaCore& core,
                                       const std::string& key, const std::string& body) {
   const Context bounded = context.with_timeout(std::chrono::seconds(1));
   const std::vector<Peer*> peers = core.peers;
   for (Peer* const peer : peers) {
-    if (!is_primary_or_in_sync(core, *peer)) continue;
+    if (!receives_each_write(core, *peer)) continue;
     const Result<catalog::FeedEntry> row = co_await peer->read_key(bounded, key);
     if (!row || !holds_body(core, key, {.record = row->record, .stored = row->stored}, body))
       co_return false;
@@ -63,7 +64,7 @@ Task<bool> may_fill_hole(const Context& context, ReplicaCore& core, const std::s
   if (!stamp) {
     // The name has truncated a long key, so any hole may be that key's.
     const auto may_have_holes = [&core](const Peer* peer) {
-      return is_primary_or_in_sync(core, *peer) &&
+      return receives_each_write(core, *peer) &&
              (peer->self().holes > 0 || !peer->last_error().empty());
     };
     co_return core.catalog.self().holes > 0 || std::ranges::any_of(core.peers, may_have_holes);
@@ -76,7 +77,7 @@ Task<bool> may_fill_hole(const Context& context, ReplicaCore& core, const std::s
       return version && entry.stored.is_hole() && body_id(row, *version) == body;
     };
     for (Peer* const peer : peers) {
-      if (!is_primary_or_in_sync(core, *peer)) continue;
+      if (!receives_each_write(core, *peer)) continue;
       if (!peer->last_error().empty()) co_return true;
       GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await peer->read_key(context, row));
       const bool is_on_its_way = row == key && !theirs.record.context.covers(stamp->dot);
@@ -106,7 +107,7 @@ bool may_fail_over_to_hole(const ReplicaCore& core, const std::string& key) {
   return std::ranges::any_of(core.peers, [&core](const Peer* peer) {
     const bool has_reported = peer->self().id != 0;  // since this process started
     const bool assumes_holes = !has_reported && commits_with_holes(core);
-    return (peer->self().holes > 0 || assumes_holes) && is_primary_or_in_sync(core, *peer);
+    return (peer->self().holes > 0 || assumes_holes) && receives_each_write(core, *peer);
   });
 }
 

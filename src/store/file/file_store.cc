@@ -131,7 +131,7 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_CHECK(check_call(context, "get", key));
     Result<GetResult> got = co_await reader_.get(context, key, options);
     if (!got) co_return located(std::move(got), "get", key);
-    co_return got;
+    co_return got;  // `located` would move the metadata once more
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
