@@ -1,6 +1,7 @@
 #include "primary/role/takeover.h"
 
 #include <algorithm>
+#include <array>
 #include <tuple>
 #include <utility>
 
@@ -20,6 +21,19 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 
 bool may_hold_commits(const MemberState& member) {
   return member.is_in_sync() || member.is_unmerged;
+}
+
+/// Returns the error of a request that had to wait for a query or a copy, which has failed with
+/// `cause`. The request has not begun, and its client is never to blame.
+std::unexpected<Error> cannot_begin(Error cause) {
+  constexpr std::array kClientErrors{Code::invalid_argument,    Code::not_found,
+                                     Code::precondition_failed, Code::permission_denied,
+                                     Code::unsupported,         Code::limit_exceeded};
+  if (std::ranges::count(kClientErrors, cause.code()) == 0)
+    return fail(std::move(cause).with(Outcome::not_applied));
+  return fail(
+      Error(Code::unavailable, "the new primary cannot update the key: " + cause.to_string())
+          .caused_by(cause));
 }
 
 }  // namespace
@@ -283,7 +297,7 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
                                                         const std::string& key) const {
   if (source.member == &primary) co_return std::nullopt;  // `primary` was replaced during the call
   Result<void> reconciled = co_await reconcile_if_renewed(context, primary, source, key);
-  if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
+  if (!reconciled) co_return cannot_begin(std::move(reconciled).error());
   while (is_queried(source)) {
     const MonoTime begun = world_.mono_now();
     const Context limited = context.with_timeout(kSourceTimeout);
@@ -297,7 +311,7 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
     if (entry) co_return *std::move(entry);
     std::ignore = co_await world_.sleep_until(begun + kPollInterval, context.cancel());
     if (entry.error().retry() == Retry::later && context.check()) continue;
-    co_return fail(std::move(entry).error().with(Outcome::not_applied));
+    co_return cannot_begin(std::move(entry).error());
   }
   const catalog::FeedEntry* const queued =
       is_pending(source) ? replicas_.follower(primary, *source.peer).queue().find(key) : nullptr;
@@ -308,7 +322,10 @@ Task<std::optional<catalog::FeedEntry>> Takeover::query(const Context& context,
 Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
                                                          const Member& primary,
                                                          const std::string& key, Bytes max_size) {
-  if (!landing_.is_done()) GODWIT_CO_CHECK(co_await landing_.ensure_key(context, primary, key));
+  if (!landing_.is_done()) {
+    Result<void> landed = co_await landing_.ensure_key(context, primary, key);
+    if (!landed) co_return cannot_begin(std::move(landed).error());
+  }
   std::vector<catalog::Version> skipped;
   if (is_done()) co_return skipped;
   const std::deque<Source> snapshot = sources();
@@ -328,7 +345,7 @@ Task<std::vector<catalog::Version>> Takeover::ensure_key(const Context& context,
       replicas_.failures().report({"merge a write of an earlier run", member->name()}, fetched);
       continue;
     }
-    if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
+    if (!fetched) co_return cannot_begin(std::move(fetched).error());
   }
   co_return skipped;
 }
@@ -387,7 +404,10 @@ Task<void> Takeover::fetch_history(const Context& context, const Member& primary
 
 Task<void> Takeover::ensure_write(const Context& context, const Member& primary,
                                   group::ClientWrite& write) {
-  if (!landing_.is_done()) GODWIT_CO_CHECK(co_await landing_.ensure_write(context, primary, write));
+  if (!landing_.is_done()) {
+    Result<void> landed = co_await landing_.ensure_write(context, primary, write);
+    if (!landed) co_return cannot_begin(std::move(landed).error());
+  }
   if (is_done()) co_return Result<void>();
   const std::string& key = write.key;
   if (replica::is_any<replica::CreateBucket, replica::DeleteBucket>(write.operation)) {

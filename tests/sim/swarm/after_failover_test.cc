@@ -178,6 +178,25 @@ TEST_P(DivergedSuccessor, does_not_mix_its_lost_writes_with_the_cut_of_a_later_e
   EXPECT_TRUE(is_set_aside("of b"));
 }
 
+class UncopiedKey : public AfterFailover {};
+INSTANTIATE_TEST_SUITE_P(, UncopiedKey, Values(Variant{}, Variant{.versioning = "Enabled"}),
+                         PrintToStringParamName());
+
+TEST_P(UncopiedKey, does_not_blame_the_client_if_the_new_primary_cannot_copy_the_key) {
+  put("old");
+  settle();
+  cluster_.rejected("b")["docs/k"] = Code::throttled;
+  put("only at a and c");
+  isolate_only_a();
+  force_failover("b");
+  cluster_.rejected("b") = {{"", Code::invalid_argument}};
+  const unsigned status = send_unjudged({"GET", "/docs/k"}).status;
+  EXPECT_THAT(status, testing::AnyOf(200U, 503U));
+  cluster_.rejected("b").clear();
+  bring_back();
+  EXPECT_EQ(read(), "only at a and c");
+}
+
 class LossyFailover : public AfterFailover {};
 INSTANTIATE_TEST_SUITE_P(
     , LossyFailover,
