@@ -326,6 +326,10 @@ asio::awaitable<void> Cluster::empty_etcd() {
 
 asio::awaitable<void> Cluster::open() {
   co_await empty_etcd();
+  // A machine refuses connections until its daemon has started. It is not silent.
+  for (const Node& node : nodes_) {
+    if (!node.config.empty()) network_.refuse(node.name, true);
+  }
   for (Node& node : nodes_) {
     if (!node.config.empty()) co_await start(node);
   }
