@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/duration.h"
 #include "group/catch_up.h"
 #include "group/quorum.h"
 
@@ -81,6 +82,11 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
       .voided_cuts = member.voided_cuts,
       .round_trip = member.round_trip.value,
       .workers = member.limits.workers};
+  // A call that never returns reports no error, and the next health check may only read.
+  if (status.last_error.empty() && member.progress->stall() >= options_.health_check_timeout) {
+    status.last_error = "a call to the store has made no progress for at least " +
+                        format_duration(options_.health_check_timeout);
+  }
   if (status.last_error.empty()) status.last_error = trust.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
   if (status.last_comparison && !member.replica->readiness().knows_unmanaged) {

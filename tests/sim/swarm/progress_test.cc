@@ -180,6 +180,36 @@ TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) 
   EXPECT_TRUE(holds("b", "docs/k", large_));
 }
 
+/// No write waits for the target "c".
+class BackgroundTarget : public TargetProgress {
+ protected:
+  std::string last_error() {
+    const std::vector<TargetStatus> targets = primary_node().group->status().targets;
+    return std::ranges::find(targets, "c", &TargetStatus::name)->last_error;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(
+    , BackgroundTarget,
+    testing::Values(Variant{.mode = Mode::async, .has_node_per_store = false},
+                    Variant{.degrades = true, .coordination = Coordination::witness, .host = "a"},
+                    Variant{.degrades = true,
+                            .coordination = Coordination::witness,
+                            .host = "b",
+                            .has_vault = true}),
+    testing::PrintToStringParamName());
+
+TEST_P(BackgroundTarget, has_an_error_in_the_status_soon_after_its_writes_begin_to_hang) {
+  for (const Duration offset : {0s, 7s, 14s}) {  // from the periodic health check
+    wait(offset);
+    cluster_.set_stalled("c", true);
+    put("hung");
+    EXPECT_TRUE(until([this] { return last_error().contains("no progress"); }, 8s));
+    cluster_.set_stalled("c", false);
+    settle();
+    EXPECT_EQ(last_error(), "");
+  }
+}
+
 class HungAtStart : public TargetProgress {};
 INSTANTIATE_TEST_SUITE_P(, HungAtStart,
                          testing::Values(Variant{.mode = Mode::async,
