@@ -1,9 +1,9 @@
 set_directory_properties(PROPERTIES LABELS no_tsan)  # The simulator has one thread.
 find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
-  audit.cc cluster.cc existing_data.cc failover_run.cc history.cc linearizability.cc mover_run.cc
+  audit.cc cluster.cc history.cc linearizability.cc mover_run.cc
   network.cc older_versions.cc others.cc primaries_run.cc primaries_scenario.cc region.cc
-  s3_workload.cc scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
+  scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
 set_source_files_properties(mover_run.cc primaries_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
   godwit_node godwit_sim_world godwit_store_layers godwit_store_memory
@@ -24,20 +24,13 @@ godwit_add_test(simulation_test SOURCES linearizability_test.cc sim_test.cc DEPS
 # an optimised build and runs enough seeds to reach every path listed in coverage_marks_KIND.txt.
 file(GLOB mover_scenarios CONFIGURE_DEPENDS scenarios/*.toml)
 file(GLOB primaries_scenarios CONFIGURE_DEPENDS scenarios/primaries_*.toml)
-file(GLOB failover_scenarios CONFIGURE_DEPENDS scenarios/failover_*.toml)
-file(GLOB safety_scenarios CONFIGURE_DEPENDS scenarios/safety_*.toml)
-list(REMOVE_ITEM mover_scenarios ${primaries_scenarios} ${failover_scenarios} ${safety_scenarios})
-# The failover scenarios take longest, so the stage `quick` runs only these.
-set(quick_failovers failover_nodes failover_gateway_one_node)
-foreach(kind mover primaries failover safety)
+list(REMOVE_ITEM mover_scenarios ${primaries_scenarios})
+foreach(kind mover primaries)
   foreach(scenario IN LISTS ${kind}_scenarios)
     get_filename_component(name ${scenario} NAME_WE)
     add_test(NAME simulation_${name} COMMAND godwit_sim --seed 1 --scenario ${scenario})
     # A high COST makes CTest start these slow tests first.
     set_tests_properties(simulation_${name} PROPERTIES COST 1000)
-    if(kind STREQUAL "failover" AND NOT name IN_LIST quick_failovers)
-      godwit_mark_extended(simulation_${name} godwit_sim)
-    endif()
   endforeach()
   list(TRANSFORM ${kind}_scenarios PREPEND "--scenario;")
   add_test(NAME simulation_${kind}_long

@@ -72,6 +72,11 @@ class FencingTest : public testing::Test {
     co_return co_await read_all(*got.object.body, kMiB);
   }
   std::string get(const std::string& at) { return result_of(read(at)).value_or("failed"); }
+  bool has_review_items() {
+    return std::ranges::any_of(cluster_.stores(), [this](Store* store) {
+      return !result_of(replica::archived_names(context_, *store)).value().empty();
+    });
+  }
 
   /// Returns the time on the clock of the node `name` after `delay`.
   ClockReading clock_of(const std::string& name, Duration delay) {
@@ -203,6 +208,23 @@ TEST_F(FencingTest, a_primary_that_has_lost_both_targets_serves_while_etcd_confi
   EXPECT_EQ(get("a"), "1");
 }
 
+TEST_F(FencingTest, no_two_nodes_serve_at_once) {
+  for (const bool reaches_etcd : {false, true}) {
+    Cluster::Node& former = cluster_.node_of(cluster_.primary());
+    cluster_.network().cut(former.name, true);
+    former.reaches_etcd = reaches_etcd;
+    for (Duration passed{}; passed < 10s; passed += 20ms) {
+      ASSERT_LE(cluster_.serving(), 1U);
+      wait(20ms);
+    }
+    EXPECT_NE(cluster_.primary(), former.name);
+    EXPECT_EQ(cluster_.serving(), 1U);
+    cluster_.network().cut(former.name, false);
+    former.reaches_etcd = true;
+    wait(20s);
+  }
+}
+
 TEST_F(FencingTest, a_primary_that_reaches_only_etcd_steps_down) {
   ASSERT_TRUE(result_of(put("b", "old")));
   cluster_.network().cut("a", true);
@@ -266,6 +288,68 @@ TEST_F(FencingTest, a_switchover_that_cannot_reach_etcd_leaves_the_primary_servi
   EXPECT_TRUE(result_of(put("b", "1")));
 }
 
+/// The clients of "b" and "c" write throughout each test, and no write may fail.
+class UninterruptedTest : public FencingTest {
+ protected:
+  UninterruptedTest() {
+    for (const char* const name : {"b", "c"}) background_.spawn(keep_writing(name));
+    wait(1s);
+  }
+  void TearDown() override {
+    is_over_ = true;
+    run(background_.join());
+  }
+  asio::awaitable<void> keep_writing(std::string at) {
+    while (!is_over_) {
+      const MonoTime sent = world_.mono_now();
+      const Result<Receipt> written = co_await put(at, "1");
+      EXPECT_TRUE(written) << written.error().to_string();
+      EXPECT_LT((world_.mono_now() - sent) / 1ms, 3000) << "simulated time";
+      (co_await context_.sleep(100ms)).value();
+    }
+  }
+
+  bool is_over_ = false;
+};
+
+TEST_F(UninterruptedTest, no_write_fails_during_a_switchover_or_a_stop) {
+  switch_over("b");
+  switch_over("a");
+  run(cluster_.stop(cluster_.node_of("a")));
+  EXPECT_NE(cluster_.primary(), "a") << "a stopping node hands the role over";
+  wait(5s);
+  EXPECT_TRUE(cluster_.promotions().empty());
+}
+
+TEST_F(UninterruptedTest, no_write_fails_while_etcd_is_away_or_emptied) {
+  for (Cluster::Node& each : cluster_.nodes()) each.reaches_etcd = false;
+  wait(10s);
+  for (Cluster::Node& each : cluster_.nodes()) each.reaches_etcd = true;
+  wait(3s);
+  run(cluster_.empty_etcd());
+  wait(5s);
+  EXPECT_EQ(cluster_.primary(), "a");
+}
+
+class ManualFailoverTest : public FencingTest {
+ protected:
+  ManualFailoverTest() : FencingTest({.failover = {.automatic = false}}) {}
+};
+
+TEST_F(ManualFailoverTest, a_new_primary_does_not_hide_a_commit_that_only_another_target_holds) {
+  cluster_.rejected("b")[key_] = Code::throttled;
+  ASSERT_TRUE(result_of(put("a", "committed")));
+  run(cluster_.kill(cluster_.node_of("a"), Crash::process));
+  const MoveOptions options{.kind = MoveKind::failover, .to = "b"};
+  ASSERT_TRUE(result_of(node("b").move_primary(context_, options)));
+  ASSERT_FALSE(node("b").role().state().is_forced);
+  const Result<std::string> early = result_of(read("b"));
+  EXPECT_TRUE(early || early.error().code() != Code::not_found);
+  cluster_.rejected("b").clear();
+  wait(10s);
+  EXPECT_EQ(get("b"), "committed");
+}
+
 class SyncFencingTest : public FencingTest {
  protected:
   SyncFencingTest() : FencingTest({.mode = Mode::sync}) {}
@@ -318,6 +402,19 @@ TEST_F(FencingWithoutEtcdTest, a_primary_that_was_replaced_while_it_was_down_doe
     wait(10ms);
   }
   EXPECT_EQ(get("a"), "new");
+}
+
+TEST_F(FencingWithoutEtcdTest, both_primaries_accept_writes_and_the_deposed_one_is_set_aside) {
+  cluster_.network().cut("a", true);
+  wait(5s);
+  const MoveOptions options{.kind = MoveKind::failover, .to = "b"};
+  ASSERT_TRUE(result_of(node("b").move_primary(context_, options)));
+  ASSERT_TRUE(result_of(put("b", "new")));
+  ASSERT_TRUE(result_of(put("a", "deposed")));
+  cluster_.network().cut("a", false);
+  wait(30s);
+  for (const std::string& name : Cluster::kStores) EXPECT_EQ(get(name), "new");
+  EXPECT_TRUE(has_review_items());
 }
 
 /// Three regions that are 100 ms from each other and from etcd.
@@ -388,9 +485,7 @@ TEST_F(AsyncFirewallTest, the_last_writes_of_a_primary_that_has_stepped_down_are
   block(false);
   wait(30s);
   EXPECT_EQ(get("a"), "new");
-  EXPECT_TRUE(std::ranges::any_of(cluster_.stores(), [this](Store* store) {
-    return !result_of(replica::archived_names(context_, *store)).value().empty();
-  }));
+  EXPECT_TRUE(has_review_items());
 }
 
 TEST_F(AsyncFirewallTest, a_primary_does_not_step_down_for_a_target_beyond_max_failover_lag) {

@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "sim/failover_run.h"
 #include "sim/mover_run.h"
 #include "sim/primaries_run.h"
 
@@ -101,9 +100,6 @@ Result<Runnable> load(const std::string& file) {
   if (text.str().find("[primaries]") != std::string::npos) {
     return runnable(godwit::sim::parse_primaries_scenario(text.str(), file));
   }
-  if (text.str().find("[failovers]") != std::string::npos) {
-    return runnable(godwit::sim::parse_failover_scenario(text.str(), file));
-  }
   return runnable(godwit::sim::parse_scenario(text.str(), file));
 }
 
@@ -112,7 +108,6 @@ void add(Outcome& total, const Outcome& outcome) {
   total.copies += outcome.copies;
   total.failures += outcome.failures;
   total.crashes += outcome.crashes;
-  total.moves += outcome.moves;
   total.audits += outcome.audits;
   total.doubts += outcome.doubts;
   total.resumed += outcome.resumed;
@@ -143,8 +138,8 @@ std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
   const auto hours = std::chrono::duration_cast<std::chrono::hours>(total.simulated).count();
   std::cout << scenario.name << ": " << runs << " runs, " << hours << " simulated hours, "
             << total.copies << " copies, " << total.failures << " failures met, " << total.crashes
-            << " crashes, " << total.moves << " moves, " << total.audits << " audits, "
-            << total.doubts << " doubts, " << total.resumed << " resumed, " << bad << " broken\n";
+            << " crashes, " << total.audits << " audits, " << total.doubts << " doubts, "
+            << total.resumed << " resumed, " << bad << " broken\n";
   // A scenario that copied nothing has tested nothing, so count it as a failure.
   const bool idle = runs > 1 && total.copies == 0;
   return bad + (idle ? 1 : 0);

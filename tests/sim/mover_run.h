@@ -17,7 +17,6 @@ struct Outcome {
   std::uint64_t copies = 0;
   std::uint64_t failures = 0;  ///< failed copies, listings and runs; proves faults were injected
   std::uint64_t crashes = 0;
-  std::uint64_t moves = 0;    ///< number of failovers and switchovers
   std::uint64_t doubts = 0;   ///< objects reported as possibly damaged by a power loss
   std::uint64_t audits = 0;   ///< verify, repair and gc runs
   std::uint64_t resumed = 0;  ///< copies resumed from a checkpoint

@@ -6,8 +6,9 @@
 
 The chosen mutants are compiled into one build, and an environment variable enables one at a time.
 A mutant in DIRECTED_TESTS must fail its test, and one in VIOLATIONS must stop the swarm at an
-assertion. For any other mutant, the catalog model's histories and the simulation run until a check
-fails. Each search takes at most $LIMIT seconds (600).
+assertion. The swarm must find those in SWARM_MUTANTS and SWARM_SEARCHES. For any other mutant, the
+catalog model's histories and the scenarios run until a check fails. Each search takes at most
+$LIMIT seconds (600).
 
 The build uses the CMake preset $PRESET (release) and a clone of the last commit, which is kept in
 build/mutants. PRESET=quick saves time unless a search is long. The nightly workflow runs the mutants.
@@ -353,8 +354,32 @@ VIOLATIONS = [
     ("lease_outlives_its_epoch", "src/coordination/coordinator.cc", "lease = 0;", "if (!BUG) lease = 0;"),
 ]
 MUTANTS += SWARM_MUTANTS + VIOLATIONS
-# Random runs do not find these mutants in minutes, so each has a test: (program, name of the test).
+# The swarm simulation must find these mutants in plans that have the given ingredients.
+SWARM_SEARCHES = {
+    "heartbeats_unheard": "cut_from_nodes,primary_lost",
+    "reads_return_uncommitted": "cut_off,mid_request",
+    "any_target_is_fresh": "distance",
+    "older_state_believed": "cut_off",
+    "unknown_called_refused": "store_away,mid_request",
+    "incomplete_target_promoted": "joining,kill",
+    "gateway_failure_is_no_such_key": "cut_off",
+    "gateway_if_match_not_atomic": "conditions,distance",
+}
+# Random runs find these mutants late or never, so each has a test: (program, name of the test).
 DIRECTED_TESTS = {
+    "serves_without_lease": ("fencing_test", "no_two_nodes_serve_at_once"),
+    "followed_for_ever": ("fencing_test", "no_two_nodes_serve_at_once"),
+    "lease_not_awaited": ("fencing_test", "no_two_nodes_serve_at_once"),
+    "silence_proves_death": ("fencing_test", "no_two_nodes_serve_at_once"),
+    "needs_etcd_to_go_on": ("fencing_test", "no_write_fails_while_etcd_is_away_or_emptied"),
+    "stops_without_handing_over": ("fencing_test", "no_write_fails_during_a_switchover_or_a_stop"),
+    "death_never_proven": ("fencing_test", "writes_resume_in_both_other_regions_within_two_seconds"),
+    "forwarded_write_unfenced": ("fencing_test", "a_write_that_arrives_after_its_deadline_is_rejected"),
+    "revoked_lease_trusted": ("fencing_test", "a_primary_behind_a_rejecting_firewall_serves_no_stale_read"),
+    "new_primary_reads_alone": ("fencing_test", "a_new_primary_does_not_hide_a_commit_that_only_another_target_holds"),
+    "feeds_taken_for_read": ("primary_test", "a_refused_write_does_not_delete_a_key_that_the_new_primary_has_yet_to_copy"),
+    "at_risk_not_named": ("primary_test", "a_failover_lists_writes_at_risk_and_later_sets_them_aside"),
+    "lost_node_called_exact": ("primary_test", "a_failover_counts_a_large_backlog_instead_of_checking_each_key"),
     "sibling_acknowledges": ("locations_test", "only_a_forced_failover_promotes_the_sibling"),
     "failover_waits_for_sibling": ("locations_test", "the_group_survives_the_loss_of_each_node_in_turn"),
     "unsealed_dump_is_current": ("catalog_check_test", "a_process_that_kept_its_disk_unseals_the_stores"),
@@ -442,9 +467,12 @@ def check():
         for path in glob.glob(f"{ROOT}/{folder}/**/*_test.cc", recursive=True):
             with open(path, encoding="utf-8") as source:
                 sources.append(source.read())
+    for name in {*DIRECTED_TESTS, *SWARM_SEARCHES} - set(NAMES):
+        sys.exit(f"there is no mutant '{name}'")
+    for name in NAMES:
+        if search_for(name)[0] is found_by_scenarios and not kind_that_finds(name):
+            sys.exit(f"{name}: no scenario runs this code; list the mutant in SWARM_SEARCHES or DIRECTED_TESTS")
     for name, (_, test) in DIRECTED_TESTS.items():
-        if name not in NAMES:
-            sys.exit(f"there is no mutant '{name}'")
         if not any(f" {test})" in source for source in sources):
             sys.exit(f"{name}: there is no test '{test}'")
 
@@ -496,15 +524,15 @@ def failure_of(done, marker):
 
 
 def kind_of(scenario):
-    kind = scenario.partition("_")[0].replace("safety", "failover")
-    return kind if kind in ("failover", "primaries") else "mover"
+    return "primaries" if scenario.startswith("primaries_") else "mover"
 
 
 def kind_that_finds(name):
+    """Returns the kind of scenario that runs a mutant's code, or None if only the swarm does."""
     file = next(file for each, file, *_ in MUTANTS if each == name)
     if file.startswith(("src/store/", "src/transfer/")):
         return "mover"
-    return "failover" if file.startswith(("src/primary/", "src/gateway/", "src/objects/")) else "primaries"
+    return None if file.startswith(("src/primary/", "src/gateway/", "src/objects/")) else "primaries"
 
 
 def found_by_test(name):
@@ -526,9 +554,13 @@ def found_by_assertion(name):
 
 
 def found_by_swarm(name):
+    ingredients = ["--with", SWARM_SEARCHES[name]] if name in SWARM_SEARCHES else ["--only", SWARM_FEATURES]
     for seed in seeds():
-        done = execute([path_of("godwit_swarm"), "--seed", str(seed), "--only", SWARM_FEATURES], name)
+        command = [path_of("godwit_swarm"), "--seed", str(seed), *ingredients]
+        done = execute(command, name)
         if done.returncode != 0:
+            if execute(command).returncode != 0:
+                sys.exit(f"{name}: swarm seed {seed} fails without the mutant")
             return f"swarm seed {seed}, {failure_of(done, 'violation: ')}"
     return None
 
@@ -539,7 +571,7 @@ def found_by_scenarios(name):
         return "histories of the model"
     scenarios = sorted(each for each in os.listdir(CLONE + "/tests/sim/scenarios") if kind_of(each) == kind)
     # Most mutants fail in the first seeds of some scenario, so reach every scenario early.
-    batch = 1 if kind == "failover" else 4
+    batch = 4
     for first in seeds(batch):
         for scenario in scenarios:
             done = execute([path_of("godwit_sim"), "--scenario", "tests/sim/scenarios/" + scenario,
@@ -558,7 +590,7 @@ def search_for(name):
         return found_by_test, [DIRECTED_TESTS[name][0]]
     if any(name == each for each, *_ in VIOLATIONS):
         return found_by_assertion, ["godwit_swarm"]
-    if any(name == each for each, *_ in SWARM_MUTANTS):
+    if name in SWARM_SEARCHES or any(name == each for each, *_ in SWARM_MUTANTS):
         return found_by_swarm, ["godwit_swarm"]
     return found_by_scenarios, ["godwit_sim", "catalog_trace"]
 
