@@ -1,6 +1,6 @@
 # The reference model and the judge do not depend on the engine, so they cannot share a bug with it.
 add_library(godwit_s3_model STATIC
-  judge.cc key_model.cc lineage.cc liveness.cc operation.cc recovery.cc settings_models.cc)
+  exemptions.cc judge.cc key_model.cc lineage.cc liveness.cc operation.cc recovery.cc settings_models.cc)
 target_link_libraries(godwit_s3_model PUBLIC godwit_base)
 target_include_directories(godwit_s3_model PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_s3_model)

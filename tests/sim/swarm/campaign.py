@@ -45,6 +45,7 @@ class Run:
     ingredients: tuple[str, ...]
     rules: frozenset[str]
     marks: frozenset[str]
+    exemptions: tuple[tuple[str, ...], ...]  # the name, the count, and the unit with the limit
     trace: str
     output: str
 
@@ -86,6 +87,7 @@ class Simulator:
             rules.add(HANG if done.returncode == 124 else crash)  # 124 is the exit code of timeout
         return Run(seed, tuple(arguments), values("group")[0], tuple(filter(None, values("ingredients")[0].split(","))),
                    frozenset(rules), frozenset(mark.partition(" ")[2] for mark in values("mark")),
+                   tuple(tuple(line.split(" ", 2)) for line in values("exemption")),
                    "".join(values("trace")), done.stdout if rules else "")
 
     def map(self, function, items):
@@ -132,6 +134,19 @@ def report(simulator, runs):
     for rule, failed in failures.items():
         print(f"{len(failed):5} seeds: {rule}:", *sorted(run.seed for run in failed)[:10])
     print_shrunk(simulator, [(rule, failed[0]) for rule, failed in failures.items()][:MAX_SHRUNK_RULES])
+
+
+def print_exemptions(runs):
+    """Prints how often the judge has used each exemption (exemptions.cc)."""
+    counts = defaultdict(list)
+    for run in runs:
+        for name, count, text in run.exemptions:
+            counts[name, text].append(int(count))
+    print("the judge's exemptions:")
+    for (name, text), each in counts.items():
+        if any(each):
+            print(f"{sum(map(bool, each)):5} seeds: {name}, {sum(each)} {text}")
+    print("    0 seeds:", ", ".join(name for (name, _), each in counts.items() if not any(each)))
 
 
 def check_simulator(simulator, runs):
@@ -181,6 +196,7 @@ def main():
     print(f"{sum(bool(run.rules) for run in runs)} of {len(runs)} seeds from {options.range[0]} "
           f"break a rule; {time.monotonic() - begun:.0f} s with {options.jobs} jobs", flush=True)
     print(f"{sum(PRIMARY_LOST in run.marks for run in runs)} of {len(runs)} seeds lose the primary for good", flush=True)
+    print_exemptions(runs)
     report(simulator, runs)
     problems = check_simulator(simulator, runs)
     for problem in problems:

@@ -364,14 +364,16 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
 
 Response Client::decode(const Request& request, const S3Response& received) const {
   Response response = outcome_of(received);
-  // The claim describes the last step, and a change of a bucket has several steps.
-  if (response.status == Status::failed && !request.key.empty() &&
-      received.body.contains("had no effect")) {
-    response.status = Status::declined;
+  if (response.status == Status::failed && received.body.contains("had no effect")) {
+    if (!request.key.empty()) {
+      response.status = Status::declined;
+    } else if (request.verb <= kLastWrite) {
+      story_.exemptions().excuse(Exemption::partial_bucket_change);
+    }
   }
-  // The endpoint passes on a store's refusal, which a server without faults would not give.
   if (request.key.starts_with(kRefusedPrefix) && request.verb <= kLastWrite &&
-      (response.error == "InvalidRequest" || response.error == "NotImplemented")) {
+      (response.error == "InvalidRequest" || response.error == "NotImplemented") &&
+      story_.exemptions().excuse(Exemption::refusal_passed_on)) {
     response.status = Status::declined;
   }
   if (response.status != Status::ok) return response;

@@ -43,7 +43,7 @@ asio::awaitable<std::optional<Violation>> Disaster::strike(Duration time) {
   } else {
     destroy_store(victim);
   }
-  co_return judge_outage(loss, co_await measure_outage(loss, start));
+  co_return judge_outage(loss, co_await measure_outage(loss, start), story_.exemptions());
 }
 
 std::string Disaster::choose_victim() {
@@ -132,7 +132,8 @@ asio::awaitable<std::optional<Violation>> Disaster::leave_only_stale_sites() {
   Loss loss = loss_in(sim::Cluster::kGroup);
   loss.survivors = 1;
   if (!loss.permits_writes()) co_return std::nullopt;
-  if (auto late = judge_outage(loss, co_await measure_outage(loss, now()))) co_return late;
+  if (auto late = judge_outage(loss, co_await measure_outage(loss, now()), story_.exemptions()))
+    co_return late;
   // The primary's timestamps stand still until its clock has passed that of its predecessor.
   co_await write_until(now() + kStaleAfter + 2 * cluster_.options().clock_skew);
 

@@ -115,7 +115,12 @@ const Operation* find_late_write(const Operation& dead_end, const Model& model,
 
 class Judge {
  public:
-  Judge(const History& history, const Expectations& expectations) : expectations_(expectations) {
+  Judge(const History& history, const Expectations& expectations, Exemptions& exemptions)
+      : expectations_(expectations), exemptions_(exemptions) {
+    std::set<std::string> deleted;
+    for (const Operation& operation : history) {
+      if (operation.request.verb == Verb::delete_bucket) deleted.insert(operation.request.bucket);
+    }
     for (const Operation& operation : history) {
       const Request& request = operation.request;
       if (!operation.is_decided() && !operation.is_write()) continue;
@@ -125,7 +130,9 @@ class Judge {
         continue;
       }
       if (!request.key.empty()) keys_[{request.bucket, request.key}].push_back(&operation);
-      if (request.key.empty() || BucketModel::observes_bucket(operation)) {
+      if (request.key.empty() || BucketModel::observes_bucket(operation) ||
+          (!operation.is_write() && deleted.contains(request.bucket) &&
+           !exemptions_.excuse(Exemption::deleted_bucket))) {
         buckets_[request.bucket].push_back(&operation);
       }
     }
@@ -135,26 +142,33 @@ class Judge {
     Failovers forced;
     std::ranges::copy_if(expectations_.failovers, std::back_inserter(forced), &Failover::is_forced);
     for (const auto& [name, operations] : buckets_) {
-      if (forced.empty()) check("bucket " + name, BucketModel(), operations);
+      if (forced.empty()) check("bucket " + name, BucketModel{&exemptions_}, operations);
     }
     for (const auto& [name, operations] : keys_) check_key(name.first, name.second, operations);
     for (const auto& [name, operations] : buckets_) {
       // The home group holds a part of a roaming bucket's state in any case.
       if (!expectations_.failovers.empty() && !name.starts_with(kRoamingPrefix))
-        ordered_[""].push_back(subject_of("bucket " + name, BucketModel(), operations));
+        ordered_[""].push_back(subject_of("bucket " + name, BucketModel{&exemptions_}, operations));
     }
-    for (const auto& [bucket, subjects] : ordered_) check_together(subjects, failovers_of(bucket));
     for (const auto& [id, operations] : access_keys_) {
-      if (forced.empty()) {
-        check("access key " + id, AccessKeyModel(), operations);
+      const std::string name = "access key " + id;
+      if (!expectations_.failovers.empty() &&
+          !exemptions_.excuse(Exemption::overtaking_access_key)) {
+        ordered_[""].push_back(subject_of(name, AccessKeyModel(), operations));
+      } else if (forced.empty()) {
+        check(name, AccessKeyModel(), operations);
       } else {  // An access key overtakes other writes, so it has its own recovery points.
-        check_together({subject_of("access key " + id, AccessKeyModel(), operations)}, forced);
+        check_together({subject_of(name, AccessKeyModel(), operations)}, forced);
       }
     }
+    for (const auto& [bucket, subjects] : ordered_) check_together(subjects, failovers_of(bucket));
     return std::move(violations_);
   }
 
  private:
+  /// Returns true if further violations do not matter.
+  [[nodiscard]] bool is_decided() const { return exemptions_.is_trial() && !violations_.empty(); }
+
   [[nodiscard]] Failovers failovers_of(const std::string& bucket) const {
     if (!bucket.starts_with(kRoamingPrefix)) return expectations_.failovers;
     Failovers both;
@@ -171,8 +185,24 @@ class Judge {
   }
 
   void check_together(const std::vector<JudgedSubject>& subjects, const Failovers& failovers) {
-    if (auto violation = judge_recovery(subjects, failovers, expectations_.archive))
+    if (is_decided()) return;
+    if (auto violation = judge_recovery(subjects, failovers, expectations_.archive, exemptions_))
       violations_.push_back(*std::move(violation));
+  }
+
+  /// Returns the earliest time at which `operation` may take effect.
+  [[nodiscard]] Duration earliest_of(const Operation& operation) const {
+    const Duration start = operation.start;
+    if (operation.request.verb == Verb::get && !operation.is_final &&
+        expectations_.max_staleness > Duration::zero() &&
+        exemptions_.excuse(Exemption::max_staleness))
+      return start - expectations_.max_staleness;
+    if (!operation.is_cached_read() || (operation.is_final && expectations_.are_final_copies_fresh))
+      return start;
+    const Exemption stale =
+        operation.is_final ? Exemption::unrefreshed_settings : Exemption::stale_settings;
+    const bool may_be_cut_off = expectations_.first_fault < start && exemptions_.excuse(stale);
+    return (may_be_cut_off ? expectations_.first_fault : start) - Expectations::kMaxCacheAge;
   }
 
   template <class Model>
@@ -194,13 +224,6 @@ class Judge {
     }
     std::vector<Candidate> candidates;
     for (const Operation* const operation : operations) {
-      Duration earliest = operation->start;
-      if (operation->request.verb == Verb::get && !operation->is_final)
-        earliest -= expectations_.max_staleness;
-      const bool is_fresh = operation->is_final && expectations_.are_final_copies_fresh;
-      if (operation->is_cached_read() && !is_fresh) {
-        earliest = std::min(earliest, expectations_.first_fault) - Expectations::kMaxCacheAge;
-      }
       const bool may_lose =
           operation->request.verb <= Verb::remove && operation->start <= last_delete;
       const Request& request = operation->request;
@@ -208,8 +231,12 @@ class Judge {
                              !request.expected && request.lock == Lock() &&
                              !shown.contains(request.value);
       const bool is_observer = std::is_same_v<Model, BucketModel> && !request.key.empty();
-      candidates.push_back(
-          {operation, earliest, !operation->is_decided() || may_lose, {}, is_unseen, is_observer});
+      candidates.push_back({operation,
+                            earliest_of(*operation),
+                            !operation->is_decided() || may_lose,
+                            {},
+                            is_unseen,
+                            is_observer});
     }
     std::ranges::stable_sort(candidates, {}, &Candidate::earliest);
     order_optional_writes(candidates, has_primary ? has_failed : has_succeeded);
@@ -219,7 +246,12 @@ class Judge {
   [[nodiscard]] KeyModel model_of(const std::string& bucket, const std::string& key) {
     KeyModel model{.may_be_versioned = false,
                    .allows_hidden_writes = expectations_.promise != Promise::linearizable};
-    model.replays_locks = std::ranges::any_of(expectations_.failovers, &Failover::is_forced);
+    const auto sets_hold = [](const Operation* each) {
+      return each->request.verb == Verb::set_hold;
+    };
+    model.replays_locks = std::ranges::any_of(expectations_.failovers, &Failover::is_forced) &&
+                          std::ranges::any_of(keys_.at({bucket, key}), sets_hold) &&
+                          exemptions_.excuse(Exemption::replayed_protection);
     Duration versioned_since = Duration::max();
     bool may_stop_versioning = false;
     for (const Operation* const operation : buckets_[bucket]) {
@@ -239,9 +271,12 @@ class Judge {
     // The history omits the deletes of lifecycle rules, and any fault can lose such a delete.
     const Failovers failovers = failovers_of(bucket);
     for (const Operation* const operation : keys_.at({bucket, key})) {
+      if (!operation->got("ConditionalRequestConflict")) continue;
       const bool may_lose_expiry =
           model.expires_after && operation->end >= expectations_.first_fault;
-      if (may_lose_expiry || (!failovers.empty() && operation->end >= failovers.front().time))
+      const bool may_lose_write = !failovers.empty() && operation->end >= failovers.front().time;
+      if ((may_lose_expiry || may_lose_write) &&
+          exemptions_.excuse(Exemption::conflict_with_rollback))
         model.hindsight.raced.insert(operation);
     }
     const auto is_early = [&](const Operation* operation) {
@@ -271,11 +306,12 @@ class Judge {
 
   template <class Model>
   void check(const std::string& subject, const Model& model, const Operations& operations) {
+    if (is_decided()) return;
     const std::vector<Candidate> candidates = candidates_of<Model>(without_declined(operations));
     const std::optional<DeadEnd> end = Search(model, candidates).run();
     if (!end) return;
     std::string rule = end->reason;
-    if (end->operation == nullptr)
+    if (end->operation == nullptr || exemptions_.is_trial())
       return violations_.push_back({rule, subject + evidence(operations, *end)});
     rule = find_cause(*end->operation, model, operations).value_or(rule);
     if (expectations_.promise == Promise::last_write_wins) rule.insert(0, "without a primary, ");
@@ -298,6 +334,7 @@ class Judge {
   }
 
   const Expectations& expectations_;
+  Exemptions& exemptions_;
   std::map<std::pair<std::string, std::string>, Operations> keys_;  ///< by bucket and key
   std::map<std::string, Operations> buckets_;
   std::map<std::string, Operations> access_keys_;
@@ -308,8 +345,17 @@ class Judge {
 
 }  // namespace
 
-std::vector<Violation> judge(const History& history, const Expectations& expectations) {
-  return Judge(history, expectations).run();
+std::vector<Violation> judge(const History& history, const Expectations& expectations,
+                             Exemptions* used) {
+  // A search also consults exemptions on the paths that it abandons, so these counts prove nothing.
+  Exemptions consulted;
+  std::vector<Violation> violations = Judge(history, expectations, consulted).run();
+  if (used == nullptr || !violations.empty()) return violations;
+  for (const auto& [exemption, count] : consulted.uses()) {
+    Exemptions trial(exemption);
+    if (!Judge(history, expectations, trial).run().empty()) used->excuse(exemption);
+  }
+  return violations;
 }
 
 }  // namespace godwit::swarm

@@ -50,7 +50,10 @@ struct Expectations {
 
 /// Checks the history of each key, bucket and access key against the reference model (model.h).
 /// After a failover that may lose writes, checks them all together (recovery.h).
-[[nodiscard]] std::vector<Violation> judge(const History& history,
-                                           const Expectations& expectations);
+///
+/// If the history passes, `used` counts each exemption without which the history would fail. That
+/// takes another search for each exemption that may have mattered, unless `used` is null.
+[[nodiscard]] std::vector<Violation> judge(const History& history, const Expectations& expectations,
+                                           Exemptions* used = nullptr);
 
 }  // namespace godwit::swarm

@@ -58,6 +58,11 @@ class JudgeTest : public testing::Test {
       broken.push_back(violation.rule);
     return broken;
   }
+  [[nodiscard]] std::map<Exemption, std::uint64_t> uses(const Expectations& expectations) const {
+    Exemptions used;
+    EXPECT_THAT(judge(history_, expectations, &used), IsEmpty());
+    return used.uses();
+  }
 
  private:
   Duration now_{};
@@ -112,6 +117,16 @@ TEST_F(JudgeTest, AGetMayMissTheWritesOfMaxStaleness) {
   EXPECT_THAT(rules({.max_staleness = 2s}), IsEmpty());
   get("1");
   EXPECT_THAT(rules({.max_staleness = 2s}), ElementsAre("a noncurrent version is current"));
+}
+
+TEST_F(JudgeTest, OnlyAStaleGetUsesTheExemptionForMaxStaleness) {
+  put("1");
+  put("2");
+  get("2");
+  EXPECT_THAT(uses({.max_staleness = 5s}), IsEmpty());
+  get("1");
+  EXPECT_THAT(uses({.max_staleness = 5s}),
+              ElementsAre(testing::Pair(Exemption::max_staleness, 1U)));
 }
 
 TEST_F(JudgeTest, AFailedWriteMayTakeEffectUntilTheNextAcknowledgedWrite) {
@@ -260,7 +275,17 @@ TEST_F(JudgeTest, ARevokedKeyWorksOnlyWhileANodeMayCacheIt) {
 }
 
 std::string rule_of(const Loss& loss, const Outage& outage) {
-  return judge_outage(loss, outage).value_or(Violation()).rule;
+  Exemptions exemptions;
+  return judge_outage(loss, outage, exemptions).value_or(Violation()).rule;
+}
+
+TEST(LivenessTest, only_an_outage_beyond_the_usual_limit_uses_an_exemption) {
+  Exemptions used;
+  const Loss loss{.survivors = 2, .has_slow_witness = true};
+  EXPECT_FALSE(judge_outage(loss, {20s, 8s}, used));
+  EXPECT_THAT(used.uses(), IsEmpty());
+  EXPECT_FALSE(judge_outage(loss, {20s, 9s}, used));
+  EXPECT_THAT(used.text(), testing::HasSubstr("exemption: slow_witness 1 "));
 }
 
 TEST(LivenessTest, writes_must_resume_in_time_if_the_survivors_satisfy_the_mode) {

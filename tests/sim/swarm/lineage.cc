@@ -4,11 +4,14 @@
 
 namespace godwit::swarm {
 
-Placement Placement::of(const Operation& operation, Duration earliest, const Failovers& failovers) {
+Placement Placement::of(const Operation& operation, Duration earliest, const Failovers& failovers,
+                        Exemptions& exemptions) {
   Placement placed{&operation};
   for (const Failover& failover : failovers) {
     // A deposed primary serves its own node until that node learns of the new epoch.
-    if (failover.time <= earliest && failover.epoch <= operation.epoch) ++placed.first;
+    if (failover.time <= earliest &&
+        (failover.epoch <= operation.epoch || !exemptions.excuse(Exemption::deposed_primary)))
+      ++placed.first;
     if (failover.time <= operation.end) ++placed.last;
   }
   return placed;

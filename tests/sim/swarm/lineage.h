@@ -4,6 +4,7 @@
 #include <span>
 #include <vector>
 
+#include "sim/swarm/exemptions.h"
 #include "sim/swarm/operation.h"
 
 /// The model of G3. The failovers that may lose writes divide a run into *reigns*, numbered from 0.
@@ -22,6 +23,7 @@ struct Failover {
   std::uint32_t epoch = 0;  ///< of the new primary; 0 if `Operation::epoch` does not apply
   bool is_forced = false;   ///< the new primary was behind, so it may lack protections too
   Duration oldest_point{};  ///< the earliest recovery point that the faults explain
+  Duration timely_point{};  ///< an earlier recovery point needs a stalled cut
 };
 using Failovers = std::vector<Failover>;  ///< sorted by time
 
@@ -33,7 +35,7 @@ struct Placement {
 
   /// Places an operation that may take effect from `earliest` on.
   [[nodiscard]] static Placement of(const Operation& operation, Duration earliest,
-                                    const Failovers& failovers);
+                                    const Failovers& failovers, Exemptions& exemptions);
 };
 
 /// Whether an operation belongs to the past of a reign.

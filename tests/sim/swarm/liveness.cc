@@ -17,7 +17,8 @@ Duration Loss::max_outage() const {
   return (is_primary ? 8s : 6s) + (awaits_takeover ? 8s : 0s);
 }
 
-std::optional<Violation> judge_outage(const Loss& loss, const Outage& outage) {
+std::optional<Violation> judge_outage(const Loss& loss, const Outage& outage,
+                                      Exemptions& exemptions) {
   const auto check = [&](const char* requests,
                          std::optional<Duration> length) -> std::optional<Violation> {
     if (length && *length <= loss.max_outage()) return std::nullopt;
@@ -27,7 +28,13 @@ std::optional<Violation> judge_outage(const Loss& loss, const Outage& outage) {
         fmt::format("the limit is {} s{}", seconds_of(loss.max_outage()),
                     length ? fmt::format(", and the outage took {} s", seconds_of(*length)) : "")};
   };
-  if (auto late = check("writes", outage.of_writes); late && loss.permits_writes()) return late;
+  if (auto late = check("writes", outage.of_writes)) {
+    if (loss.permits_writes()) return late;
+    exemptions.excuse(Exemption::too_few_targets);
+  } else if (outage.of_writes > Loss{.is_primary = loss.is_primary}.max_outage()) {
+    exemptions.excuse(loss.has_slow_witness ? Exemption::slow_witness
+                                            : Exemption::awaited_takeover);
+  }
   return check("reads", outage.of_reads);
 }
 

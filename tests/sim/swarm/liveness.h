@@ -34,6 +34,7 @@ struct Outage {
 };
 
 /// Returns the violation if `outage` is longer than `loss` explains.
-[[nodiscard]] std::optional<Violation> judge_outage(const Loss& loss, const Outage& outage);
+[[nodiscard]] std::optional<Violation> judge_outage(const Loss& loss, const Outage& outage,
+                                                    Exemptions& exemptions);
 
 }  // namespace godwit::swarm

@@ -66,7 +66,8 @@ class JobSeries {
   Report run() {
     if (!world_.run(play())) violate("the run never ends");
     if (programs_.has_reused_write_id()) violate("a write ID is reused");
-    return {std::move(violations_), story_.text(), world_.trace(), world_.marks()};
+    return {std::move(violations_), story_.text(), world_.trace(), world_.marks(),
+            story_.exemptions()};
   }
 
  private:
@@ -77,7 +78,7 @@ class JobSeries {
     violations_.push_back({std::move(rule), std::move(details)});
   }
   [[nodiscard]] Duration now() { return world_.mono_now().time_since_epoch(); }
-  [[nodiscard]] bool is_linearizable() const { return plan_.mode != Mode::async && !was_forced_; }
+  bool excuse(Exemption exemption) { return story_.exemptions().excuse(exemption); }
 
   asio::awaitable<void> play() {
     const std::size_t jobs = 4 + Dice(plan_.seed, "jobs").below(8);
@@ -163,7 +164,7 @@ class JobSeries {
   }
   template <class T>
   void require(std::string_view action, const Result<T>& result, bool is_required) {
-    if (result || !is_required || programs_.is_killed()) return;
+    if (result || !is_undisturbed() || (!is_required && excuse(Exemption::refusing_job))) return;
     violate(fmt::format("a job cannot {}", action),
             fmt::format("job {}: {}", job_.number, result.error().to_string()));
   }
@@ -201,31 +202,39 @@ class JobSeries {
     const bool may_be_stale = is_held();
     const Result<std::string> value = co_await programs_.read(key);
     require("read", value, may_be_stale ? must_read() : must_write());
-    if (value && !may_be_stale && !programs_.is_killed())
-      record(key, {.value = *value, .start = start, .end = now(), .status = Call::Status::ok});
+    if (!value || programs_.is_killed()) co_return;
+    const Call call{.value = *value, .start = start, .end = now(), .status = Call::Status::ok};
+    if (may_be_stale) {
+      stale_reads_[key].push_back(call);
+    } else {
+      record(key, call);
+    }
   }
 
   asio::awaitable<std::set<std::string>> list() {
     const auto listed = co_await programs_.list();
     require("list", listed, is_held() ? must_read() : must_write());
     if (!listed || programs_.is_killed()) co_return std::set<std::string>();
-    if (job_.down.empty() && is_undisturbed()) judge_backups(*listed, "a listing");
+    if (is_undisturbed()) judge_backups(*listed, "a listing");
     co_return *listed;
   }
 
   // The judge.
 
-  /// Checks the keys that `source` shows while all stores are reachable.
+  /// Checks the keys that `source` shows.
   void judge_backups(const std::set<std::string>& keys, std::string_view source) {
-    if (was_forced_ && plan_.mode != Mode::async) return;  // see `judge_key`
+    const auto is_excused = [this] {
+      if (!job_.down.empty()) return excuse(Exemption::stale_job);
+      return was_forced_ && plan_.mode != Mode::async && excuse(Exemption::forced_job);
+    };
     for (const auto& [key, calls] : history_) {
       if (!key.starts_with("backup-")) continue;
       const std::string details = fmt::format("{} in job {}", key, job_.number);
       const bool is_kept = calls.front().is_acknowledged_write() &&
                            std::ranges::count_if(calls, &Call::is_write) == 1;
-      if (is_kept && !keys.contains(key))
+      if (is_kept && !keys.contains(key) && !is_excused())
         violate(fmt::format("{} lacks a backup", source), details);
-      if (finished_deletes_.contains(key) && keys.contains(key))
+      if (finished_deletes_.contains(key) && keys.contains(key) && !is_excused())
         violate(fmt::format("{} has a backup that a finished job deleted", source), details);
     }
   }
@@ -239,12 +248,15 @@ class JobSeries {
     if (must_exist && last->value != value && !archived.contains(last->value))
       violate("an acknowledged put is neither current nor archived",
               key + ": " + last->to_string());
-    if (!is_linearizable()) return;
     calls.push_back({.value = value, .start = now(), .end = now(), .status = Call::Status::ok});
-    if (const auto broken = sim::check_linearizable(calls))
-      violate("a key is not linearizable", key + ": " + broken->to_string());
-    if (const auto broken = sim::check_failed_writes(calls))
-      violate("a failed write overtakes a later write", key + ": " + broken->to_string());
+    const auto g1 = sim::check_linearizable(calls);
+    const auto g2 = sim::check_failed_writes(calls);
+    if ((g1 || g2) && plan_.mode == Mode::async && excuse(Exemption::merged_jobs)) return;
+    if ((g1 || g2) && was_forced_ && excuse(Exemption::forced_job)) return;
+    if (g1) violate("a key is not linearizable", key + ": " + g1->to_string());
+    if (g2) violate("a failed write overtakes a later write", key + ": " + g2->to_string());
+    std::ranges::copy(stale_reads_[key], std::back_inserter(calls));
+    if (!g1 && sim::check_linearizable(calls)) excuse(Exemption::stale_job);
   }
 
   asio::awaitable<void> judge_stores() {
@@ -271,6 +283,7 @@ class JobSeries {
   Job job_;
   std::size_t values_ = 0;
   std::map<std::string, sim::KeyHistory> history_;
+  std::map<std::string, sim::KeyHistory> stale_reads_;  ///< of the jobs that refuse writes
   std::set<std::string> job_deletes_;       ///< the backups that the current job has deleted
   std::set<std::string> finished_deletes_;  ///< the same for all finished jobs
   bool were_in_sync_ = false;               ///< the previous job finished its copies to all stores

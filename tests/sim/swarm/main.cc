@@ -82,7 +82,7 @@ int main(int argc, char** argv) {
   std::fflush(stdout);  // the run may crash
   const Report report = run_any(*plan, detail);
   for (const auto& [path, times] : report.coverage_marks) fmt::print("mark: {} {}\n", times, path);
-  fmt::print("trace: {:016x}\nevents:{}\n", report.trace, report.story);
+  fmt::print("{}trace: {:016x}\nevents:{}\n", report.exemptions.text(), report.trace, report.story);
   for (const auto& [rule, details] : report.violations)
     fmt::print("violation: {}\n  {}\n", rule, details);
   return report.violations.empty() ? 0 : 1;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sim/swarm/exemptions.h"
 #include "sim/swarm/operation.h"
 
 /// The reference model of S3: what one server without faults does with a key, a bucket and an
@@ -84,9 +85,11 @@ struct BucketModel {
     auto operator<=>(const State&) const = default;
   };
 
+  Exemptions* exemptions = nullptr;  ///< never null
+
   /// Returns true if the response to an object request depends on the state of the bucket.
   [[nodiscard]] static bool observes_bucket(const Operation& operation);
-  [[nodiscard]] static Step<State> next(const State& state, const Operation& operation);
+  [[nodiscard]] Step<State> next(const State& state, const Operation& operation) const;
   [[nodiscard]] static std::string describe(const State& state);
 };
 

@@ -208,7 +208,7 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
     default: std::unreachable();
   }
   if (fault != Ingredient::forced_failover) co_return;
-  // The guarantees exempt a deposed primary that has not noticed the partition yet (decision 32).
+  story_.exemptions().excuse(Exemption::unnoticed_partition);
   co_await wait_until(now() + 2s);
   if (Node* const survivor = running_node_of(other);
       survivor != nullptr && cluster_.primary() == store) {
@@ -231,10 +231,10 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
   story_.add("the targets return");
   for (const std::string& each : stores) set_isolated(each, false);
   co_await until_changed(target, 1 + dice.below(16), 5s);
-  if (may_have_gap) co_return;
-  // G3 does not cover an initial sync.
-  if (cluster_.primary() != primary || target == MemberChange::kJoiningStore ||
-      running_node_of(primary) == nullptr)
+  if (cluster_.primary() != primary || running_node_of(primary) == nullptr) co_return;
+  Exemptions& exemptions = story_.exemptions();
+  if (may_have_gap && exemptions.excuse(Exemption::gap_in_target)) co_return;
+  if (target == MemberChange::kJoiningStore && exemptions.excuse(Exemption::incomplete_target))
     co_return;
   // A store that leaves during its outage never returns, so no archive would get its writes.
   if (plan_.has(Ingredient::leaving) && !member_change_.is_complete()) co_return;

@@ -38,13 +38,17 @@ class OwnersRun {
   Report run() {
     if (!world_.run(play())) violate("the run never ends");
     for (const auto& [key, calls] : history_) {
-      if (plan_.mode == Mode::async && fleet_.has_failed_over()) break;
+      if (plan_.mode == Mode::async && fleet_.has_failed_over()) {
+        const bool is_broken = sim::check_linearizable(calls) || sim::check_failed_writes(calls);
+        if (is_broken && story_.exemptions().excuse(Exemption::lost_writes)) break;
+      }
       if (const auto broken = sim::check_linearizable(calls))
         violate("a key is not linearizable", key + ": " + broken->to_string());
       if (const auto broken = sim::check_failed_writes(calls))
         violate("a failed write overtakes a later write", key + ": " + broken->to_string());
     }
-    return {std::move(violations_), story_.text(), world_.trace(), world_.marks()};
+    return {std::move(violations_), story_.text(), world_.trace(), world_.marks(),
+            story_.exemptions()};
   }
 
  private:

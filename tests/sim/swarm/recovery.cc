@@ -42,10 +42,10 @@ bool may_destroy(const Operation& other, const Operation& put) {
 /// Checks the reigns of one subject, and remembers the results.
 class SubjectReigns {
  public:
-  SubjectReigns(const JudgedSubject& subject, const Failovers& failovers)
-      : subject_(subject), failovers_(failovers) {
+  SubjectReigns(const JudgedSubject& subject, const Failovers& failovers, Exemptions& exemptions)
+      : subject_(subject), failovers_(failovers), exemptions_(exemptions) {
     for (const Candidate& each : subject.candidates)
-      placements_.push_back(Placement::of(*each.operation, each.earliest, failovers));
+      placements_.push_back(Placement::of(*each.operation, each.earliest, failovers, exemptions));
   }
 
   [[nodiscard]] const JudgedSubject& subject() const { return subject_; }
@@ -61,13 +61,14 @@ class SubjectReigns {
       const bool is_irrelevant =
           subject_.candidates[i].is_observer && placements_[i].first != reign;
       fates.push_back(is_irrelevant ? Fate::lost : lineage.fate_of(placements_[i]));
-      if (placements_[i].operation->origin == kExternal && placements_[i].last <= reign)
+      if (placements_[i].operation->origin == kExternal && placements_[i].last <= reign &&
+          fates.back() != Fate::kept && exemptions_.excuse(Exemption::overtaking_external_write))
         fates.back() = Fate::kept;
     }
     if (!has_order(reign, fates)) return false;
     // A protection can follow the recovery point only if it has changed nothing.
     for (std::size_t i = 0; i < placements_.size(); ++i) {
-      if (must_survive(i, reign)) fates[i] = Fate::kept;
+      if (fates[i] != Fate::kept && must_survive(i, reign)) fates[i] = Fate::kept;
     }
     return has_order(reign, fates);
   }
@@ -85,8 +86,12 @@ class SubjectReigns {
       const Operation& put = *placements_[i].operation;
       if (subject_.candidates[i].is_observer || put.request.verb > Verb::restore || !put.is_ok())
         continue;
-      if (put.end < archive.complete_until && is_missed(placements_[i], points) &&
-          !archive.holds(put.request))
+      if (put.end >= archive.complete_until || !is_missed(placements_[i], points) ||
+          archive.holds(put.request))
+        continue;
+      // A hole has no body.
+      if (!put.request.key.starts_with(kRefusedPrefix) ||
+          !exemptions_.excuse(Exemption::unarchived_hole))
         return &put;
     }
     return nullptr;
@@ -97,8 +102,9 @@ class SubjectReigns {
     const auto [operation, first, last] = placements_[index];
     return !subject_.candidates[index].is_observer && operation->is_ok() &&
            is_protection(operation->request) && last <= reign &&
-           std::ranges::none_of(std::span(failovers_).first(reign).subspan(first),
-                                &Failover::is_forced);
+           (std::ranges::none_of(std::span(failovers_).first(reign).subspan(first),
+                                 &Failover::is_forced) ||
+            !exemptions_.excuse(Exemption::lost_protection));
   }
 
   [[nodiscard]] bool has_order(std::size_t reign, const std::vector<Fate>& fates) {
@@ -119,10 +125,13 @@ class SubjectReigns {
     for (std::size_t i = 0; i < fates.size(); ++i) {
       const auto [operation, first, last] = placements_[i];
       Candidate candidate = subject_.candidates[i];
-      const bool may_return = is_replayed(operation->request) && first < reign;
+      const bool may_return = is_replayed(operation->request) && first < reign &&
+                              (fates[i] != Fate::kept || candidate.is_optional) &&
+                              exemptions_.excuse(Exemption::replayed_protection);
       // After a forced failover, no store can tell that a legal hold has failed.
-      candidate.may_overtake =
-          may_return && operation->request.verb == Verb::set_hold && failovers_[first].is_forced;
+      candidate.may_overtake = may_return && operation->request.verb == Verb::set_hold &&
+                               failovers_[first].is_forced &&
+                               exemptions_.excuse(Exemption::failed_hold);
       if (fates[i] != Fate::kept) {
         if (candidate.is_observer || !may_have_written(*operation)) continue;
         if (fates[i] == Fate::lost && !may_return) continue;
@@ -161,6 +170,7 @@ class SubjectReigns {
 
   const JudgedSubject& subject_;
   const Failovers& failovers_;
+  Exemptions& exemptions_;
   std::vector<Placement> placements_;  ///< one for each candidate
   std::map<std::pair<std::size_t, std::vector<Fate>>, bool> results_;
   DeadEnd furthest_;
@@ -180,8 +190,12 @@ bool is_wider(const Points& bounds, const Points& others) {
 /// Source: Prosser: "Hybrid Algorithms for the Constraint Satisfaction Problem", 1993.
 class PointSearch {
  public:
-  PointSearch(SubjectList subjects, const Failovers& failovers, Archive archive = {})
-      : subjects_(std::move(subjects)), failovers_(failovers), archive_(std::move(archive)) {}
+  PointSearch(SubjectList subjects, const Failovers& failovers, Exemptions& exemptions,
+              Archive archive = {})
+      : subjects_(std::move(subjects)),
+        failovers_(failovers),
+        exemptions_(exemptions),
+        archive_(std::move(archive)) {}
 
   [[nodiscard]] std::optional<Points> run() {
     if (extend()) return std::nullopt;
@@ -191,6 +205,12 @@ class PointSearch {
   [[nodiscard]] bool has_given_up() const { return steps_left_ == 0; }
 
  private:
+  [[nodiscard]] bool may_return_to(const Failover& failover, Duration point) const {
+    return point >= failover.oldest_point &&
+           (point == failover.time || exemptions_.excuse(Exemption::lost_writes)) &&
+           (point >= failover.timely_point || exemptions_.excuse(Exemption::stalled_cut));
+  }
+
   /// Completes `points_`. If that is impossible, returns bounds down to which it stays impossible.
   [[nodiscard]] std::optional<Points> extend() {
     if (std::optional<Points> objection = widest_objection()) return objection;
@@ -198,7 +218,7 @@ class PointSearch {
     if (next == failovers_.size()) return check_archive();
     Points bounds(failovers_.size(), Lineage::kBeforeRun);
     points_.push_back(failovers_[next].time);
-    while (points_.back() >= failovers_[next].oldest_point && steps_left_ > 0) {
+    while (may_return_to(failovers_[next], points_.back()) && steps_left_ > 0) {
       --steps_left_;
       const std::optional<Points> rejected = extend();
       if (!rejected) return std::nullopt;
@@ -237,6 +257,7 @@ class PointSearch {
 
   const SubjectList subjects_;
   const Failovers& failovers_;
+  Exemptions& exemptions_;
   const Archive archive_;
   Points points_;
   std::size_t steps_left_ = 200'000;
@@ -264,10 +285,10 @@ std::string chronicle(const SubjectList& subjects, const Failovers& failovers,
 }
 
 /// Describes a minimal set of `subjects` that no recovery points explain.
-Violation blame(SubjectList subjects, const Failovers& failovers) {
+Violation blame(SubjectList subjects, const Failovers& failovers, Exemptions& exemptions) {
   std::erase_if(subjects, [](SubjectReigns* each) { return each->furthest().reason.empty(); });
   for (SubjectReigns* const each : subjects) {
-    if (PointSearch({each}, failovers).run()) continue;
+    if (PointSearch({each}, failovers, exemptions).run()) continue;
     const DeadEnd& end = each->furthest();
     return {"after a failover, " + end.reason, chronicle({each}, failovers, end.operation) +
                                                    "\n    at '!', the model has " + end.state};
@@ -275,7 +296,7 @@ Violation blame(SubjectList subjects, const Failovers& failovers) {
   for (SubjectReigns* const each : SubjectList(subjects)) {
     SubjectList others = subjects;
     std::erase(others, each);
-    if (!PointSearch(others, failovers).run()) subjects = std::move(others);
+    if (!PointSearch(others, failovers, exemptions).run()) subjects = std::move(others);
   }
   return {"a failover lands on a state that never existed",
           chronicle(subjects, failovers, nullptr)};
@@ -284,18 +305,21 @@ Violation blame(SubjectList subjects, const Failovers& failovers) {
 }  // namespace
 
 std::optional<Violation> judge_recovery(const std::vector<JudgedSubject>& subjects,
-                                        const Failovers& failovers, const Archive& archive) {
+                                        const Failovers& failovers, const Archive& archive,
+                                        Exemptions& exemptions) {
   std::vector<SubjectReigns> reigns;
   reigns.reserve(subjects.size());  // keeps the addresses stable
   SubjectList all;
   all.reserve(subjects.size());
-  for (const JudgedSubject& each : subjects) all.push_back(&reigns.emplace_back(each, failovers));
+  for (const JudgedSubject& each : subjects)
+    all.push_back(&reigns.emplace_back(each, failovers, exemptions));
 
-  if (PointSearch(all, failovers, archive).run()) return std::nullopt;
-  PointSearch search(all, failovers);
+  if (PointSearch(all, failovers, exemptions, archive).run()) return std::nullopt;
+  if (exemptions.is_trial()) return Violation{"the history needs the exemption"};
+  PointSearch search(all, failovers, exemptions);
   const std::optional<Points> points = search.run();
   if (!points && search.has_given_up()) return Violation{"the failovers are too complex to check"};
-  if (!points) return blame(std::move(all), failovers);
+  if (!points) return blame(std::move(all), failovers, exemptions);
   for (SubjectReigns* const each : all) {
     if (const Operation* const put = each->find_vanished(*points, archive))
       return Violation{"a lost put is in no archive", chronicle({each}, failovers, put)};

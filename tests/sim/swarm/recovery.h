@@ -27,6 +27,7 @@ struct JudgedSubject {
 /// `archive` holds the acknowledged puts that are lost then. Returns the first violation.
 [[nodiscard]] std::optional<Violation> judge_recovery(const std::vector<JudgedSubject>& subjects,
                                                       const Failovers& failovers,
-                                                      const Archive& archive);
+                                                      const Archive& archive,
+                                                      Exemptions& exemptions);
 
 }  // namespace godwit::swarm

@@ -50,6 +50,14 @@ class RecoveryTest : public testing::Test {
     const std::vector<Violation> violations = judge(history_, expected_);
     return violations.empty() ? "" : violations.front().rule;
   }
+  /// Returns the exemptions that the history needs.
+  [[nodiscard]] std::set<Exemption> exemptions() const {
+    Exemptions used;
+    EXPECT_TRUE(judge(history_, expected_, &used).empty());
+    std::set<Exemption> needed;
+    for (const auto& [exemption, count] : used.uses()) needed.insert(exemption);
+    return needed;
+  }
 
   History history_;
   std::set<std::string> archived_;
@@ -76,6 +84,22 @@ TEST_F(RecoveryTest, only_a_prefix_of_a_backup_may_survive) {
     const bool is_prefix = (survivors & (survivors + 1)) == 0;
     EXPECT_EQ(rule(), is_prefix ? "" : kNeverExisted) << survivors;
   }
+}
+
+TEST_F(RecoveryTest, an_exemption_counts_only_if_the_history_needs_it) {
+  put("k", "1");
+  put("k", "2");
+  put("k", "3");
+  fail_over().timely_point = history_.back().start;
+  const History written = history_;
+  const auto exemptions_for = [&](const std::string& survivor) {
+    history_ = written;
+    see("k", survivor);
+    return exemptions();
+  };
+  EXPECT_EQ(exemptions_for("3"), std::set<Exemption>());
+  EXPECT_EQ(exemptions_for("2"), std::set{Exemption::lost_writes});
+  EXPECT_EQ(exemptions_for("1"), (std::set{Exemption::lost_writes, Exemption::stalled_cut}));
 }
 
 TEST_F(RecoveryTest, either_of_two_concurrent_writes_may_survive) {

@@ -79,7 +79,8 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
 }
 
 /// Returns the first problem in a node's status, or "" if all is well.
-std::string problem_in(const GroupStatus& status, const std::string& primary) {
+std::string problem_in(const GroupStatus& status, const std::string& primary,
+                       Exemptions& exemptions) {
   if (status.topology == Topology::primary_replica) {
     if (status.primary != primary) return "another primary";
     if (status.primary_health != Health::healthy)
@@ -92,7 +93,7 @@ std::string problem_in(const GroupStatus& status, const std::string& primary) {
       return "a target that is not in sync: " + target.name;
     const bool lacks_only_holes =
         target.holes > 0 && target.tasks == 0 && target.dead_letters == target.holes;
-    if (!target.caught_up && !lacks_only_holes) {
+    if (!target.caught_up && !(lacks_only_holes && exemptions.excuse(Exemption::holes_in_status))) {
       return fmt::format(
           "a target that lags: {} has {} tasks, {} dead letters and {} writes in doubt. {}",
           target.name, target.tasks, target.dead_letters, target.in_doubt, target.last_error);
@@ -102,6 +103,7 @@ std::string problem_in(const GroupStatus& status, const std::string& primary) {
   std::uint64_t holes = status.primary_holes;
   for (const TargetStatus& target : status.targets) holes += target.holes;
   if (status.in_doubt > holes) return "writes in doubt";
+  if (status.in_doubt > 0) exemptions.excuse(Exemption::holes_in_status);
   for (const ScrubStatus& scrub : status.scrubs) {
     // The simulated stores never damage an object.
     if (scrub.damaged + scrub.repaired > 0) return "damage that did not happen: " + scrub.store;
@@ -143,11 +145,13 @@ class Run {
   }
 
   Report run() {
-    if (!world_.run(play())) violate("the run never ends");
+    const bool has_ended = world_.run(play());
+    if (!has_ended) violate("the run never ends");
     for (const std::string& key : cluster_.keys_written_at_home()) {
       if (!may_be_at_home(key)) violate("data leaves its location", key);
     }
-    std::ranges::move(judge(client_.history(), expectations()), std::back_inserter(violations_));
+    std::ranges::move(judge(client_.history(), expectations(), &exemptions_),
+                      std::back_inserter(violations_));
     for (const Operation& operation : client_.history()) {
       const std::string result = operation.is_ok() ? "ok" : operation.response.error;
       world_.mark(fmt::format("{}: {}", name_of(operation.request.verb),
@@ -156,7 +160,12 @@ class Run {
     if (failovers().size() >= 3) world_.mark("three failovers may lose writes");
     if (std::ranges::any_of(failovers(), &Failover::is_forced))
       world_.mark("a store that is behind is promoted");
-    return {std::move(violations_), story_.text(), world_.trace(), world_.marks()};
+    Report report{std::move(violations_), story_.text(), world_.trace(), world_.marks()};
+    // Reading the stores any earlier would change the run.
+    if (has_ended && may_need_review_ && !world_.run(count_reviews()))
+      report.violations.push_back({"the run never ends"});
+    report.exemptions = exemptions_;
+    return report;
   }
 
  private:
@@ -196,11 +205,11 @@ class Run {
     const bool may_stall = plan_.has(Ingredient::slow_transfers) || plan_.has(Ingredient::refusals);
     for (Failover& each : all) {
       each.is_forced &= may_force;
-      if (each.time > disaster_time_) {
-        each.oldest_point = may_stall ? recovery_time_ : disaster_time_ - kMaxAsyncLag;
-      } else if (!may_stall) {
-        each.oldest_point = std::min(nemesis_.first_fault(), each.time) - kMaxAsyncLag;
-      }
+      const bool is_disaster = each.time > disaster_time_;
+      const Duration fault =
+          is_disaster ? disaster_time_ : std::min(nemesis_.first_fault(), each.time);
+      each.oldest_point = each.timely_point = fault - kMaxAsyncLag;
+      if (may_stall) each.oldest_point = is_disaster ? recovery_time_ : Duration();
     }
     return all;
   }
@@ -228,7 +237,6 @@ class Run {
   }
 
   [[nodiscard]] bool is_archived(const Request& put) const {
-    if (put.key.starts_with(kRefusedPrefix)) return true;  // a hole has no body
     return std::ranges::any_of(archived_, [&](const auto& entry) {
       const auto& [name, content] = entry;
       const bool is_encrypted =
@@ -321,11 +329,11 @@ class Run {
 
   /// Waits until the surviving stores are equal.
   asio::awaitable<void> until_survivors_agree() {
-    // Inherited events count as undelivered until the former primary returns.
-    for (int seconds = 0;
-         seconds < 60 && std::ranges::any_of(running_nodes(cluster_), has_undelivered_events);
-         ++seconds)
+    for (int seconds = 1; std::ranges::any_of(running_nodes(cluster_), has_undelivered_events);
+         ++seconds) {
       co_await sleep(1s);
+      if (seconds == 60 && exemptions_.excuse(Exemption::inherited_events)) break;
+    }
     std::string difference;
     for (Duration pause = 1s; pause < 5min; pause *= 2) {
       difference = co_await find_difference(Cluster::kGroup);
@@ -363,9 +371,9 @@ class Run {
     if (may_have_lost_writes()) co_await read_archives();
     for (const std::string& group : cluster_.groups()) {
       if ((co_await find_difference(group)).empty()) continue;
-      // A node learns of another node's writes only after a delay.
       co_await sleep(2s);
       std::string difference = co_await find_difference(group);
+      if (difference.empty()) exemptions_.excuse(Exemption::late_status);
       // `problem_in` excuses one write in doubt per hole, but that write may be of another key.
       const auto has_doubts = [](const Cluster::Node& node) {
         return node.is_up && node.replicas().status().in_doubt > 0;
@@ -380,15 +388,26 @@ class Run {
 
   /// Checks that nothing awaits review, unless an acknowledged write may have lost a conflict.
   asio::awaitable<void> check_reviews() {
-    if (!plan_.has_primary() || may_have_lost_writes() || !are_failovers_clean_) co_return;
+    if (!plan_.has_primary() || may_have_lost_writes()) co_return;
+    may_need_review_ = !are_failovers_clean_;
+    if (may_need_review_) co_return;
     if (!cluster_.promotions().empty()) world_.mark("a failover is clean");
+    const std::string item = co_await find_review_item();
+    if (!item.empty()) violate("a conflict awaits review without cause", item);
+  }
+
+  asio::awaitable<void> count_reviews() {
+    if (!(co_await find_review_item()).empty()) exemptions_.excuse(Exemption::needless_review);
+  }
+
+  /// Describes an entry that awaits review. Returns "" if there is none.
+  asio::awaitable<std::string> find_review_item() {
     for (const std::string& name : cluster_.nodes().front().config) {
       const std::unique_ptr<Store> store = cluster_.view_of(name);
       const auto entries = (co_await replica::archived_names(context_, *store)).value();
-      if (!entries.empty())
-        co_return violate("a conflict awaits review without cause",
-                          name + " has " + entries.front());
+      if (!entries.empty()) co_return name + " has " + entries.front();
     }
+    co_return "";
   }
 
   /// Returns true if `failover` may have gone back to a hole for the version that `read` asks for,
@@ -423,17 +442,30 @@ class Run {
              write.request.bucket == request.bucket &&
              (write.request.key == request.key || write.request.key.empty() || shares_record);
     };
-    if (!disaster_.permits_writes() && std::ranges::any_of(client_.history(), blocks)) return true;
+    if (!disaster_.permits_writes() && std::ranges::any_of(client_.history(), blocks))
+      return exemptions_.excuse(Exemption::uncommitted_write);
     if (!request.key.starts_with(kRefusedPrefix) || request.verb == Verb::list_versions ||
         !failed.got("ServiceUnavailable"))
       return false;
     if (!failed.is_write() &&
         std::ranges::any_of(failovers(), std::bind_front(&Run::may_land_on_hole, this, request)))
-      return true;
+      return exemptions_.excuse(Exemption::landing_on_hole);
     // The only good copy can be unreadable, or can have been in a store that is gone.
     const bool is_holder_lost =
         disaster_.victims().size() > disaster_.victims().count(refusal_.store);
-    return refusal_.calls == RefusalRule::Calls::reads || is_holder_lost;
+    return (refusal_.calls == RefusalRule::Calls::reads || is_holder_lost) &&
+           exemptions_.excuse(Exemption::unreadable_hole);
+  }
+
+  void check_events() {
+    const bool is_exact = failovers().empty();
+    std::vector<Violation> broken = subscriber_.check(client_, is_exact);
+    if (broken.empty() && !is_exact && !subscriber_.check(client_, /*is_exact=*/true).empty())
+      exemptions_.excuse(Exemption::events_after_failover);
+    if (!broken.empty() && !disaster_.permits_writes() &&
+        exemptions_.excuse(Exemption::events_without_targets))
+      return;
+    std::ranges::move(broken, std::back_inserter(violations_));
   }
 
   asio::awaitable<void> check_final_state() {
@@ -441,10 +473,7 @@ class Run {
     client_.begin_final_reads();
     co_await outsider_.read_everything();
     co_await workload_.read_everything();
-    if (plan_.has(Ingredient::events) && disaster_.permits_writes()) {
-      const bool is_exact = failovers().empty();
-      std::ranges::move(subscriber_.check(client_, is_exact), std::back_inserter(violations_));
-    }
+    if (plan_.has(Ingredient::events)) check_events();
     if (disaster_.permits_writes()) co_await workload_.write_everywhere();
     const auto failed = std::ranges::find_if(client_.history(), [this](const Operation& operation) {
       // A transfer that keeps moving must not fail unless a fault interrupts it.
@@ -465,17 +494,21 @@ class Run {
     for (int seconds = 0; seconds < 300; ++seconds) {
       co_await sleep(1s);
       problem.clear();
+      Exemptions needed;
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
-        problem = problem_in(node.replicas().status(), cluster_.primary());
+        problem = problem_in(node.replicas().status(), cluster_.primary(), needed);
         if (problem.empty() && node.home.group) {
-          problem = problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup));
+          problem =
+              problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup), needed);
           if (!problem.empty()) problem.insert(0, "in the home group ");
         }
         if (problem.empty() && has_undelivered_events(&node)) problem = "undelivered events";
         reporter = node.name;
       }
-      if (problem.empty()) co_return true;
+      if (!problem.empty()) continue;
+      exemptions_.add(needed);
+      co_return true;
     }
     violate("status keeps reporting " + problem.substr(0, problem.find(':')),
             fmt::format("node {} reports {}", reporter, problem));
@@ -494,6 +527,8 @@ class Run {
     Cluster::Names members = cluster_.members(cluster_.nodes().front(), group);
     for (const std::string& victim : disaster_.victims()) members.erase(victim);
     std::map<std::string, std::map<std::string, std::string>> digests;  // by key and store
+    std::map<std::pair<std::string, Bytes>, std::size_t>
+        excused;  // the copies of each key and size
     for (const std::string& name : members) {
       const auto neighbour = co_await test::read_object(context_, cluster_.store(name), kNeighbour);
       if (plan_.has(Ingredient::shards) && neighbour != cluster_.store(name).identity().url)
@@ -505,8 +540,12 @@ class Run {
       for (const ListEntry& entry : entries) {
         const bool is_skipped =
             plan_.has_primary() && plan_.mode == Mode::async && replica::is_upload_state(entry.key);
-        if (is_replicated(entry.key) && !is_skipped && !entry.key.contains(kRefusedPrefix))
+        if (!is_replicated(entry.key)) continue;
+        if (is_skipped || entry.key.contains(kRefusedPrefix)) {
+          ++excused[{entry.key, entry.size}];
+        } else {
           digests[entry.key][name] = co_await fingerprint(store, entry.key);
+        }
       }
     }
     for (auto& [key, by_store] : digests) {
@@ -519,6 +558,11 @@ class Run {
         text += fmt::format("; {} has {}", name, digest.empty() ? "nothing" : digest);
       co_return text;
     }
+    for (const auto& [object, copies] : excused) {
+      if (copies == members.size()) continue;
+      exemptions_.excuse(object.first.contains(kRefusedPrefix) ? Exemption::holes_in_stores
+                                                               : Exemption::async_parts);
+    }
     co_return "";
   }
 
@@ -526,6 +570,7 @@ class Run {
   SimWorld world_{Dice{plan_.seed, plan_.timing, 0, 0}.next()};
   const Context context_{world_};
   Story story_;
+  Exemptions& exemptions_ = story_.exemptions();
   Subscriber subscriber_{story_};
   Cluster cluster_{world_, options_of(plan_, story_, subscriber_)};
   Client client_{world_, cluster_, story_};
@@ -535,7 +580,8 @@ class Run {
   Disaster disaster_{world_, plan_, cluster_, story_};
   const RefusalRule refusal_ = RefusalRule::draw(plan_);
   bool are_failovers_clean_ = true;
-  Duration recovery_time_{};  ///< when all stores had returned and caught up
+  bool may_need_review_ = false;  ///< although no acknowledged write was lost
+  Duration recovery_time_{};      ///< when all stores had returned and caught up
   std::multimap<std::string, std::string> archived_;  ///< the contents at that time, by entry name
   Duration disaster_time_ = Duration::max();
   std::vector<Violation> violations_;

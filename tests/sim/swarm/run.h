@@ -17,6 +17,7 @@ struct Report {
   std::uint64_t trace = 0;  ///< a hash of all events, which is equal for equal plans
   /// How often each rare path was taken, and how often each kind of request succeeded.
   std::map<std::string, std::uint64_t> coverage_marks = {};
+  Exemptions exemptions = {};
 };
 
 /// Runs the clients and faults of a plan, ends the episodes, and checks that:

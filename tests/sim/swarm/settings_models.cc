@@ -122,11 +122,12 @@ bool BucketModel::observes_bucket(const Operation& operation) {
   return operation.is_ok() && (has_effect || !operation.response.versions.empty());
 }
 
-Step<Bucket> BucketModel::next(const State& state, const Operation& operation) {
+Step<Bucket> BucketModel::next(const State& state, const Operation& operation) const {
   if (operation.got("NoSuchBucket")) return require(!state.exists, state, "a bucket is lost");
   if (operation.request.verb == Verb::create_bucket) return create_bucket(state, operation);
   if (state.exists) return use_bucket(state, operation);
-  if (describes_empty_bucket(operation)) return std::vector{state};
+  if (describes_empty_bucket(operation) && exemptions->excuse(Exemption::deleted_bucket))
+    return std::vector{state};
   return std::unexpected(operation.is_write() ? "a deleted bucket accepts a write"
                                               : "a deleted bucket exists");
 }

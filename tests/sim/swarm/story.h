@@ -6,6 +6,7 @@
 #include <string>
 
 #include "godwit/log.h"
+#include "sim/swarm/exemptions.h"
 #include "world/world.h"
 
 namespace godwit::swarm {
@@ -15,7 +16,8 @@ enum class Detail : std::uint8_t {
   everything,  ///< also every response, and the logs of the nodes
 };
 
-/// The events of a run in the order of time, for the reader of a violation.
+/// The events of a run in the order of time, for the reader of a violation, and the exemptions that
+/// the run has used.
 class Story {
  public:
   Story(World& world, Detail detail) : world_(world), detail_(detail) {}
@@ -27,11 +29,13 @@ class Story {
   [[nodiscard]] LogSink& log_of(const std::string& node);
   /// Returns the events. Each begins with a line break.
   [[nodiscard]] const std::string& text() const { return text_; }
+  [[nodiscard]] Exemptions& exemptions() { return exemptions_; }
 
  private:
   World& world_;
   const Detail detail_;
   std::string text_;
+  Exemptions exemptions_;
   std::map<std::string, std::unique_ptr<LogSink>> logs_;
 };
 

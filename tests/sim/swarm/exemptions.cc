@@ -1,0 +1,116 @@
+#include "sim/swarm/exemptions.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <string_view>
+#include <utility>
+
+namespace godwit::swarm {
+namespace {
+
+struct ExemptionRow {
+  std::string_view name;
+  /// What is counted. "histories" are those that the judge rejects without the exemption.
+  std::string_view unit;
+  std::string_view limit;  ///< a page below docs/, and the anchor of a section
+  std::string_view entry;  ///< words of that section, which `scripts/check` looks for
+};
+
+/// Has a row for each `Exemption`, in the same order.
+constexpr auto kExemptions = std::to_array<ExemptionRow>({
+    {"stale_settings", "histories", "concepts/guarantees.md#terms",
+     "or older while the node is cut off"},
+    {"unrefreshed_settings", "histories", "known-limits.md#groups-with-a-primary",
+     "stops the nodes from refreshing their copies"},
+    {"max_staleness", "histories", "concepts/guarantees.md#terms",
+     "may miss the writes of that period"},
+    {"deleted_bucket", "histories", "known-limits.md#the-s3-endpoint",
+     "A node learns that another node has deleted a bucket"},
+    {"lost_writes", "histories", "concepts/failover.md#writes-at-risk",
+     "The acknowledged writes after that cut are *at risk*"},
+    {"stalled_cut", "histories", "concepts/cuts.md#what-cuts-cost",
+     "One slow object delays all later deletes and overwrites, and the recovery point"},
+    {"lost_protection", "histories", "concepts/failover.md#protections",
+     "the latest protections are missing"},
+    {"replayed_protection", "histories", "concepts/failover.md#protections",
+     "Locks take effect, but never their release"},
+    {"failed_hold", "histories", "concepts/guarantees.md#conditions-of-g1-and-g2",
+     "a failed legal hold"},
+    {"overtaking_access_key", "histories", "concepts/guarantees.md#the-state-after-a-failover",
+     "access keys, revocations and locks"},
+    {"overtaking_external_write", "histories", "concepts/guarantees.md#the-state-after-a-failover",
+     "whose order godwit does not know"},
+    {"deposed_primary", "histories", "internals/rare-faults.md#two-daemons-that-both-serve",
+     "a live former primary can serve stale reads and acknowledge `async` writes"},
+    {"conflict_with_rollback", "histories", "internals/rare-faults.md#faults-during-a-failover",
+     "can get 409 `ConditionalRequestConflict` although no other client writes its key"},
+    {"unarchived_hole", "histories", "internals/rare-faults.md#faults-during-a-failover",
+     "If a promoted target had only a hole for a set-aside write"},
+
+    {"refusal_passed_on", "responses", "known-limits.md#the-s3-endpoint",
+     "A write that a store refuses as invalid or unsupported"},
+    {"partial_bucket_change", "claims of no effect that are not checked",
+     "known-limits.md#the-s3-endpoint", "describes only the last step"},
+    {"uncommitted_write", "failed reads", "concepts/guarantees.md#what-the-guarantees-cost",
+     "reads of that key return 503 until the write is committed"},
+    {"landing_on_hole", "failed reads", "known-limits.md#groups-with-a-primary",
+     "that version returns 503 even after the former primary is back"},
+    {"unreadable_hole", "failed requests", "guides/review.md#holes",
+     "A read gets the data from another store**, or fails with 503"},
+    {"events_after_failover", "histories", "guides/s3-events.md#guarantees",
+     "Such a write may have been announced, and no event retracts it"},
+    {"events_without_targets", "histories", "guides/s3-events.md#guarantees",
+     "While too few targets are available"},
+    {"inherited_events", "runs", "guides/s3-events.md#guarantees",
+     "inherited events can count as waiting after their delivery"},
+
+    {"late_status", "comparisons of the stores", "known-limits.md#a-daemon-in-each-region",
+     "until it has heard of another node's latest writes"},
+    {"holes_in_status", "targets or nodes that count as caught up", "guides/review.md#holes",
+     "The store stays in sync, finishes its initial sync"},
+    {"holes_in_stores", "objects that some store does not list", "guides/review.md#holes",
+     "the store keeps the key's previous object"},
+    {"async_parts", "objects that some store does not list", "known-limits.md#the-s3-endpoint",
+     "An `async` target usually writes only the finished object"},
+    {"needless_review", "runs", "concepts/failover.md#failed-requests",
+     "Otherwise `status` asks for a review"},
+
+    {"too_few_targets", "losses after which no write is tried",
+     "concepts/guarantees.md#what-the-guarantees-cost", "With too few reachable targets"},
+    {"slow_witness", "outages of writes", "guides/two-sites.md#losing-a-site",
+     "A slow witness lengthens these pauses"},
+    {"awaited_takeover", "outages of writes", "guides/scaling.md#limits",
+     "waits up to 8 seconds for a takeover"},
+    {"unnoticed_partition", "forced failovers that are delayed",
+     "concepts/guarantees.md#conditions-of-g1-and-g2", "during the 0.7 seconds after"},
+    {"gap_in_target", "failovers that are not forced", "known-limits.md#groups-with-a-primary",
+     "that gap remains until its next complete cut"},
+    {"incomplete_target", "failovers that are not forced",
+     "concepts/guarantees.md#the-state-after-a-failover", "once the store has finished its"},
+
+    {"refusing_job", "failed calls", "concepts/how-it-works.md#an-empty-data_dir",
+     "which limits what the process may do"},
+    {"stale_job", "keys", "concepts/how-it-works.md#an-empty-data_dir",
+     "serves reads and listings, which may be stale"},
+    {"merged_jobs", "keys", "concepts/guarantees.md#the-state-after-a-failover",
+     "the puts and deletes of earlier runs"},
+    {"forced_job", "keys", "internals/rare-faults.md#lost-state",
+     "an operator forced a failover or paused a target while those stores were unreachable"},
+});
+static_assert(kExemptions.size() == std::to_underlying(Exemption::forced_job) + 1);
+
+}  // namespace
+
+std::string Exemptions::text() const {
+  std::string text;
+  for (std::size_t i = 0; i < kExemptions.size(); ++i) {
+    const ExemptionRow& row = kExemptions[i];
+    const auto used = uses_.find(static_cast<Exemption>(i));
+    text += fmt::format("exemption: {} {} {} (docs/{})\n", row.name,
+                        used == uses_.end() ? 0 : used->second, row.unit, row.limit);
+  }
+  return text;
+}
+
+}  // namespace godwit::swarm
