@@ -12,8 +12,14 @@ elif [ ! -f "$godwit" ] || [ ! -x "$godwit" ]; then
 fi
 
 lab=$(mktemp -d "${TMPDIR:-/tmp}/godwit-demo.XXXXXX")
-daemon="" writer=""
+daemon="" writer="" failure=""
 clean_up() {
+  local code=$?
+  if ((code > 0 && code < 128)); then # The demo has failed, and was not interrupted.
+    quietly "$godwit" status || true
+    (cd "$lab" && tail -v -n +1 transcript log) >&2 || true
+    echo "demo: ${failure:-a command exited with $code}; the commands and the daemon's log are above" >&2
+  fi
   [ -z "$writer" ] || { kill "$writer" 2>/dev/null && wait "$writer" || true; }
   [ -z "$daemon" ] || { kill "$daemon" 2>/dev/null && wait "$daemon" || true; }
   rm -rf "$lab"
@@ -25,24 +31,43 @@ cd "$lab"
 
 # say TEXT: prints a heading, in bold on a terminal.
 say() {
+  printf '\n%s\n' "$*" >>transcript
   if [ -t 1 ]; then printf '\n\033[1m%s\033[0m\n' "$*"; else printf '\n%s\n' "$*"; fi
 }
 
-# fail MESSAGE: ends the demo, and prints the daemon's status and log.
+# fail MESSAGE: ends the demo, which prints the transcript, the daemon's log and the message.
 fail() {
-  echo "demo: $*" >&2
-  "$godwit" status >&2 || true
-  cat "$lab/log" >&2
+  failure=$*
   exit 1
 }
 
-# show EXIT_CODE ARGUMENT...: prints and runs a godwit command, which must exit with that code.
+# quietly COMMAND...: runs a command. Its output replaces the file `output`, and extends the transcript.
+quietly() {
+  local code=0
+  "$@" >"$lab/output" 2>&1 || code=$?
+  { echo "\$ $*" && cat "$lab/output"; } >>"$lab/transcript"
+  return "$code"
+}
+
+# check EXIT_CODE ARGUMENT...: quietly runs a godwit command, which must exit with that code.
+check() {
+  local code=0
+  quietly "$godwit" "${@:2}" || code=$?
+  [ "$code" = "$1" ] || fail "'godwit ${*:2}' exited with $code instead of $1"
+}
+
+# show EXIT_CODE ARGUMENT...: like check, but prints the command and its output.
 show() {
-  local expected=$1 code=0
-  shift
-  printf '$ godwit %s\n' "$*"
-  "$godwit" "$@" || code=$?
-  [ "$code" = "$expected" ] || fail "'godwit $*' exited with $code instead of $expected"
+  echo "\$ godwit ${*:2}"
+  check "$@"
+  cat output
+}
+
+# show_lines PATTERN EXIT_CODE ARGUMENT...: like show, but prints only the output that matches.
+show_lines() {
+  echo "\$ godwit ${*:3}"
+  check "${@:2}"
+  grep -E "$1" output || fail "'godwit ${*:3}' printed no line that matches '$1'"
 }
 
 # eventually COMMAND...: repeats a command until it succeeds, for at most three minutes.

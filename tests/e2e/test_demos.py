@@ -29,11 +29,27 @@ def test_the_multi_primary_demo_succeeds(env):
 
 
 @pytest.mark.slow
-def test_the_demo_replicates_its_own_files_without_git(env, tmp_path):
+def test_the_demo_replicates_its_own_files_without_git_and_is_brief(env, tmp_path):
     for name in ("scripts", "docs"):
         shutil.copytree(ROOT / name, tmp_path / name)
     count = len(read_tree(tmp_path / "docs"))
-    assert f" {count} of {count} files are identical" in run(tmp_path / "scripts/demo", env=env)
+    output = run(tmp_path / "scripts/demo", env=env)
+    assert f" {count} of {count} files are identical" in output
+    assert len(output.splitlines()) <= 60, output
+
+
+def test_a_failed_demo_prints_the_output_that_it_had_hidden(env, tmp_path):
+    wrapper = write_file(tmp_path / "godwit", f"""#!/bin/sh
+        [ "$1" != cp ] || {{ echo "planted error" >&2; exit 3; }}
+        exec "{env['GODWIT']}" "$@"
+        """.encode())
+    wrapper.chmod(0o755)
+    done = subprocess.run([ROOT / "scripts/demo"], env=env | {"GODWIT": str(wrapper)},
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    for hidden in ("bucket create files", "planted error"):
+        assert hidden in done.stderr and hidden not in done.stdout
+    assert "exited with 3 instead of 0" in done.stderr.splitlines()[-1]
 
 
 @pytest.mark.slow
