@@ -25,3 +25,11 @@ bootstrap() {
     ${mirror:+"$mirror"} >"$2.log" 2>&1 || die "debootstrap failed; see $2.log"
   rm -f "$2"/var/cache/apt/archives/*.deb "$2.log"
 }
+
+# configure_apt FOLDER: lets apt in the root FOLDER reach the mirror as it does on this machine.
+configure_apt() {
+  {
+    apt-config dump --no-empty Acquire::http Acquire::https Acquire::Check-{Date,Valid-Until}
+    [ -z "${http_proxy:-}" ] || echo "Acquire::http::Proxy \"$http_proxy\";"
+  } >"$1/etc/apt/apt.conf.d/host"
+}

@@ -1,7 +1,7 @@
-"""Checks the image's settings, the compose file, the Helm chart and the workflows.
+"""Checks the Helm chart and the workflows.
 
-The real tools render the files, and support/containers.py runs the rendered commands. No test
-builds the image or uses a container engine.
+Helm renders the chart, and support/containers.py runs the rendered commands without a container
+engine. image_and_compose.py tests the image and the compose file.
 """
 import base64
 import json
@@ -119,35 +119,6 @@ def assert_replicates(nodes, ca_file, secret):
     for node in nodes:
         eventually(node.path("/var/lib/godwit/objects/photos/bird").exists)
         assert eventually(lambda: s3(node, "photos/bird"), interval=0.5) == "godwit"
-
-
-def add_service(network, name, service):
-    """Defines the container of a compose service."""
-    user = IMAGE["USER"] if service["image"] == "godwit" else "0:0"
-    volumes = {each["target"]: (make_volume(network.home / "volumes" / each["source"], user, 0o700),
-                                each.get("read_only")) for each in service["volumes"]}
-    for path in service.get("tmpfs", []):
-        volumes[path] = (make_volume(network.home / "tmpfs" / name, "0:0", 0o1777), False)
-    command = (service.get("entrypoint") or []) + (service.get("command") or [])
-    return network.add(name, command=command or IMAGE_COMMAND, user=user, volumes=volumes,
-                       env=service.get("environment", {}))
-
-
-def test_the_compose_file_replicates_between_three_regions(tool, network, tmp_path):
-    services = json.loads(run(tool("docker-compose"), "config", "--format=json",
-                              cwd=ROOT / "packaging/compose", env={"HOME": tmp_path}))["services"]
-    for port in (port for service in services.values() for port in service.get("ports", [])):
-        assert str(port["target"]) in IMAGE["EXPOSE"].split() and port["host_ip"] == "127.0.0.1"
-    *nodes, init = [add_service(network, name, services.pop(name))
-                    for name in ("sgp1", "nyc3", "fra1", "init")]
-    members = [add_service(network, *service) for service in services.items()]
-    init.run(*init.command)
-    secret = init.path("/etc/godwit/secrets/s3_secret").read_text().strip()
-    init.run(*init.command)  # Each `docker compose up` runs this command again.
-    for container in nodes + members:
-        container.start()
-    assert_replicates(nodes, "/etc/godwit/ca.pem", secret)
-    eventually(lambda: nodes[0].run("godwit", "doctor", "--drill"), interval=0.5)
 
 
 def project_volume(objects, volume, directory, owner):
