@@ -44,7 +44,6 @@ GODWIT_MAP(catalog::Timeline, Timeline, (writes, unfinished, end, epoch));
 GODWIT_MAP(replica::CutRequest, CutRequest, (reader, from, after, max_rows, keeping));
 GODWIT_MAP(replica::LastCut, LastCut, (timeline, is_open_ended));
 GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock, timeline, cut_followers));
-GODWIT_MAP(FeedAck, FeedAck, (reader, position));
 GODWIT_MAP(replica::Vote, Vote, (record, missing));
 GODWIT_MAP(WriterRequest, WriterRequest, (replica));
 GODWIT_MAP(Counter, Counter, (value));
@@ -77,6 +76,7 @@ GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
             is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
+GODWIT_MAP(FeedAck, FeedAck, (reader, position, sent));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, working, coordinator_is_reachable, is_serving, follows,
             finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams, time,

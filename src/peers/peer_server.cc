@@ -214,7 +214,7 @@ ReplicaReport PeerServer::current_report(const replica::Replica& replica) const 
 }
 
 Task<std::string> PeerServer::execute(const Context& context, replica::Replica& replica,
-                                      const std::string& call, const std::string& arguments) const {
+                                      const std::string& call, const std::string& arguments) {
   if (call == "who") co_return encode(options_.known.own);
   if (call == "self") co_return encoded(co_await wait_for_change(context, replica, arguments));
   if (call == "list") co_return encoded(co_await list_page(context, replica, arguments));
@@ -245,7 +245,7 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   }
   if (call == "read") {
     GODWIT_CO_TRY(const auto ack, decode<FeedAck>(arguments));
-    co_return encoded(co_await replica.acknowledge_feed(context, ack.reader, ack.position));
+    co_return encoded(co_await record_position(context, replica, ack));
   }
   if (call == "take") co_return encoded(co_await apply_pushes(context, replica.name(), arguments));
   if (call == "copied") {
@@ -261,6 +261,18 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     co_return co_await serve_key_call(context, replica, call, request);
   }
   co_return needs_upgrade(fmt::format("the node does not know the call '{}'", call));
+}
+
+/// Records a reader's position in the change feed of `replica`, unless a later report has arrived.
+/// The network can deliver a request long after its sender has given up. The positions themselves
+/// do not order the reports, because a reader goes back if either catalog is restored or renewed.
+Task<void> PeerServer::record_position(const Context& context, replica::Replica& replica,
+                                       FeedAck report) {
+  ClockReading& newest = newest_reports_[{replica.name(), report.reader}];
+  if (report.sent.process == newest.process && report.sent.time < newest.time)
+    co_return Result<void>();
+  newest = report.sent;
+  co_return co_await replica.acknowledge_feed(context, report.reader, report.position);
 }
 
 /// Applies a batch of pushes concurrently, so that they share the catalog's commits.

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "http/server.h"
@@ -65,8 +67,9 @@ class PeerServer {
                                          const std::string& call) const;
   [[nodiscard]] ReplicaReport current_report(const replica::Replica& replica) const;
   [[nodiscard]] Task<std::string> execute(const Context& context, replica::Replica& replica,
-                                          const std::string& call,
-                                          const std::string& arguments) const;
+                                          const std::string& call, const std::string& arguments);
+  [[nodiscard]] Task<void> record_position(const Context& context, replica::Replica& replica,
+                                           FeedAck report);
   [[nodiscard]] Task<std::vector<PushResult>> apply_pushes(const Context& context,
                                                            const std::string& store,
                                                            const std::string& arguments) const;
@@ -82,6 +85,8 @@ class PeerServer {
   AdminHandler admin_;         ///< null in the library, and while the daemon starts
   std::size_t forwarded_ = 0;  ///< forwarded calls in flight
   ConditionVariable forwarded_call_ended_;
+  /// When the newest report was sent, by local store and reader of that store's change feed.
+  std::map<std::pair<std::string, catalog::ReplicaId>, ClockReading> newest_reports_;
   std::unique_ptr<http::Server> server_;
 };
 

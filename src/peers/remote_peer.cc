@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/integer.h"
+
 namespace godwit::peers {
 namespace {
 
@@ -206,7 +208,9 @@ Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::Replica
 
 Task<void> RemotePeer::acknowledge_feed(const Context& context, catalog::ReplicaId reader,
                                         catalog::FeedPosition position) {
-  return call<void>(context, "read", encode(FeedAck{reader, position}));
+  const ClockReading sent{.process = parse_integer<std::uint64_t>(own_.process).value_or(0),
+                          .time = world_.mono_now().time_since_epoch()};
+  return call<void>(context, "read", encode(FeedAck{reader, position, sent}));
 }
 
 }  // namespace godwit::peers

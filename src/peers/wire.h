@@ -154,6 +154,7 @@ struct HistoryRequest {
 struct FeedAck {
   catalog::ReplicaId reader = 0;
   catalog::FeedPosition position = 0;
+  ClockReading sent = {};  ///< orders the reports of one process
 };
 struct WriterRequest {
   catalog::ReplicaId replica = 0;

@@ -130,6 +130,13 @@ class Network::Way final : public http::Transport {
       co_return broken();
     }
     GODWIT_CO_CHECK(co_await network_.travel(context, from_, to));
+    const std::string name = request.target.substr(request.target.rfind('/') + 1);
+    if (const auto delayed = network_.delayed_.extract({to, name})) {
+      Host& host = *network_.hosts_.at(to);
+      call->stopping = host.stopping.token();
+      host.answers.spawn(host.answer(call, delayed.mapped()));
+      co_return fail(Error(Code::timed_out, "no response").with(godwit::Outcome::unknown));
+    }
     auto answer = co_await deliver(context, to, call);
     if (!answer) co_return fail(std::move(answer).error().with(godwit::Outcome::unknown));
     co_return answer;

@@ -42,6 +42,12 @@ class Network {
   /// Keeps the requests to `host` in its sockets for `duration`, as a frozen process does. The host
   /// then serves the requests in random order, even if their senders have stopped waiting.
   void stall(const std::string& host, Duration duration);
+  /// Makes the next request to `host` for `call` fail at its sender, and arrive after `delay`.
+  void delay_next(const std::string& host, const std::string& call, Duration delay) {
+    delayed_[{host, call}] = delay;
+  }
+  /// Returns true while a `delay_next` has not met its request.
+  [[nodiscard]] bool will_delay() const { return !delayed_.empty(); }
   /// Returns the size of all request and response bodies so far.
   [[nodiscard]] Bytes traffic() const { return traffic_; }
 
@@ -60,6 +66,7 @@ class Network {
   std::map<std::string, std::unique_ptr<Host>> hosts_;
   std::map<std::string, bool> refusing_;
   std::map<std::pair<std::string, std::string>, bool> blocked_;
+  std::map<std::pair<std::string, std::string>, Duration> delayed_;  ///< by host and call
   std::map<std::string, std::unique_ptr<Way>> ways_;
 };
 
