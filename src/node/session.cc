@@ -22,6 +22,8 @@ namespace {
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(5);
 /// Minimum time that `close` allows for a switchover to another node.
 constexpr Duration kMinHandOverTimeout = std::chrono::seconds(5);
+/// Allows for a read and a write of the slowest witness that the lease supports.
+constexpr Duration kHoldFailoverTimeout = std::chrono::seconds(12);
 /// How long the calls of other regions can delay a takeover by another node of this region.
 constexpr Duration kTakeoverDrain = std::chrono::milliseconds(500);
 /// Minimum timeout for connections to other nodes. A live node sends data at least once per second.
@@ -200,7 +202,7 @@ Task<CloseReport> Session::close(Duration drain_for) {
     co_await links_->drain(context(kTakeoverDrain));
   } else if (with_primary_ != nullptr) {
     const Context handing_over = context(std::max(drain_for, kMinHandOverTimeout), "close");
-    co_await with_primary_->hand_over(handing_over);
+    co_await with_primary_->planned_stop().hand_over(handing_over);
     co_await links_->drain(handing_over);
   }
   Result<void> in_time = co_await engine_.wait_until_idle(draining);
@@ -210,6 +212,13 @@ Task<CloseReport> Session::close(Duration drain_for) {
   if (replays_) co_await replays_->join();
   replays_.reset();
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(world())));
+  // The region's other nodes may have begun to stop too, so ask for a successor again.
+  if (with_primary_ != nullptr && !hosting_.has_successor()) {
+    const Context last = Context(world()).with_timeout(kHoldFailoverTimeout);
+    stores_->replicas().failures().report(
+        {"record the lagging targets as behind", ""},
+        co_await with_primary_->planned_stop().hold_failover(last));
+  }
   const Context cancelled = context(drain_for);  // only the report is needed
   const Callers none;
   CloseReport report = co_await drain_and_report(cancelled, *this, none);

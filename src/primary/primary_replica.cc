@@ -95,16 +95,6 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const Re
   return role;
 }
 
-asio::awaitable<void> switch_over_to_stop(const Context& context, PrimaryReplica& group) {
-  const MoveOptions options{.is_temporary = true};
-  const auto moved = co_await group.move_primary(context, options);
-  if (moved) co_return;
-  group.events().emit({.type = EventType::failover_failed,
-                       .target = group.primary(),
-                       .message = "the primary is stopping, and the switchover failed: " +
-                                  moved.error().message()});
-}
-
 }  // namespace
 
 PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
@@ -306,10 +296,6 @@ asio::awaitable<std::vector<StoreProbe>> PrimaryReplica::probe(const Context& co
 }
 
 // Administration.
-
-asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
-  return lease_->leave(context, [this, &context] { return switch_over_to_stop(context, *this); });
-}
 
 Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused) {
   const PrimaryRole::Edit pause = [is_paused](GroupState& state) -> Result<void> {

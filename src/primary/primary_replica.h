@@ -6,6 +6,7 @@
 
 #include "primary/commit/rollback.h"
 #include "primary/failover/auto_failback.h"
+#include "primary/failover/planned_stop.h"
 #include "primary/role/saved_epoch.h"
 #include "primary/routing/read_router.h"
 #include "primary/routing/request_forwarder.h"
@@ -113,10 +114,8 @@ class PrimaryReplica final : public group::GroupInterface {
   /// Errors: those of `check_released`.
   [[nodiscard]] Result<void> remove_node(OtherNode& node);
 
-  /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
-  /// an event if no switchover succeeds before `context` ends.
-  [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
-
+  /// Returns the steps that precede `close` when the node stops on purpose.
+  [[nodiscard]] PlannedStop& planned_stop() { return planned_stop_; }
   /// Returns the underlying stores, for operations that do not depend on the primary.
   [[nodiscard]] group::Group& stores() { return *group_; }
   /// Returns this node's view of the group's state.
@@ -169,6 +168,7 @@ class PrimaryReplica final : public group::GroupInterface {
   PrimaryLocator locator_;
   DeleteJournal journal_{node_};
   WriteRouter writes_;
+  PlannedStop planned_stop_{node_, *lease_, mover_, members_, writes_.weak_writes()};
   LocalReads local_reads_{node_, *lease_, members_, options_.max_staleness};
   ReadRouter reads_;
   RequestForwarder requests_{node_, *lease_, reads_};

@@ -527,8 +527,11 @@ asio::awaitable<void> Cluster::stop(Node& node) {
   const Context context(*node.world);
   for (const std::string& group : groups_) {
     const GroupRunner& runner = node.runner(group);
-    if (runner.group) co_await runner.group->hand_over(context);
+    if (runner.group) co_await runner.group->planned_stop().hand_over(context);
     co_await runner.server->drain(context);
+    // As in a daemon, the stop continues if the coordinator is unreachable.
+    const Context last = context.with_timeout(12s);
+    if (runner.group) (void)co_await runner.group->planned_stop().hold_failover(last);
   }
   // Let responses in flight arrive, as a real socket would after the close.
   (void)co_await context_.sleep(50ms + options_.round_trip);

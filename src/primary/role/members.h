@@ -52,6 +52,11 @@ class Members final : public group::Roster::Keeper {
   [[nodiscard]] Task<void> drop(const Context& context, const StoreNames& targets) override;
   /// Drops all targets, after which the primary commits alone.
   [[nodiscard]] Task<void> drop_all(const Context& context);
+  /// Records the targets for which `lacks_writes` is true as behind, unless a failover would find
+  /// the writes at the other in-sync targets. Errors: coordinator errors.
+  /// REQUIRES: the primary acknowledges no further write.
+  [[nodiscard]] Task<void> drop_lagging(
+      const Context& context, const std::function<bool(const replica::Peer&)>& lacks_writes);
 
   /// Returns true if every commit requires the acknowledgement of `store` in `state`.
   [[nodiscard]] bool is_required(const GroupState& state, const std::string& store) const;

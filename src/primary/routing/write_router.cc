@@ -229,6 +229,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   auto written = co_await std::move(executing);
   if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
+  if (written && mode > node_.group.options().mode) weak_writes_.join(begun_writes(primary));
   // A store that refuses parts may still have room for other writes.
   if (write.body() != nullptr && !catalog::kind_of(write.key).has_draft)
     monitor_.record_put(primary, written);

@@ -41,6 +41,9 @@ class WriteRouter {
                                                               group::ClientWrite& write,
                                                               std::uint32_t epoch,
                                                               ClockReading deadline);
+  /// Returns a version vector that covers the writes which the local primary has acknowledged in a
+  /// weaker mode than the group's. The in-sync targets may lack these writes.
+  [[nodiscard]] const catalog::VersionVector& weak_writes() const { return weak_writes_; }
 
  private:
   [[nodiscard]] Task<PrimaryLocation> until_writable(const Context& context,
@@ -66,6 +69,7 @@ class WriteRouter {
   PrimaryMonitor& monitor_;
   MarkerKeeper& markers_;
   DeleteJournal& journal_;
+  catalog::VersionVector weak_writes_;
 };
 
 }  // namespace godwit::primary

@@ -19,7 +19,7 @@ godwit_add_test(local_reads_test SOURCES holes_test.cc local_reads_test.cc recor
                 script_fixture.cc DEPS swarm_client)
 godwit_add_test(after_failover_test SOURCES after_failover_test.cc protections_test.cc
                 script_fixture.cc DEPS swarm_client)
-godwit_add_test(planned_stop_test SOURCES late_report_test.cc script_fixture.cc
+godwit_add_test(planned_stop_test SOURCES late_report_test.cc planned_stop_test.cc script_fixture.cc
                 DEPS swarm_client)
 godwit_add_test(billing_test SOURCES billing_test.cc script_fixture.cc DEPS swarm_client)
 godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc siblings_test.cc
