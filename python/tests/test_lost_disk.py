@@ -7,6 +7,7 @@ import pytest
 
 from godwit import GodwitError
 from godwit import open as open_group
+from godwit.crdt import GCounter, GSet
 from godwit.multi_primary import MultiMasterDB
 from godwit.quorum import LeaderlessDB
 from support.ports import reserve_port
@@ -78,3 +79,23 @@ def test_a_database_lists_all_keys_and_drains_on_a_new_or_outdated_disk(home, da
             db.write(written[-1], run)
             assert db.close().drained
         assert all((home / node / written[-1]).exists() for node in "abc")
+
+
+def test_counters_and_sets_are_complete_on_a_new_disk(home):
+    nodes = {name: f"{home}/{name}" for name in "abc"}
+    with MultiMasterDB(nodes, data_dir=home / "first", merges=True) as db:
+        for node in nodes:
+            db.pause(node)
+        for node, amount in zip(nodes, (100, 20, 3)):
+            visits, names = GCounter(), GSet()
+            visits.increment(node, amount)
+            names.add(node)
+            db.merge("visits", visits, region=node)
+            db.merge("names", names, region=node)
+        for node in nodes:
+            db.resume(node)
+        assert db.close().drained
+    for disk in ("second", "third"):
+        with MultiMasterDB(nodes, data_dir=home / disk, merges=True) as db:
+            assert GCounter(db.read("visits")).value() == 123
+            assert sorted(GSet(db.read("names")).value()) == ["a", "b", "c"]

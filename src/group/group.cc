@@ -97,6 +97,14 @@ Task<void> Group::close() {
     const Context closing = Context(background_.world()).with_request_id("close");
     replicas_.failures().report({"dump the catalogs", ""}, co_await dumps_.save(closing));
   }
+  // A process with an empty `data_dir` could take a replaced input of a merge for a current one.
+  const Context bounded = Context(background_.world()).with_timeout(options().health_check_timeout);
+  for (const auto& [member, health] : last_health) {
+    if (!options().merger || health.health() == Health::unhealthy) continue;
+    if (!member->replica->readiness().is_known) continue;
+    replicas_.failures().report({"delete replaced versions of merged values", member->name()},
+                                co_await member->replica->merge_inputs().drop_replaced(bounded));
+  }
   co_return co_await replicas_.close();
 }
 

@@ -115,7 +115,7 @@ Task<replica::VersioningPolicy> LocalView::versioning(const Context& context,
 
 Task<std::vector<ObjectVersion>> LocalView::versions_of(const Context& context,
                                                         const std::string& key) const {
-  return replicas_.home().replica->versions_of(context, key);
+  return replicas_.home().replica->history().versions_of(context, key);
 }
 
 Task<Bytes> LocalView::moved_size(const Context& context, const std::string& key,

@@ -43,6 +43,11 @@ Duration idle_check_delay(const Member& member, const GroupOptions& options, Mon
   return (IdleTracker::kCheckSlowdown - 1) * options.health_check_interval;
 }
 
+Task<bool> is_merge_input(const Context& context, replica::Replica& store, std::string name) {
+  GODWIT_CO_TRY(const auto key, co_await store.merge_inputs().key_of_input(context, name));
+  co_return key.has_value();
+}
+
 }  // namespace
 
 void Maintenance::start(StartupCheck& startup) {
@@ -230,10 +235,13 @@ asio::awaitable<void> Maintenance::expire_conflicts() {
     const WallTime oldest = world_.wall_now() - options_.archive_retention;
     const std::vector<Member*> members = replicas_.members();
     for (Member* const member : members) {
-      Store& store = member->replica->store();
-      failures_.record(
-          {"expire archived conflicts", member->name()},
-          co_await replica::drop_archived_before(context_, store, oldest, options_.policy));
+      replica::Replica& store = *member->replica;
+      const replica::IsNeeded is_needed = [&](const std::string& name) {
+        return is_merge_input(context_, store, name);
+      };
+      failures_.record({"expire archived conflicts", member->name()},
+                       co_await replica::drop_archived_before(context_, store.store(), oldest,
+                                                              options_.policy, is_needed));
     }
     pause = kCleanupInterval;
   }

@@ -85,11 +85,33 @@ Task<void> check_reachable(const Context& context, Member& member) {
   co_return co_await ping(context, member, kTimeout);
 }
 
+/// Returns true if reads merge the archive entry `name` into the value of its key. Such an entry is
+/// data. A version that the merger rejects has really lost its conflict, and awaits review.
+Task<bool> is_part_of_value(const Context& context, const Member& member, const std::string& name) {
+  GODWIT_CO_TRY(const auto key,
+                co_await member.replica->merge_inputs().key_of_input(context, name));
+  if (!key) co_return false;
+  const Result<Head> value = co_await member.replica->head(context, *key);
+  co_return !value || replica::is_merged_on_read(value->info);
+}
+
 /// Returns archived versions that lost a conflict, from the name `after` until `limit` are found.
 Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member& member,
                                                   const std::string& after, std::size_t limit) {
   GODWIT_CO_CHECK(co_await check_reachable(context, member));
-  co_return co_await replica::list_archive(context, member.replica->store(), after, limit);
+  std::vector<replica::Archived> losers;
+  for (std::string last = after; losers.size() < limit;) {
+    const std::size_t wanted = limit - losers.size();
+    GODWIT_CO_TRY(const auto page,
+                  co_await replica::list_archive(context, member.replica->store(), last, wanted));
+    for (const replica::Archived& entry : page) {
+      GODWIT_CO_TRY(const bool is_data, co_await is_part_of_value(context, member, entry.name));
+      if (!is_data) losers.push_back(entry);
+    }
+    if (page.size() < wanted) break;
+    last = page.back().name;
+  }
+  co_return losers;
 }
 
 asio::awaitable<void> add_conflicts(const Context& context, const replica::Roles& roles,
@@ -291,6 +313,13 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
 Task<void> resolve_conflict(const Context& context, group::GroupInterface& group, Group& stores,
                             const std::string& name, ReviewAction action) {
   const std::vector<Member*> members = stores.replicas().members();
+  for (const Member* const member : members) {
+    if (member->health.health() == Health::unhealthy) continue;
+    GODWIT_CO_TRY(const bool is_data, co_await is_part_of_value(context, *member, name));
+    if (!is_data) continue;
+    co_return fail(Error(Code::precondition_failed, "the version is part of its key's merged value")
+                       .with_hint("write or delete the key to replace the value"));
+  }
   bool is_resolved = false;
   for (Member* const member : members) {
     Result<void> done = co_await check_reachable(context, *member);

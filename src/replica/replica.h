@@ -73,7 +73,7 @@ class Replica final : public LocalPeer {
   /// Closes the catalog and the store. REQUIRES: no call is in flight, and none follows.
   [[nodiscard]] Task<void> close();
 
-  // Client operations, documented in Writer, Reader and History.
+  // Client operations, documented in Writer and Reader.
 
   [[nodiscard]] Task<Written> apply(const Context& context, const ClientWrite& write,
                                     const Replication& replication) {
@@ -89,9 +89,6 @@ class Replica final : public LocalPeer {
   /// Creates a listing, which must not outlive this replica. See Scanner::list.
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range) {
     return scanner_.list(range);
-  }
-  [[nodiscard]] auto versions_of(const Context& context, const std::string& key) {
-    return history_.versions_of(context, key);
   }
   /// Returns the key's versions, once the outcome of any earlier write of the key is known.
   [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
@@ -134,6 +131,7 @@ class Replica final : public LocalPeer {
   [[nodiscard]] History& history() { return history_; }
   [[nodiscard]] Scrubber& scrubber() { return scrubber_; }
   [[nodiscard]] HoleFiller& filler() { return filler_; }
+  [[nodiscard]] MergeInputs& merge_inputs() { return merge_inputs_; }
 
   // State and settings.
 
@@ -178,6 +176,7 @@ class Replica final : public LocalPeer {
   StoreTrust trust_;
   Fetcher fetcher_{core_, *this, trust_};
   VersionMerger merger_{core_, fetcher_};
+  MergeInputs merge_inputs_{core_, trust_, fetcher_};
   SafetyCopies safety_copies_{core_, fetcher_};
   CutKeeper keeper_;
   IntentLog intents_;
@@ -190,7 +189,7 @@ class Replica final : public LocalPeer {
   Cuts cuts_{core_, *this, trust_, intents_, fetcher_, holes_, applier_};
   Reader reader_{core_, trust_, intents_, fetcher_, merger_, reconciler_, applier_};
   Writer writer_{core_, trust_, intents_, fetcher_, merger_, reconciler_, history_, holes_};
-  Scanner scanner_{core_, trust_, merger_, importer_, installer_, reconciler_, reader_};
+  Scanner scanner_{core_, trust_, merge_inputs_, importer_, installer_, reconciler_, reader_};
   Scrubber scrubber_{core_, *this, reconciler_};
   HoleFiller filler_{core_, intents_, installer_, reconciler_};
   TombstoneCollector tombstones_{core_};

@@ -132,7 +132,7 @@ class DeletedScan {
     if (!check_user_key(key_)) co_return Result<void>();
     GODWIT_CO_TRY(const catalog::KeyState state, co_await home_.committed_state(context_, key_));
     if (!state.record.versions.empty()) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, key_));
+    GODWIT_CO_TRY(const auto all, co_await home_.history().versions_of(context_, key_));
     if (!all.empty() && all.front().replaced) deleted_ = all.front();
     co_return Result<void>();
   }
@@ -193,7 +193,7 @@ class Restore {
     const std::string& key = options_.key;
     if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconcile(context_, key));
     co_await exchange_feeds();
-    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, key));
+    GODWIT_CO_TRY(const auto all, co_await home_.history().versions_of(context_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
     const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
     if (options_.at) wanted = version_at(all, *options_.at);
@@ -272,7 +272,7 @@ class Restore {
     if (current == nullptr || !catalog::kind_of(row.key).is_user_data) co_return Result<void>();
     const bool may_be_newer = current->time.wall() > *options_.at;
     if (!may_be_newer && !entry.stored.is_removed()) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, row.key));
+    GODWIT_CO_TRY(const auto all, co_await home_.history().versions_of(context_, row.key));
     const ObjectVersion* const wanted = version_at(all, *options_.at);
     if (wanted == nullptr) co_return co_await plan_unknown(row.key, entry);
     const bool is_missing = !wanted->replaced && entry.stored.is_removed();
@@ -306,7 +306,7 @@ class Restore {
     const bool was_current = version && version->key.starts_with(options_.key) &&
                              version->written <= at && at < *version->replaced;
     if (!was_current) co_return Result<void>();
-    GODWIT_CO_TRY(const auto all, co_await home_.versions_of(context_, version->key));
+    GODWIT_CO_TRY(const auto all, co_await home_.history().versions_of(context_, version->key));
     const ObjectVersion* const wanted = version_at(all, at);
     if (wanted == nullptr || wanted->id != version->id) co_return Result<void>();
     co_return co_await plan_step(*wanted, all.front());

@@ -5,17 +5,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/integer.h"
 #include "crdt/merge.h"
 #include "replica/copy/integrity.h"
 #include "replica/state/archive.h"
 
 namespace godwit::replica {
 namespace {
-
-/// Number of archive entries per listing page.
-constexpr std::size_t kArchivePageSize = 1000;
-/// Archive entries younger than this are kept, because the catalog may not list their version yet.
-constexpr Duration kMinDropAge = std::chrono::hours(1);
 
 /// Reads one input of a merge. If the object is itself a merge result, uses its saved version.
 Task<MergeSide> side_of(ReadResult& got) {
@@ -127,23 +123,10 @@ Task<void> VersionMerger::merge_into(ReadResult stored, transfer::PrefetchedBody
   co_return Result<void>();
 }
 
-Task<void> VersionMerger::drop_replaced(const Context& context) {
-  const WallTime cutoff = context.world().wall_now() - kMinDropAge;
-  std::string after;
-  while (true) {
-    GODWIT_CO_TRY(const auto page,
-                  co_await list_archive(context, core_.store, after, kArchivePageSize));
-    if (page.empty()) co_return Result<void>();
-    after = page.back().name;
-    for (const Archived& entry : page) {
-      GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, entry.key));
-      const bool is_needed = std::ranges::any_of(state.record.versions, [&](const auto& version) {
-        return archive_key(version.dot, entry.key).ends_with(entry.name);
-      });
-      if (is_needed || entry.kept_since > cutoff) continue;
-      GODWIT_CO_CHECK(co_await drop_archived(context, core_.store, entry.name));
-    }
-  }
+bool is_merged_on_read(const ObjectInfo& object) {
+  const std::size_t plus = object.etag.rfind('+');
+  return plus != std::string::npos && object.metadata.user.contains(kMergedMetadata) &&
+         parse_integer<std::size_t>(std::string_view(object.etag).substr(plus + 1));
 }
 
 }  // namespace godwit::replica

@@ -13,10 +13,10 @@ enum class IfMissing : std::uint8_t { fail, skip };
 
 /// Merges all concurrent versions of a key into one object (ConflictPolicy::merge).
 ///
-/// The store holds the latest version, and the conflict archive holds the rest. They are merged at
-/// read time, because writing the merged result would itself cause new conflicts.
-/// Source: Shapiro, Preguica, Baquero, Zawirski: "Conflict-free Replicated Data Types", SSS 2011.
-/// Thread safety: engine executor only; calls may run concurrently.
+/// The store holds the latest version, and the conflict archive holds the rest (MergeInputs).
+/// They are merged at read time, because writing the merged result would itself cause new
+/// conflicts. Source: Shapiro, Preguica, Baquero, Zawirski: "Conflict-free Replicated Data Types",
+/// SSS 2011. Thread safety: engine executor only; calls may run concurrently.
 class VersionMerger {
  public:
   VersionMerger(const ReplicaCore& core, Fetcher& fetcher) : core_(core), fetcher_(fetcher) {}
@@ -31,8 +31,6 @@ class VersionMerger {
   /// Errors: the merger's errors; limit_exceeded if a body is too large.
   [[nodiscard]] Task<void> merge_into(ReadResult stored, transfer::PrefetchedBody& body,
                                       Metadata& metadata) const;
-  /// Deletes the conflict archive's copies of versions that a later write has replaced.
-  [[nodiscard]] Task<void> drop_replaced(const Context& context);
 
  private:
   [[nodiscard]] Task<std::optional<MergeSide>> read_archived(const Context& context,
@@ -42,5 +40,8 @@ class VersionMerger {
   const ReplicaCore& core_;
   Fetcher& fetcher_;
 };
+
+/// Returns true if `VersionMerger::read_merged` has merged several versions into `object`.
+[[nodiscard]] bool is_merged_on_read(const ObjectInfo& object);
 
 }  // namespace godwit::replica

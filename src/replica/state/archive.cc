@@ -15,7 +15,6 @@
 namespace godwit::replica {
 namespace {
 
-constexpr std::string_view kFolder = ".godwit/conflicts/";
 constexpr std::string_view kResolved = "-resolved";
 constexpr std::string_view kDamaged = "-damaged-resolved";
 constexpr std::string_view kUnacknowledged = "-failed-resolved";
@@ -26,7 +25,7 @@ constexpr std::array<std::string_view, 5> kSetAsideKinds{"put", "manual", "super
 /// The user metadata key that holds the full key of an entry whose name was truncated.
 constexpr const char* kKeyMetadata = "godwit-key";
 
-std::string entry_key(const std::string& name) { return std::string(kFolder) + name; }
+std::string entry_key(const std::string& name) { return std::string(kArchiveKeys) + name; }
 
 bool is_truncated(const std::string& key) {
   constexpr std::size_t kMaxPrefixLength = 80;  // of the folder, the write ID and the suffix
@@ -49,8 +48,8 @@ Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::str
 }
 
 Archived describe(const ObjectInfo& object) {
-  Archived entry{.name = object.key.substr(kFolder.size()),
-                 .key = original_key(object, kFolder),
+  Archived entry{.name = object.key.substr(kArchiveKeys.size()),
+                 .key = original_key(object, kArchiveKeys),
                  .size = object.size,
                  .kept_since = object.modified};
   const auto version = object.metadata.user.find(kVersionMetadata);
@@ -65,11 +64,11 @@ Archived describe(const ObjectInfo& object) {
 }  // namespace
 
 std::string archive_key(const catalog::Dot& dot, const std::string& key) {
-  return copy_key(kFolder, dot, key);
+  return copy_key(kArchiveKeys, dot, key);
 }
 
 std::string resolved_key(const catalog::Dot& dot, const std::string& key) {
-  return copy_key(kFolder, dot, key, kResolved);
+  return copy_key(kArchiveKeys, dot, key, kResolved);
 }
 
 bool is_resolved(std::string_view name) {
@@ -77,7 +76,7 @@ bool is_resolved(std::string_view name) {
 }
 
 std::string damaged_key(const catalog::Dot& dot, const std::string& key) {
-  return copy_key(kFolder, dot, key, kDamaged);
+  return copy_key(kArchiveKeys, dot, key, kDamaged);
 }
 
 bool is_damaged(std::string_view name) {
@@ -85,7 +84,7 @@ bool is_damaged(std::string_view name) {
 }
 
 std::string unacknowledged_key(const catalog::Dot& dot, const std::string& key) {
-  return copy_key(kFolder, dot, key, kUnacknowledged);
+  return copy_key(kArchiveKeys, dot, key, kUnacknowledged);
 }
 
 bool is_unacknowledged(std::string_view name) {
@@ -98,11 +97,11 @@ std::string copy_key(std::string_view folder, const catalog::Dot& dot, const std
 }
 
 std::string spare_key(const catalog::Dot& dot, const std::string& key) {
-  return copy_key(kFolder, dot, key, kSpare);
+  return copy_key(kArchiveKeys, dot, key, kSpare);
 }
 
 std::string set_aside_key(const SetAside& write) {
-  return truncated_key(fmt::format("{}{}{:08x}.{:016x}.{}/{}", kFolder, kSetAsideNames,
+  return truncated_key(fmt::format("{}{}{:08x}.{:016x}.{}/{}", kArchiveKeys, kSetAsideNames,
                                    write.origin.epoch, write.origin.time.value,
                                    kSetAsideKinds.at(std::to_underlying(write.kind)), write.key));
 }
@@ -133,14 +132,14 @@ std::string original_key(const ObjectInfo& copy, std::string_view folder) {
 Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
                                          const std::string& start_after, std::size_t limit) {
   const std::string after = start_after.empty() ? "" : entry_key(start_after);
-  const auto listing = store.list({.prefix = std::string(kFolder), .start_after = after});
+  const auto listing = store.list({.prefix = std::string(kArchiveKeys), .start_after = after});
   std::vector<Archived> found;
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return found;
     for (const ListEntry& entry : page) {
       if (found.size() >= limit) co_return found;
-      const std::string name = entry.key.substr(kFolder.size());
+      const std::string name = entry.key.substr(kArchiveKeys.size());
       if (name.substr(0, name.find('/')).ends_with(kSpare)) continue;
       if (const auto write = parse_set_aside(name); write && !is_truncated(write->key)) {
         found.push_back(
@@ -155,14 +154,14 @@ Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
 
 Task<std::vector<std::string>> archived_names(const Context& context, Store& store) {
   constexpr std::size_t kMaxNames = 1000;
-  auto listing = store.list({.prefix = std::string(kFolder)});
+  auto listing = store.list({.prefix = std::string(kArchiveKeys)});
   std::vector<std::string> names;
   std::size_t set_aside = 0;
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return names;
     for (const ListEntry& entry : page) {
-      std::string name = entry.key.substr(kFolder.size());
+      std::string name = entry.key.substr(kArchiveKeys.size());
       if (is_resolved(name)) continue;
       if (name.starts_with(kSetAsideNames)) ++set_aside;
       names.push_back(std::move(name));
@@ -175,11 +174,26 @@ Task<std::vector<std::string>> archived_names(const Context& context, Store& sto
   }
 }
 
+Task<std::optional<ArchivedLoser>> find_loser(const Context& context, Store& store,
+                                              const std::string& name) {
+  std::string_view rest = name;
+  const auto replica = parse_integer<catalog::ReplicaId>(take_until(rest, '.'));
+  const auto counter = parse_integer<std::uint64_t>(take_until(rest, '/'));
+  if (!replica || !counter) co_return std::nullopt;
+  ArchivedLoser loser{{*replica, *counter}, std::string(rest)};
+  if (!is_truncated(loser.key)) co_return loser;
+  const std::string store_key = entry_key(name);
+  GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, store, store_key));
+  if (!object) co_return std::nullopt;
+  loser.key = original_key(*object, kArchiveKeys);
+  co_return loser;
+}
+
 Task<ReadResult> open_archived(const Context& context, Store& store, const std::string& name) {
   GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
   const GetOptions whole;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
-  got.info.key = original_key(object, kFolder);
+  got.info.key = original_key(object, kArchiveKeys);
   catalog::Content content;
   restore_attributes(object, content);
   got.info.attributes = std::move(content.attributes);
@@ -195,17 +209,21 @@ Task<void> drop_archived(const Context& context, Store& store, const std::string
 }
 
 Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
-                                ConflictPolicy policy) {
-  const auto listing = store.list({.prefix = std::string(kFolder)});
+                                ConflictPolicy policy, IsNeeded is_needed) {
+  const auto listing = store.list({.prefix = std::string(kArchiveKeys)});
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return Result<void>();
     for (const ListEntry& entry : page) {
-      const std::string name = entry.key.substr(kFolder.size());
+      const std::string name = entry.key.substr(kArchiveKeys.size());
       const bool awaits_review = name.starts_with(kSetAsideNames) ||
                                  (policy == ConflictPolicy::manual && !is_resolved(name));
-      if (entry.modified < oldest && !awaits_review)
-        GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
+      if (entry.modified >= oldest || awaits_review) continue;
+      if (is_needed) {
+        GODWIT_CO_TRY(const bool must_stay, co_await is_needed(name));
+        if (must_stay) continue;
+      }
+      GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
     }
   }
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,8 @@
 /// The conflict archive. A store keeps each version that lost a conflict under
 /// `.godwit/conflicts/WRITE_ID/KEY` until the version is restored or dropped.
 namespace godwit::replica {
+
+inline constexpr std::string_view kArchiveKeys = ".godwit/conflicts/";
 
 /// A write that a failover has voided, and that may have been acknowledged. Its entry never
 /// expires. The name, "aside.EPOCH.TIME.KIND/KEY", is the same in all stores, and sorts by
@@ -40,6 +43,12 @@ struct Archived {
   Version version;  ///< epoch 0 for an external write
   Bytes size = 0;
   WallTime kept_since{};
+};
+
+/// The version in an entry that `archive_key` has named.
+struct ArchivedLoser {
+  catalog::Dot dot;
+  std::string key;
 };
 
 /// Returns the archive key for version `dot` of `key`, truncated to the maximum key length.
@@ -78,6 +87,10 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 /// Returns the names of the first 1000 unreviewed conflicts, and of the first 1000 set-aside
 /// writes. Cost: a listing up to the last of them.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
+/// Returns the version that `name` stands for, or nullopt if `archive_key` has not made that name.
+/// Cost: a HEAD if the name is truncated.
+[[nodiscard]] Task<std::optional<ArchivedLoser>> find_loser(const Context& context, Store& store,
+                                                            const std::string& name);
 /// Opens the entry `name` for reading. The result has the object's original key, label and
 /// attributes, and the metadata that the user wrote. Errors: not_found.
 [[nodiscard]] Task<ReadResult> open_archived(const Context& context, Store& store,
@@ -85,9 +98,11 @@ void prepare_archive_copy(const std::string& key, PutOptions& copy);
 /// Deletes the entry `name` permanently. Errors: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);
+/// Returns true if the entry `name` must not expire.
+using IsNeeded = std::function<Task<bool>(const std::string& name)>;
 /// Deletes the entries archived before `oldest`, by the store's clock. Under
 /// ConflictPolicy::manual, deletes only resolved entries. Keeps set-aside writes. Cost: a listing.
 [[nodiscard]] Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
-                                              ConflictPolicy policy);
+                                              ConflictPolicy policy, IsNeeded is_needed = {});
 
 }  // namespace godwit::replica

@@ -70,7 +70,9 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
     GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));
   }
   const ScanReport& report = scan.result.report;
-  if (core_.options.merger) GODWIT_CO_CHECK(co_await merger_.drop_replaced(context));
+  GODWIT_CO_CHECK(co_await merge_inputs_.scan(context));
+  if (const Result<void> refilled = co_await merge_inputs_.refill(context); !refilled)
+    scan.result.missing_reason = refilled.error().to_string();
   scan.result.restored = installer_.restored() - restored;
   const LastComparison comparison{
       .by = scan.by, .compared = report.total, .extra = importer_.end_scan(start, report)};

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "replica/copy/merge_inputs.h"
 #include "replica/read/checked_listing.h"
 #include "replica/read/reader.h"
 #include "replica/trust/differences.h"
@@ -11,11 +12,11 @@ namespace godwit::replica {
 /// Cost: one LIST per page, and a HEAD of each object that differs.
 class Scanner {
  public:
-  Scanner(ReplicaCore& core, StoreTrust& trust, VersionMerger& merger, Importer& importer,
+  Scanner(ReplicaCore& core, StoreTrust& trust, MergeInputs& merge_inputs, Importer& importer,
           Installer& installer, Reconciler& reconciler, Reader& reader)
       : core_(core),
         trust_(trust),
-        merger_(merger),
+        merge_inputs_(merge_inputs),
         importer_(importer),
         installer_(installer),
         reconciler_(reconciler),
@@ -57,7 +58,7 @@ class Scanner {
 
   ReplicaCore& core_;
   StoreTrust& trust_;
-  VersionMerger& merger_;
+  MergeInputs& merge_inputs_;
   Importer& importer_;
   const Installer& installer_;
   Reconciler& reconciler_;

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "replica/copy/merge_inputs.h"
 #include "replica/format/catalog_dump.h"
 #include "replica/format/cut_record.h"
 #include "replica/format/upload_state.h"
@@ -193,9 +194,9 @@ Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context
       GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
       const Effect effect = effect_of(offer.record, old, tables.self().clock);
       // The delete of an unknown key must also remove an unmanaged object from the store.
-      const bool needs_store = effect.before != effect.after || effect.loser ||
-                               (old.position == 0 && has_unmanaged) ||
-                               exposed_deletes.contains(offer.key);
+      const bool needs_store =
+          effect.before != effect.after || effect.loser || (old.position == 0 && has_unmanaged) ||
+          exposed_deletes.contains(offer.key) || may_add_merge_inputs(core_, offer, old.record);
       const bool may_be_leftover = offer.own && predates(offer.record, epoch) &&
                                    !seen(old.record, tables.self().clock).covers(offer.own->id);
       const bool is_settled = !may_be_leftover && !tables.intents().contains(offer.key);
@@ -425,6 +426,7 @@ Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer
   }
   if (is_inferred_delete(offer.record))
     GODWIT_CO_CHECK(co_await archive_before_delete(context, core_, fetcher_, offer));
+  GODWIT_CO_CHECK(co_await archive_merge_inputs(context, core_, fetcher_, offer));
   Applied applied;
   std::optional<catalog::Version> archived;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
