@@ -63,6 +63,16 @@ bool is_ready(int socket, short events, std::chrono::milliseconds timeout) {
   }
 }
 
+/// Replaces each `@schema@` in `text`.
+std::string with_schema(std::string text, const std::string& schema) {
+  constexpr std::string_view kPlaceholder = "@schema@";
+  for (std::size_t at = text.find(kPlaceholder); at != std::string::npos;
+       at = text.find(kPlaceholder, at + schema.size())) {
+    text.replace(at, kPlaceholder.size(), schema);
+  }
+  return text;
+}
+
 }  // namespace
 
 Result<Parameters> parse_uri(const std::string& uri) {
@@ -153,7 +163,27 @@ Result<QueryResult> Connection::run(const Statement& statement,
   }
 }
 
+Result<void> Connection::pin_search_path(std::chrono::milliseconds max_silence) {
+  constexpr const char* kPin = R"(
+    select pg_catalog.quote_ident(previous),
+           pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false)
+    from pg_catalog.current_schema() previous)";
+  GODWIT_TRY(const QueryResult result, run({kPin}, max_silence));
+  if (result.is_null(0, 0)) {
+    return fail(Error(Code::permission_denied, "the role may use no schema of its search_path")
+                    .with_hint("make the role the owner of the database or of a schema"));
+  }
+  // Such a name could end the dollar quotes around the body of a DO statement.
+  if (result.text(0, 0).contains('$')) {
+    return fail(Error(Code::unsupported, "the name of the current schema contains '$'")
+                    .with_hint("rename the schema"));
+  }
+  schema_ = result.text(0, 0);
+  return {};
+}
+
 Result<void> Connection::start(const Statement& statement) {
+  const std::string text = with_schema(statement.text, schema_);
   std::vector<const char*> values;
   std::vector<int> sizes;
   std::vector<int> formats;
@@ -165,8 +195,8 @@ Result<void> Connection::start(const Statement& statement) {
   stage_ = Stage::sending;
   is_unconfirmed_ = false;
   const int sent =
-      ::PQsendQueryParams(connection_, statement.text.c_str(), static_cast<int>(values.size()),
-                          nullptr, values.data(), sizes.data(), formats.data(), /*resultFormat=*/1);
+      ::PQsendQueryParams(connection_, text.c_str(), static_cast<int>(values.size()), nullptr,
+                          values.data(), sizes.data(), formats.data(), /*resultFormat=*/1);
   if (sent == 0) return broken();
   return {};
 }

@@ -75,6 +75,14 @@ class Connection {
   [[nodiscard]] Result<QueryResult> run(const Statement& statement,
                                         std::chrono::milliseconds max_silence);
 
+  /// Makes all names resolve in `pg_catalog` alone, because a database's owner can shadow
+  /// functions, operators and types on any other path. In later statements, `@schema@` stands for
+  /// the schema that was current before. Blocks. Errors: those of `run`; permission_denied if the
+  /// role has no schema; unsupported.
+  [[nodiscard]] Result<void> pin_search_path(std::chrono::milliseconds max_silence);
+  /// Returns the value of `@schema@`, quoted if necessary.
+  [[nodiscard]] const std::string& schema() const { return schema_; }
+
   enum class Stage : std::uint8_t { sending, receiving, done };
   [[nodiscard]] Result<void> start(const Statement& statement);
   /// Moves as many bytes as possible without blocking.
@@ -94,6 +102,7 @@ class Connection {
   static void take_notice(void* connection, const PGresult* notice);
 
   PGconn* connection_;
+  std::string schema_;
   Stage stage_ = Stage::done;
   QueryResult last_;
   bool is_read_only_ = false;

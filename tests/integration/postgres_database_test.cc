@@ -87,7 +87,7 @@ TEST_F(PostgresFaults, a_reconnected_owner_keeps_its_catalog) {
 
 TEST_F(PostgresFaults, a_server_that_has_lost_a_commit_is_refused) {
   ASSERT_TRUE(owner_->write(batch_of({{"a", "1"}}), Durability::now));
-  sql("update godwit_catalogs set commits = commits - 1 where name = '" + name_ + "'");
+  sql("update @schema@.godwit_catalogs set commits = commits - 1 where name = '" + name_ + "'");
   EXPECT_EQ(owner_->scan({}).error().code(), Code::corrupted);
   EXPECT_EQ(owner_->write({}, Durability::now).error().code(), Code::corrupted);
 }
@@ -114,9 +114,9 @@ TEST_F(PostgresFaults, an_abandoned_commit_is_never_visible_and_never_followed) 
 
 TEST_F(PostgresFaults, the_tables_of_a_newer_release_are_refused) {
   owner_.reset();
-  sql("insert into godwit_schema values (999)");
+  sql("insert into @schema@.godwit_schema values (999)");
   EXPECT_EQ(open().error().code(), Code::unsupported);
-  sql("delete from godwit_schema where version = 999");
+  sql("delete from @schema@.godwit_schema where version = 999");
 }
 
 }  // namespace

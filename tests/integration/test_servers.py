@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 
+from support.postgres_traps import add_closer_matches, shadow_every_name
 from support.programs import run
 from support.s3_servers import conformance_environment, conformance_filter
 
@@ -39,6 +40,20 @@ def test_conformance_on_postgres(programs, postgres_url):
 @pytest.mark.databases
 def test_catalog_database_on_postgres(programs, postgres_url):
     run_gtest(programs / "postgres_database_test", GODWIT_TEST_POSTGRES=postgres_url)
+
+
+@pytest.mark.databases
+@pytest.mark.parametrize("program, tests", [("conformance_test", "Databases*"),
+                                            ("postgres_database_test", "*")])
+def test_a_database_owner_cannot_shadow_a_name(programs, postgres_servers, program, tests):
+    with postgres_servers("a", segment_mb=16) as servers:
+        server = servers["a"]
+        server.sql('create schema "Site {A}"')
+        add_closer_matches(server)
+        shadow_every_name(server, schema='"Site {A}", public')
+        run_gtest(programs / program, f"--gtest_filter={tests}",
+                  GODWIT_TEST_POSTGRES=f"postgres://postgres@127.0.0.1:{server.port}/postgres")
+        assert "Site {A}" in server.sql("select schemaname from pg_catalog.pg_tables")
 
 
 def test_conformance_on_azurite(programs, azurite):

@@ -50,7 +50,7 @@ Wal query_wal_receiver(Session& session, MonoTime now, const postgres::WaitLimit
   if (!session.connection) {
     if (now < session.next_login) return {};
     postgres::Reached reached{};
-    auto opened = Connection::open(session.address, Connection::Use::read, until, reached);
+    auto opened = Connection::open(session.address, Connection::Use::monitor, until, reached);
     // Back off, because the server logs every rejected login.
     if (!opened && reached == postgres::Reached::server)
       session.next_login = now + kLoginRetryDelay;

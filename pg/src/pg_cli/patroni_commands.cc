@@ -153,7 +153,7 @@ void add_drill(CLI::App& app, ChosenCommand& chosen, const std::shared_ptr<Patro
   add_consent(drill, *a);
   drill.footer(R"(
 This is a real crash: sessions on the leader end, and clients wait for the next leader. The
-drill writes to the table godwit_drill to measure the write outage and to detect lost commits.
+drill writes to the schema godwit_drill to measure the write outage and to detect lost commits.
 Patroni restarts the crashed server as a standby. The drill is refused if no standby can take
 over. Run it monthly; godwit-pg doctor reports when it is due.
 

@@ -1,6 +1,5 @@
 #include "postgres/connection.h"
 
-#include <fmt/format.h>
 #include <libpq-fe.h>
 #include <poll.h>
 
@@ -80,12 +79,18 @@ Result<void> Connection::set_up_session(Use use, const WaitLimit& limit) {
   PQsetNoticeReceiver(raw_, &Connection::take_notice, this);
   if (PQenterPipelineMode(raw_) != 1) return lost("cannot enter pipeline mode");
   // Enable warnings, because one of them reports that a commit may be lost.
-  const std::string setup_sql = fmt::format(
-      "select pg_is_in_recovery()::int, system_identifier, bytes_per_wal_segment, "
-      "set_config('client_min_messages', 'warning', false), "
-      "set_config('datestyle', 'ISO', false), set_config('intervalstyle', 'iso_8601', false){} "
-      "from pg_control_system(), pg_control_init()",
-      use == Use::read ? ", set_config('default_transaction_read_only', 'on', false)" : "");
+  std::string setup_sql =
+      "select pg_catalog.pg_is_in_recovery()::int, system_identifier, bytes_per_wal_segment, "
+      "pg_catalog.set_config('client_min_messages', 'warning', false), "
+      "pg_catalog.set_config('datestyle', 'ISO', false), "
+      "pg_catalog.set_config('intervalstyle', 'iso_8601', false)";
+  if (use != Use::write) {
+    setup_sql += ", pg_catalog.set_config('default_transaction_read_only', 'on', false)";
+  }
+  if (use == Use::monitor) {
+    setup_sql += ", pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false)";
+  }
+  setup_sql += " from pg_catalog.pg_control_system(), pg_catalog.pg_control_init()";
   std::vector<Statement> statements{{.sql = setup_sql}};
   // Make the server abort a statement within a second after the client disconnects.
   constexpr int kFirstVersionWithCheck = 140000;

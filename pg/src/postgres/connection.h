@@ -33,9 +33,13 @@ struct Statement {
 /// A libpq connection with deadlines. Not thread-safe.
 class Connection {
  public:
+  /// A database's owner can define functions, operators and types, and put them on every session's
+  /// `search_path`. An application's connection keeps that path, so godwit's own statements on such
+  /// a connection must qualify every name with `pg_catalog`.
   enum class Use : std::uint8_t {
-    read,  ///< read-only transactions, even on a primary
-    write
+    read,    ///< an application's read-only transactions, even on a primary
+    write,   ///< an application's writes
+    monitor  ///< only godwit's own statements: read-only, and every name resolves in `pg_catalog`
   };
   /// Server properties at connect time. A primary stays primary for the life of the connection, but
   /// a standby may be promoted.

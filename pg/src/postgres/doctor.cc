@@ -297,7 +297,7 @@ Result<Json> facts_of(const Address& address, Duration timeout) {
   Reached reached{};
   WaitLimit limit{.deadline = real_mono_now() + timeout};
   GODWIT_TRY(const auto connection,
-             Connection::open(address, Connection::Use::read, limit, reached));
+             Connection::open(address, Connection::Use::monitor, limit, reached));
   limit.deadline = real_mono_now() + timeout;
   GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, limit));
   Json facts = Json::parse(rows.at(0, 0).value_or("{}"));

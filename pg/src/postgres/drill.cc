@@ -49,8 +49,8 @@ class CommitLog {
   /// Writes one commit. After an error from `Cluster::write`, the commit may or may not exist.
   Result<Token> add() {
     GODWIT_TRY(const Written written,
-               cluster_.write("insert into godwit_drill values ($1)", {std::to_string(++last_id_)},
-                              {.timeout = timeout_}));
+               cluster_.write("insert into godwit_drill.commits values ($1)",
+                              {std::to_string(++last_id_)}, {.timeout = timeout_}));
     const MonoTime now = real_mono_now();
     if (last_time_) longest_pause_ = std::max(longest_pause_, now - *last_time_);
     last_time_ = now;
@@ -59,11 +59,11 @@ class CommitLog {
   }
   /// Counts the acknowledged commits that are missing from the table.
   Result<std::uint64_t> lost() {
-    GODWIT_TRY(const Written counted,
-               cluster_.write("select count(*) from unnest($1::bigint[]) as one (known) "
-                              "where known not in (select id from godwit_drill)",
+    GODWIT_TRY(const Written missing,
+               cluster_.write("select pg_catalog.unnest($1::bigint[]) "
+                              "except select id from godwit_drill.commits",
                               {fmt::format("{{{}}}", fmt::join(acknowledged_, ","))}));
-    return std::stoull(std::string(counted.rows.at(0, 0).value_or("0")));
+    return missing.rows.size();
   }
   [[nodiscard]] std::uint64_t count() const { return acknowledged_.size(); }
   [[nodiscard]] Duration longest_pause() const { return longest_pause_; }
@@ -83,7 +83,7 @@ Result<std::unique_ptr<Connection>> connect_to_primary(const std::vector<Address
   const auto found = std::ranges::find(servers, primary, &Address::name);
   if (found == servers.end()) return fail(Code::unavailable, "there is no primary");
   Reached reached{};
-  return Connection::open(*found, Connection::Use::write,
+  return Connection::open(*found, Connection::Use::monitor,
                           {.deadline = real_mono_now() + kCrashTimeout}, reached);
 }
 
@@ -140,8 +140,9 @@ Result<DrillReport> drill(const DrillOptions& options) {
   DrillReport report{.before = cluster->health().primary};
   GODWIT_TRY(const std::unique_ptr<Connection> primary, connect_to_primary(servers, report.before));
   GODWIT_CHECK(check_role(*primary));
-  GODWIT_CHECK(cluster->write("drop table if exists godwit_drill"));
-  GODWIT_CHECK(cluster->write("create table godwit_drill (id bigint)"));
+  // In any other schema, the schema's owner could replace the table with one that has a trigger.
+  GODWIT_CHECK(cluster->write("drop schema if exists godwit_drill cascade"));
+  GODWIT_CHECK(cluster->write("create schema godwit_drill create table commits (id bigint)"));
 
   CommitLog commits(*cluster, options.timeout);
   while (commits.count() < kCommits) GODWIT_CHECK(commits.add());
@@ -154,7 +155,7 @@ Result<DrillReport> drill(const DrillOptions& options) {
   report.outage = commits.longest_pause();
   report.commits = commits.count();
   GODWIT_TRY(report.lost, commits.lost());
-  GODWIT_CHECK(cluster->write("drop table godwit_drill"));
+  GODWIT_CHECK(cluster->write("drop schema godwit_drill cascade"));
   return report;
 }
 

@@ -26,7 +26,7 @@ struct DrillReport {
 
 /// Runs a failover drill: crashes the real primary under write load, as `pg_ctl stop -m immediate`
 /// would, and measures the time until commits succeed again. The cluster's failover manager must
-/// promote a standby and restart the crashed server. Creates and drops the table `godwit_drill`.
+/// promote a standby and restart the crashed server. Creates and drops the schema `godwit_drill`.
 /// Blocks.
 ///
 /// Errors: those of `Cluster::write` before the crash; permission_denied if the role may not run

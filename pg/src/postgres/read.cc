@@ -16,9 +16,9 @@ constexpr Duration kMaxPause = std::chrono::milliseconds(50);
 /// Reads a standby's replay position and timeline.
 /// Must run as a separate statement before the read. A statement's snapshot is taken at its start,
 /// so a position read in the same statement could be newer than the snapshot.
-constexpr Statement kReplayed{.sql =
-                                  "select pg_last_wal_replay_lsn() - '0/0', received_tli from"
-                                  " (select 1) one left join pg_stat_wal_receiver on true"};
+constexpr Statement kReplayed{.sql = R"(
+select pg_catalog.pg_last_wal_replay_lsn() operator(pg_catalog.-) '0/0', received_tli
+from (select 1) one left join pg_catalog.pg_stat_wal_receiver on true)"};
 
 /// Returns true if the error is specific to one server, so the read can be retried on another.
 bool is_server_specific(const Error& error) {

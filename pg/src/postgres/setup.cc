@@ -59,11 +59,12 @@ primary_slot_name = '{name}'
 )";
 
 /// Renders the primary's settings as lines of postgresql.conf, except those that describe its own
-/// machine or role. `reset_val` ignores the changes of this session. The placeholder can add
-/// rows that take precedence.
+/// machine or role. `reset_val` ignores the changes of this session. $1 is the result of
+/// `kHiddenSettings`. The placeholder can add rows that take precedence.
 constexpr std::string_view kCopiedSettings = R"(
 with every (name, value, place) as (
   select name, reset_val, 0 from pg_settings where reset_val is distinct from boot_val
+    and name <> all(string_to_array($1, ', '))
     and source in ('configuration file', 'command line', 'environment variable', 'session') {}),
 found as (select distinct on (lower(name)) name, value from every order by lower(name), place desc)
 select string_agg(found.name || ' = ' || ltrim(quote_literal(value), 'E'), chr(10)
@@ -79,9 +80,11 @@ constexpr std::string_view kFileSettings =
     "union all select name, setting, seqno from pg_file_settings where error is null";
 
 /// Lists the settings whose server-wide value this session's role, database or client overrides.
-constexpr std::string_view kHiddenSettings =
-    "select string_agg(name || ', ', '') from pg_settings where source in ('global', 'database', "
-    "'user', 'database user', 'client') and name not in ('client_encoding', 'application_name')";
+/// Runs with the database's own `search_path`.
+constexpr std::string_view kHiddenSettings = R"(
+select pg_catalog.string_agg(name operator(pg_catalog.||) ', ', '') from pg_catalog.pg_settings
+where source operator(pg_catalog.=) any ('{global, database, user, database user, client}')
+  and name operator(pg_catalog.<>) all ('{client_encoding, application_name}'))";
 
 /// Runs a query and returns its first value, or "".
 Result<std::string> query_value(Connection& primary, std::string_view sql,
@@ -89,6 +92,18 @@ Result<std::string> query_value(Connection& primary, std::string_view sql,
   const WaitLimit limit{.deadline = real_mono_now() + kResponseTimeout};
   GODWIT_TRY(const Rows rows, primary.run({.sql = sql, .parameters = &parameters}, limit));
   return rows.size() == 0 ? "" : std::string(rows.at(0, 0).value_or(""));
+}
+
+/// Runs `kHiddenSettings`. A setting that godwit has changed no longer shows its source, so a
+/// transaction undoes those changes for the one query.
+Result<std::string> hidden_settings(Connection& primary) {
+  const std::vector<Result<Rows>> results = primary.exchange(
+      {{.sql = "begin"}, {.sql = "reset all"}, {.sql = kHiddenSettings}, {.sql = "rollback"}},
+      {.deadline = real_mono_now() + kResponseTimeout});
+  for (const Result<Rows>& each : results) {
+    if (!each) return std::unexpected(each.error());
+  }
+  return std::string(results[2]->at(0, 0).value_or(""));
 }
 
 /// Runs a program to completion, sharing our stderr. Passes a non-empty `password` as PGPASSWORD.
@@ -287,7 +302,7 @@ Result<std::vector<std::string>> advice_for(const NewReplica& replica, const Deb
   }
   GODWIT_TRY(const bool sees_files, is_superuser(primary));
   if (!has_settings && !sees_files) {
-    GODWIT_TRY(const std::string hidden, query_value(primary, kHiddenSettings));
+    GODWIT_TRY(const std::string hidden, hidden_settings(primary));
     advice.push_back(
         "Only a superuser can read all of the primary's settings. If the primary sets any of "
         "these, add them to the copy's postgresql.conf:\n  " +
@@ -316,7 +331,8 @@ Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   if (!fs::exists(own, error)) {
     GODWIT_TRY(const bool sees_files, is_superuser(primary));
     const std::string query = fmt::format(kCopiedSettings, sees_files ? kFileSettings : "");
-    GODWIT_TRY(const std::string settings, query_value(primary, query));
+    GODWIT_TRY(const std::string hidden, hidden_settings(primary));
+    GODWIT_TRY(const std::string settings, query_value(primary, query, {hidden}));
     GODWIT_TRY(const std::uint16_t port, port_of(replica, primary));
     std::ofstream file(own);
     file << "port = " << port << "\n# The primary's settings, copied by godwit-pg add-replica.\n"
@@ -404,7 +420,8 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
   if (!is_given(source, "dbname")) source.set("dbname", "postgres");
   Reached reached{};
   const WaitLimit limit{.deadline = real_mono_now() + kResponseTimeout};
-  GODWIT_TRY(const auto primary, Connection::open(source, Connection::Use::write, limit, reached));
+  GODWIT_TRY(const auto primary,
+             Connection::open(source, Connection::Use::monitor, limit, reached));
   GODWIT_CHECK(check_primary(replica, *primary));
   GODWIT_CHECK(check_disk_space(replica, *primary));
   GODWIT_TRY(const std::string version,

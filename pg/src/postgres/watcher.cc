@@ -66,7 +66,7 @@ std::map<std::uint32_t, std::uint64_t> parse_timeline_history(std::string_view t
 Result<Watcher::Poll> Watcher::poll(const WaitLimit& limit, Reached& reached) {
   reached = Reached::server;
   if (!connection_) {
-    GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::read, limit, reached));
+    GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::monitor, limit, reached));
     timeline_ = 0;
     round_trip_ = Duration::max();
   }

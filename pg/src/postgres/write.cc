@@ -11,10 +11,10 @@ constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
 
 /// Reads the WAL position that later reads wait for. Pipelined after the write, since an earlier
 /// position could precede the commit.
-constexpr Statement kWalPosition{
-    .sql =
-        "select pg_current_wal_insert_lsn() - '0/0',"
-        " ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int"};
+constexpr Statement kWalPosition{.sql = R"(
+select pg_catalog.pg_current_wal_insert_lsn() operator(pg_catalog.-) '0/0',
+  ('x' operator(pg_catalog.||) pg_catalog.left(
+     pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8))::bit(32)::int)"};
 
 /// Builds the read-your-writes token from the WAL position read after a successful commit.
 Result<Token> token_of(const Connection& connection, const Result<Rows>& position) {

@@ -48,7 +48,7 @@ def render(query: str, parameters: Parameters) -> str:
 
 
 def literal(value: Any) -> str:
-    """Returns `value` as a quoted SQL literal."""
+    """Returns `value` as a quoted SQL literal, whose type does not depend on `search_path`."""
     if value is None:
         return "NULL"
     if isinstance(value, bool):
@@ -83,7 +83,7 @@ def _adapted(value: Any) -> str:
     if method is extras.Json.getquoted:
         return _quoted(adapter.dumps(adapter.adapted))
     if method is extras.Inet.getquoted:
-        return _quoted(str(adapter.addr)) + "::inet"
+        return _quoted(str(adapter.addr)) + "::pg_catalog.inet"
     if method is extensions.Binary.getquoted:
         return "NULL" if adapter.adapted is None else literal(bytes(adapter.adapted))
     if method is extensions.QuotedString.getquoted:
@@ -115,16 +115,16 @@ def _number(value: float | Decimal) -> str:
     elif isinstance(value, float):
         text = repr(float(value))
         if not math.isfinite(value):
-            return f"'{text}'::float8"
+            return f"'{text}'::pg_catalog.float8"
     else:
         text = str(Decimal(value))
         if not value.is_finite():
-            return f"'{text.replace('sN', 'N')}'::numeric"
+            return f"'{text.replace('sN', 'N')}'::pg_catalog.numeric"
     return f" {text}" if text.startswith("-") else text  # "--" would begin a comment
 
 
 def _interval(value: datetime.timedelta) -> str:
-    return f"'{value.days} days {value.seconds}.{value.microseconds:06} seconds'::interval"
+    return f"'{value.days} days {value.seconds}.{value.microseconds:06} seconds'::pg_catalog.interval"
 
 
 def _array(values: list[Any]) -> str:
@@ -135,15 +135,18 @@ def _array(values: list[Any]) -> str:
 _LITERALS: list[tuple[type | tuple[type, ...], Callable[[Any], str]]] = [
     ((int, float, Decimal), _number),
     (str, _quoted),
-    ((bytes, bytearray, memoryview), lambda value: f" E'\\\\x{bytes(value).hex()}'::bytea"),
+    ((bytes, bytearray, memoryview), lambda value: f" E'\\\\x{bytes(value).hex()}'::pg_catalog.bytea"),
     (
         datetime.datetime,
-        lambda value: f"'{value.isoformat()}'::timestamp" + ("tz" if value.tzinfo else ""),
+        lambda value: f"'{value.isoformat()}'::pg_catalog.timestamp" + ("tz" if value.tzinfo else ""),
     ),
-    (datetime.date, lambda value: f"'{value.isoformat()}'::date"),
-    (datetime.time, lambda value: f"'{value.isoformat()}'::time" + ("tz" if value.tzinfo else "")),
+    (datetime.date, lambda value: f"'{value.isoformat()}'::pg_catalog.date"),
+    (
+        datetime.time,
+        lambda value: f"'{value.isoformat()}'::pg_catalog.time" + ("tz" if value.tzinfo else ""),
+    ),
     (datetime.timedelta, _interval),
-    (uuid.UUID, lambda value: f"'{value}'::uuid"),
+    (uuid.UUID, lambda value: f"'{value}'::pg_catalog.uuid"),
     (tuple, lambda value: "(" + ", ".join(map(literal, value)) + ")" if value else "(NULL)"),
     (list, _array),
     (dict, lambda value: _quoted(json.dumps(value))),

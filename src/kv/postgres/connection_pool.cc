@@ -35,6 +35,7 @@ Result<pq::Parameters> parameters_of(const std::string& url) {
 
 Result<std::unique_ptr<pq::Connection>> connect(const pq::Parameters& parameters) {
   GODWIT_TRY(auto connection, pq::Connection::open(parameters));
+  GODWIT_CHECK(connection->pin_search_path(kMaxSilence));
   GODWIT_CHECK(connection->run({kSessionSettings}, kMaxSilence));
   return connection;
 }

@@ -14,7 +14,8 @@ inline constexpr std::chrono::seconds kMaxSilence{10};
 /// Errors: invalid_argument, also if the URL contains a password.
 [[nodiscard]] Result<pq::Parameters> parameters_of(const std::string& url);
 
-/// Opens a connection whose commits are durable. Blocks. Errors: those of `pq::Connection::open`.
+/// Opens a connection whose commits are durable, and whose statements must prefix each table with
+/// `@schema@`. Blocks. Errors: those of `pq::Connection::open` and `pin_search_path`.
 [[nodiscard]] Result<std::unique_ptr<pq::Connection>> connect(const pq::Parameters& parameters);
 
 /// The connections of one catalog: at most one for each concurrent caller. Thread-safe.

@@ -10,7 +10,7 @@ namespace {
 
 /// Wraps a query. The result has no row if the fence refuses, and one null row for an empty answer.
 constexpr const char* kFencedRead = R"(
-select key, value from godwit_catalogs left join ({query}) found on true
+select key, value from @schema@.godwit_catalogs left join ({query}) found on true
 where id = {id} and token = {token} and commits >= {commits} order by key)";
 
 /// A loose index scan: each step of the recursion seeks past the folder of the previous row.
@@ -29,7 +29,7 @@ select * from walk limit {limit})";
 /// Commit number N is accepted after N - 1, and again after N itself. A repetition thus waits for
 /// the synchronous standbys too, and a delayed duplicate cannot undo a later commit.
 constexpr const char* kCommit = R"(
-with fence as (update godwit_catalogs set commits = {number}
+with fence as (update @schema@.godwit_catalogs set commits = {number}
                where id = {id} and token = {token} and commits in ({number} - 1, {number})
                returning 1),
      erased as (delete from {table} where ({erased}) and exists (select from fence)),
@@ -164,8 +164,8 @@ Result<pq::QueryResult> FencedTable::run_fenced(const pq::Statement& statement) 
 
 Error FencedTable::explain_refusal() {
   const std::int64_t commits = commits_;
-  auto found =
-      pool_.run({fmt::format("select token, commits from godwit_catalogs where id = {}", id_)});
+  auto found = pool_.run(
+      {fmt::format("select token, commits from @schema@.godwit_catalogs where id = {}", id_)});
   if (!found) return std::move(found).error().with(Outcome::not_applied);
   if (found->rows() == 0 || found->number(0, 1) < commits) {
     return Error(Code::corrupted, "the catalog's database has lost commits")

@@ -10,8 +10,8 @@ namespace godwit::kv::postgres {
 namespace {
 
 /// The statements that lead to the current schema. Append to this list, and never edit it.
-constexpr std::array kMigrations{"create table godwit_schema (version bigint primary key)",
-                                 R"(create table godwit_catalogs (
+constexpr std::array kMigrations{"create table @schema@.godwit_schema (version bigint primary key)",
+                                 R"(create table @schema@.godwit_catalogs (
          id bigint primary key, name text not null unique, subject text not null,
          token bigint not null, commits bigint not null) with (fillfactor = 10))"};
 
@@ -28,10 +28,12 @@ Result<pq::QueryResult> execute(pq::Connection& connection, std::string text,
 /// Returns the number of migrations that have run.
 Result<std::size_t> schema_version(pq::Connection& connection) {
   // Unlike `to_regclass`, a query also sees a table that was created during this transaction.
-  GODWIT_TRY(const auto table, execute(connection, R"(
-    select from pg_tables where tablename = 'godwit_schema' and schemaname = current_schema())"));
+  constexpr const char* kFindTable =
+      "select from pg_tables where tablename = 'godwit_schema' and quote_ident(schemaname) = $1";
+  GODWIT_TRY(const auto table, execute(connection, kFindTable, {{connection.schema()}}));
   if (table.rows() == 0) return 0;
-  GODWIT_TRY(const auto found, execute(connection, "select max(version) from godwit_schema"));
+  GODWIT_TRY(const auto found,
+             execute(connection, "select max(version) from @schema@.godwit_schema"));
   const auto version = static_cast<std::size_t>(found.number(0, 0));
   if (version <= kMigrations.size()) return version;
   return fail(Error(Code::unsupported,
@@ -44,8 +46,8 @@ Result<void> migrate(pq::Connection& connection) {
   GODWIT_TRY(std::size_t version, schema_version(connection));
   while (version < kMigrations.size()) {
     GODWIT_CHECK(execute(connection, kMigrations.at(version++)));
-    GODWIT_CHECK(
-        execute(connection, fmt::format("insert into godwit_schema values ({})", version)));
+    GODWIT_CHECK(execute(connection,
+                         fmt::format("insert into @schema@.godwit_schema values ({})", version)));
   }
   return {};
 }
@@ -69,7 +71,8 @@ Result<void> check_unowned(pq::Connection& connection, std::int64_t id) {
 /// statements, so such a process cannot block its successor either.
 Result<Position> take_over(pq::Connection& connection, const Claim& claim, Position previous) {
   constexpr const char* kTakeOver =
-      "update godwit_catalogs set token = {} where id = {} and token = {} returning commits";
+      "update @schema@.godwit_catalogs set token = {} where id = {} and token = {} returning "
+      "commits";
   const Error lost(Code::precondition_failed, "another node has taken the catalog over");
   if (!claim.has_lease()) return fail(lost);
   GODWIT_TRY(const auto claimed,
@@ -82,14 +85,14 @@ Result<Position> take_over(pq::Connection& connection, const Claim& claim, Posit
 
 }  // namespace
 
-std::string table_name(std::int64_t id) { return fmt::format("godwit_catalog_{}", id); }
+std::string table_name(std::int64_t id) { return fmt::format("@schema@.godwit_catalog_{}", id); }
 
 Result<std::optional<CatalogInfo>> find_catalog(pq::Connection& connection,
                                                 const std::string& name) {
   GODWIT_TRY(const std::size_t version, schema_version(connection));
   if (version == 0) return std::nullopt;
   constexpr const char* kFind =
-      "select id, token, commits, subject from godwit_catalogs where name = $1";
+      "select id, token, commits, subject from @schema@.godwit_catalogs where name = $1";
   GODWIT_TRY(const auto found, execute(connection, kFind, {{name}}));
   if (found.rows() == 0) return std::nullopt;
   return CatalogInfo{{found.number(0, 0), found.number(0, 1), found.number(0, 2)},
@@ -97,8 +100,8 @@ Result<std::optional<CatalogInfo>> find_catalog(pq::Connection& connection,
 }
 
 Result<void> check_may_create(pq::Connection& connection) {
-  GODWIT_TRY(const auto allowed,
-             execute(connection, "select has_schema_privilege(current_schema(), 'create')"));
+  constexpr const char* kMayCreate = "select has_schema_privilege(to_regnamespace($1), 'create')";
+  GODWIT_TRY(const auto allowed, execute(connection, kMayCreate, {{connection.schema()}}));
   if (allowed.is_true(0, 0)) return {};
   return fail(Error(Code::permission_denied, "the role may not create tables in the database")
                   .with_hint("make the role the owner of the database or of its schema"));
@@ -121,7 +124,7 @@ Result<Position> claim_catalog(pq::Connection& connection, const Claim& claim) {
   GODWIT_CHECK(check_unowned(connection, previous.id));
   if (!found) GODWIT_CHECK(execute(connection, fmt::format(kCreateRows, table_name(previous.id))));
   constexpr const char* kClaim = R"(
-    insert into godwit_catalogs values ($3, $1, $2, $3, 0)
+    insert into @schema@.godwit_catalogs values ($3, $1, $2, $3, 0)
     on conflict (name) do update set subject = $2, token = $3 returning commits)";
   const std::vector<pq::Argument> arguments{
       {claim.name}, {claim.subject}, {std::to_string(claim.token)}};
@@ -139,7 +142,7 @@ pq::Statement announce_owner(std::int64_t id) {
 pq::Statement drop_catalog(const Position& position) {
   constexpr const char* kDrop = R"(
     do $$ begin
-      delete from godwit_catalogs where id = {} and token = {};
+      delete from @schema@.godwit_catalogs where id = {} and token = {};
       if not found then raise 'another process has claimed the catalog'; end if;
       drop table {};
     end $$)";

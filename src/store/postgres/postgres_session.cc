@@ -9,20 +9,22 @@ namespace {
 
 /// Applies the required session settings, overriding the defaults of the role and database.
 constexpr const char* kPrepare = R"(
-select set_config('statement_timeout', '20s', false),
-       set_config('synchronous_commit', case current_setting('synchronous_commit')
-                    when 'off' then 'on' else current_setting('synchronous_commit') end, false),
-       to_regclass('godwit_objects') is not null, current_setting('server_encoding') = 'UTF8')";
+select pg_catalog.set_config('statement_timeout', '20s', false),
+       pg_catalog.set_config('synchronous_commit',
+         case when durability operator(pg_catalog.=) 'off' then 'on' else durability end, false),
+       pg_catalog.to_regclass('godwit_objects') is not null,
+       pg_catalog.current_setting('server_encoding') operator(pg_catalog.=) 'UTF8'
+from pg_catalog.current_setting('synchronous_commit') durability)";
 constexpr int kHasTable = 2;
 constexpr int kIsUtf8 = 3;
 
 constexpr const char* kMakeTable = R"(
 create table if not exists godwit_objects (
-  key text collate "C" primary key,
-  body bytea not null,
-  etag text not null,
+  key pg_catalog.text collate pg_catalog."C" primary key,
+  body pg_catalog.bytea not null,
+  etag pg_catalog.text not null,
   modified bigint not null,  -- nanoseconds since 1970
-  metadata bytea not null))";
+  metadata pg_catalog.bytea not null))";
 
 }  // namespace
 

@@ -9,12 +9,14 @@
 namespace godwit::table {
 namespace {
 
+// The database's owner can shadow any name on `search_path`, so these statements qualify every
+// function, operator and type. `bigint` is a keyword, and cannot be shadowed.
 constexpr const char* kFindInfo =
-    "select etag, octet_length(body)::bigint, modified, metadata, ''::bytea "
-    "from godwit_objects where key = $1";
+    "select etag, pg_catalog.octet_length(body)::bigint, modified, metadata, ''::pg_catalog.bytea "
+    "from godwit_objects where key operator(pg_catalog.=) $1";
 constexpr const char* kFindWhole =
-    "select etag, octet_length(body)::bigint, modified, metadata, body "
-    "from godwit_objects where key = $1";
+    "select etag, pg_catalog.octet_length(body)::bigint, modified, metadata, body "
+    "from godwit_objects where key operator(pg_catalog.=) $1";
 
 constexpr const char* kPut =
     "insert into godwit_objects (key, body, etag, modified, metadata) values ($1, $2, $3, $4, $5) "
@@ -25,18 +27,23 @@ constexpr const char* kPutIfAbsent =
     "on conflict (key) do nothing";
 constexpr const char* kPutIfMatches =
     "update godwit_objects set body = $2, etag = $3, modified = $4, metadata = $5 "
-    "where key = $1 and etag = $6";
+    "where key operator(pg_catalog.=) $1 and etag operator(pg_catalog.=) $6";
 
 constexpr const char* kRemove =
-    "delete from godwit_objects where key in (select json_array_elements_text($1::json))";
+    "delete from godwit_objects where key operator(pg_catalog.=) "
+    "any (select pg_catalog.json_array_elements_text($1::pg_catalog.json))";
 /// Deletes a row if its ETag matches. Yields true if the row was deleted or did not exist before.
 constexpr const char* kRemoveIfMatches =
-    "with gone as (delete from godwit_objects where key = $1 and etag = $2 returning 1) "
-    "select exists (select from gone) or not exists (select from godwit_objects where key = $1)";
+    "with gone as (delete from godwit_objects "
+    "where key operator(pg_catalog.=) $1 and etag operator(pg_catalog.=) $2 returning 1) "
+    "select exists (select from gone) "
+    "or not exists (select from godwit_objects where key operator(pg_catalog.=) $1)";
 
 constexpr const char* kScan =
-    "select key, octet_length(body)::bigint, etag, modified from godwit_objects "
-    "where key >= $1 and ($2 = '' or key < $2) order by key limit $3::bigint";
+    "select key, pg_catalog.octet_length(body)::bigint, etag, modified from godwit_objects "
+    "where key operator(pg_catalog.>=) $1 "
+    "and ($2 operator(pg_catalog.=) '' or key operator(pg_catalog.<) $2) "
+    "order by key limit $3::bigint";
 
 WallTime time_of(std::int64_t nanoseconds) { return WallTime(Duration(nanoseconds)); }
 
