@@ -113,7 +113,8 @@ Task<int> examine(Session& session, const PostgresArguments& a) {
     std::ranges::move(co_await examine_etcd(session, *found.managed), std::back_inserter(findings));
   }
   const ServiceJson report = postgres::to_json(std::move(findings));
-  print_result(session, report, doctor_view(report));
+  // A server's message need not be valid UTF-8, which only `cli::dump` tolerates.
+  print(session, wants_json(session) ? cli::dump(report) + "\n" : doctor_view(report));
   co_return exit_code_of_doctor(report);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
+#include "base/integer.h"
 #include "postgres/access.h"
 #include "postgres/connection.h"
 #include "world/real/real_clock.h"
@@ -60,13 +61,66 @@ constexpr std::string_view kArchiveDelay = R"(
 select coalesce(extract(epoch from now() - min(modification)), 0)::bigint
 from pg_ls_archive_statusdir() where name like '%.ready')";
 
+/// Examples of the replies, with the fields that the checks rely on. Null stands for any value.
+constexpr std::string_view kFactsExample = R"({
+  "is_standby": true, "sees_all": true, "settings": {"fsync": ""},
+  "archiver": {"is_set_up": true, "is_failing": true}, "lowered": [""], "managers": [""],
+  "slots": [{"name": "", "is_active": true, "status": null, "kept": null}]})";
+constexpr std::string_view kAccessExample = R"([{"line": 1, "databases": [""], "users": [""]}])";
+
+/// Returns true if `value` has the fields of `example`, with the same types.
+bool is_shaped_like(const Json& example, const Json& value) {
+  if (example.is_null()) return true;
+  if (example.is_number()) return value.is_number_integer();
+  if (example.type() != value.type()) return false;
+  if (example.is_array()) {
+    return std::all_of(value.begin(), value.end(),
+                       [&](const Json& each) { return is_shaped_like(example.front(), each); });
+  }
+  if (!example.is_object()) return true;
+  for (const auto& [name, field] : example.items()) {
+    if (!value.contains(name) || !is_shaped_like(field, value[name])) return false;
+  }
+  return true;
+}
+
+bool is_well_formed(const Json& facts) {
+  if (!is_shaped_like(Json::parse(kFactsExample), facts)) return false;
+  const Json access = facts.value("access", Json());
+  return (access.is_null() || is_shaped_like(Json::parse(kAccessExample), access)) &&
+         facts.value("archive_delay", Json(0)).is_number_integer();
+}
+
+/// Returns the servers whose facts can be checked, and reports the other servers.
+std::vector<ServerFacts> check_replies(const ClusterStatus& status,
+                                       const std::vector<ServerFacts>& servers,
+                                       Findings& findings) {
+  std::vector<ServerFacts> usable;
+  for (const ServerFacts& server : servers) {
+    if (is_well_formed(server.values)) {
+      usable.push_back(server);
+      continue;
+    }
+    const auto known = std::ranges::find(status.servers, server.name, &ServerStatus::name);
+    const bool is_reported = known != status.servers.end() && known->health != Health::healthy;
+    if (is_reported && !server.error.empty()) continue;
+    findings.push_back({.id = "reply",
+                        .severity = Severity::problem,
+                        .about = server.name,
+                        .what = "cannot read the server's settings: " +
+                                (server.error.empty() ? "the reply is malformed" : server.error),
+                        .why = "the server's configuration was not checked",
+                        .todo = "check the server's log, and connect without a pooler"});
+  }
+  return usable;
+}
+
 std::string setting(const ServerFacts& server, const char* name) {
   return text_of(server.values["settings"], name);
 }
 
 long number(const ServerFacts& server, const char* name) {
-  const std::string text = setting(server, name);
-  return text.empty() ? 0 : std::stol(text);
+  return parse_integer<int>(setting(server, name)).value_or(0);
 }
 
 bool is_standby(const ServerFacts& server) { return server.values.value("is_standby", false); }
@@ -142,7 +196,7 @@ void check_slots(const ServerFacts& server, Findings& findings) {
   for (const Json& slot : server.values["slots"]) {
     const std::string name = slot.value("name", "");
     const bool is_lost = slot["status"] == "lost";
-    const auto kept = slot["kept"].is_number() ? slot["kept"].get<std::uint64_t>() : 0;
+    const auto kept = slot["kept"].is_number_integer() ? slot["kept"].get<std::uint64_t>() : 0;
     Finding finding{
         .id = "slot",
         .severity = is_lost ? Severity::problem : Severity::warning,
@@ -194,7 +248,7 @@ void check_commits(const ServerFacts& server, Findings& findings) {
 void check_archive(const ServerFacts& server, Findings& findings) {
   constexpr Duration kMaxDelay = std::chrono::minutes(5);
   const Json archiver = server.values.value("archiver", Json::object());
-  const Duration delay = std::chrono::seconds(server.values.value("archive_delay", 0L));
+  const Duration delay = std::chrono::seconds(server.values.value("archive_delay", 0));
   Finding finding{.id = "archive",
                   .severity = Severity::problem,
                   .about = server.name,
@@ -293,6 +347,11 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
   }
 }
 
+/// Parses the only field of `rows`. Returns a discarded value if the field is missing or malformed.
+Json json_in(const Rows& rows) {
+  return Json::parse(rows.at(0, 0).value_or(""), nullptr, /*allow_exceptions=*/false);
+}
+
 Result<Json> facts_of(const Address& address, Duration timeout) {
   Reached reached{};
   WaitLimit limit{.deadline = real_mono_now() + timeout};
@@ -300,12 +359,13 @@ Result<Json> facts_of(const Address& address, Duration timeout) {
              Connection::open(address, Connection::Use::monitor, limit, reached));
   limit.deadline = real_mono_now() + timeout;
   GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, limit));
-  Json facts = Json::parse(rows.at(0, 0).value_or("{}"));
+  Json facts = json_in(rows);
+  if (!is_well_formed(facts)) return Json();
   const Result<Rows> access = connection->run({.sql = kAccess}, limit);
-  if (access) facts["access"] = Json::parse(access->at(0, 0).value_or("[]"));
+  if (access) facts["access"] = json_in(*access);
   if (!facts.value("sees_all", false)) return facts;
   GODWIT_TRY(const Rows delay, connection->run({.sql = kArchiveDelay}, limit));
-  facts["archive_delay"] = Json::parse(delay.at(0, 0).value_or("0"));
+  facts["archive_delay"] = json_in(delay);
   return facts;
 }
 
@@ -316,9 +376,10 @@ void add_check(Findings& findings, bool is_wrong, Finding finding) {
   findings.push_back(std::move(finding));
 }
 
-std::vector<Finding> judge(const ClusterStatus& status, const std::vector<ServerFacts>& servers) {
+std::vector<Finding> judge(const ClusterStatus& status, const std::vector<ServerFacts>& replies) {
   Findings findings;
   check_servers(status, findings);
+  const std::vector<ServerFacts> servers = check_replies(status, replies, findings);
   check_copies(status, servers, findings);
   for (const ServerFacts& server : servers) {
     check_slots(server, findings);
@@ -342,15 +403,18 @@ Result<std::vector<Finding>> examine(const ClusterOptions& options) {
   const ClusterStatus status = cluster->health();
   std::vector<ServerFacts> servers;
   std::optional<Error> last;
+  bool has_reply = false;
   for (const Address& address : addresses) {
     Result<Json> facts = facts_of(address, options.connect_timeout);
     if (facts) {
       servers.push_back({.name = address.name, .values = *std::move(facts)});
+      has_reply = true;
     } else {
       last = std::move(facts).error();
+      servers.push_back({.name = address.name, .values = {}, .error = last->message()});
     }
   }
-  if (servers.empty()) return fail(*std::move(last));
+  if (!has_reply) return fail(*std::move(last));
   return judge(status, servers);
 }
 

@@ -27,12 +27,14 @@ void add_check(std::vector<Finding>& findings, bool is_wrong, Finding finding);
 /// A server's settings, slots and roles, as returned by the `kFacts` query in doctor.cc.
 struct ServerFacts {
   std::string name;
-  nlohmann::json values;
+  nlohmann::json values;   ///< not validated
+  std::string error = {};  ///< why the query failed
 };
 
-/// Runs all checks. Returns the results, including passes, most severe first. Does no I/O.
+/// Runs all checks. Returns the results, including passes, most severe first. Missing or malformed
+/// facts are a finding. Does no I/O.
 [[nodiscard]] std::vector<Finding> judge(const ClusterStatus& status,
-                                         const std::vector<ServerFacts>& servers);
+                                         const std::vector<ServerFacts>& replies);
 
 /// Queries the servers and calls `judge`.
 /// Errors: those of `Cluster::open`; the last server's error if no server can be queried.

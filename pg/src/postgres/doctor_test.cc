@@ -143,6 +143,42 @@ TEST_F(DoctorTest, two_primaries_and_dead_servers_are_problems) {
   EXPECT_EQ(of("server"), Severity::problem);
 }
 
+TEST_F(DoctorTest, a_malformed_reply_is_a_problem_and_the_other_servers_are_checked) {
+  setting(2, "fsync") = "off";
+  for (const char* reply : {"", "{", "null", "[]", "{}", "7", R"({"is_standby": "no"})"}) {
+    servers[0].values = Json::parse(reply, nullptr, /*allow_exceptions=*/false);
+    EXPECT_EQ(of("reply"), Severity::problem) << reply;
+    EXPECT_EQ(of("fsync"), Severity::problem) << reply;
+  }
+}
+
+TEST_F(DoctorTest, survives_any_value_in_any_field) {
+  Json& facts = servers[0].values;
+  facts["archive_delay"] = 0;
+  facts["lowered"] = {"role app: synchronous_commit=off"};
+  facts["access"] = Json::parse(R"([{"line": 3, "type": "host", "databases": ["all"],
+                                     "users": ["all"], "address": "all", "method": "trust"}])");
+  const Json good = facts;
+  const Json leaves = good.flatten();
+  const Json odd = Json::parse(R"([null, true, -1, 1e300, "x", "99999999999999999999", [[]], {}])");
+  for (const auto& leaf : leaves.items()) {
+    for (Json::json_pointer at(leaf.key()); !at.empty(); at.pop_back()) {
+      for (const Json& value : odd) {
+        facts = good;
+        facts[at] = value;
+        EXPECT_NO_THROW(of("server")) << at.to_string() << " = " << value.dump();
+      }
+    }
+  }
+}
+
+TEST_F(DoctorTest, a_failed_query_is_reported_once) {
+  servers[1] = {.name = "b", .values = {}, .error = "permission denied"};
+  EXPECT_EQ(of("reply"), Severity::problem);
+  status.servers[1].health = Health::unhealthy;
+  for (const Finding& each : judge(status, servers)) EXPECT_NE(each.id, "reply");
+}
+
 TEST_F(DoctorTest, reports_a_missing_failing_or_stale_archive) {
   Json& primary = servers[0].values;
   primary["settings"]["archive_timeout"] = "0";

@@ -5,7 +5,9 @@ import os
 import re
 import shutil
 import signal
+import socketserver
 import subprocess
+import threading
 from pathlib import Path
 
 import pytest
@@ -129,6 +131,30 @@ def test_doctor_finds_unsafe_settings(godwit_pg, servers, a):
     a.sql("alter role app set synchronous_commit = off")
     text = godwit_pg("doctor", *servers.urls, code=1)
     assert "role app: synchronous_commit=off" in text
+
+
+def test_doctor_reports_malformed_replies_and_checks_the_other_servers(godwit_pg, a):
+    class Garbled(socketserver.BaseRequestHandler):
+        def handle(self):
+            self.request.recv(1000)
+            fields = b"SFATAL\0C28000\0Mung\xfcltig\0\0"  # The message is in Latin-1.
+            self.request.sendall(b"E" + (len(fields) + 4).to_bytes(4, "big") + fields)
+
+    def problems(*urls):
+        checks = json.loads(godwit_pg("doctor", *urls, "--json", code=1))["checks"]
+        return {each["id"]: each["what"] for each in checks if each["severity"] == "problem"}
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Garbled) as fake:
+        threading.Thread(target=fake.serve_forever, daemon=True).start()
+        found = problems(a.url, f"host=127.0.0.1 port={fake.server_address[1]} sslmode=disable "
+                                "gssencmode=disable")
+        fake.shutdown()
+    assert "ltig" in found["server"] and "fsync" in found
+
+    a.sql("""set allow_system_table_mods = on;
+             alter view pg_stat_archiver rename to archiver;
+             create view pg_catalog.pg_stat_archiver as select * from archiver where false""")
+    assert "malformed" in problems(a.url)["reply"]
 
 
 def test_add_replica_creates_a_standby_with_a_slot(godwit_pg, servers, a, b, cleanup):
