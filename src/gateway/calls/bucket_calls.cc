@@ -63,14 +63,36 @@ std::string region_of_bucket(const Call& call) {
   return call.config.region_of(call.buckets.location_of(call.request.bucket).group);
 }
 
-/// Returns the group that CreateBucket names, or "". Clients send their own region by default, so
-/// any name is accepted while there is nothing to choose.
-S3Result<std::string> requested_group(const Config& config, const std::string& xml) {
-  if (config.locations.empty() || xml.empty()) return "";
+/// The body of a CreateBucket request.
+struct BucketConfiguration {
+  std::string group;  ///< empty for the default group
+  Tags tags;
+};
+
+S3Result<BucketConfiguration> parse_bucket_configuration(const Config& config,
+                                                         const std::string& xml) {
+  BucketConfiguration parsed;
+  if (xml.empty()) return parsed;
   GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, "CreateBucketConfiguration"));
   GODWIT_CHECK(root.expect("LocationConstraint? Tags{}?"));
+  // Clients send their own region by default, so any name is accepted while there is no choice.
   const std::string location = root.text_of("LocationConstraint");
-  return location == config.region ? "" : location;
+  if (!config.locations.empty() && location != config.region) parsed.group = location;
+  if (const XmlElement* const tags = root.find("Tags")) {
+    GODWIT_CHECK(tags->expect("Tag{}*"));
+    GODWIT_CHECK(add_tag_elements(*tags, kMaxBucketTags, parsed.tags));
+  }
+  return parsed;
+}
+
+/// Checks that the existing bucket of a CreateBucket request has exactly the requested tags.
+S3Task<void> check_existing_tags(const Call& call, const std::string& tagging) {
+  GODWIT_CO_TRY(const Bucket existing, co_await call.bucket());
+  const Fields& fields = existing.state->settings->fields;
+  const auto found = fields.find(kBucketTags.field);
+  if (found != fields.end() && found->second == tagging) co_return S3Result<void>();
+  co_return refuse(kBucketExists,
+                   "the bucket already exists with other tags: see PutBucketTagging");
 }
 
 }  // namespace
@@ -149,7 +171,11 @@ S3Task<bool> ensure_bucket(const Call& call) {
     GODWIT_CO_CHECK(co_await call.authorize(action, call.request.bucket, ""));
   }
   GODWIT_CO_TRY(const Document body, co_await read_document(call));
-  GODWIT_CO_TRY(const std::string group, requested_group(call.config, body.text));
+  GODWIT_CO_TRY(const BucketConfiguration wanted,
+                parse_bucket_configuration(call.config, body.text));
+  const std::string& group = wanted.group;
+  if (!wanted.tags.empty())
+    GODWIT_CO_CHECK(co_await call.authorize(iam("PutBucketTagging"), call.request.bucket, ""));
   // Creating an existing bucket succeeds, as in us-east-1. Some clients do so before each upload,
   // even with a key that may write only below a prefix.
   S3Result<void> created = co_await call.authorize(iam("CreateBucket"), call.request.bucket, "");
@@ -162,6 +188,13 @@ S3Task<bool> ensure_bucket(const Call& call) {
   }
   if (!created && created.error().code != kBucketExists) co_return std::unexpected(created.error());
   if (wants_lock) GODWIT_CO_CHECK(created);  // success would claim that an existing bucket has lock
+  if (wanted.tags.empty()) co_return created.has_value();
+  const std::string tagging = tagging_document(wanted.tags);
+  if (created) {
+    GODWIT_CO_CHECK(co_await call.buckets.set(call.request.bucket, call.id, kBucketTags, tagging));
+  } else {
+    GODWIT_CO_CHECK(co_await check_existing_tags(call, tagging));
+  }
   co_return created.has_value();
 }
 
