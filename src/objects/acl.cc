@@ -52,6 +52,11 @@ S3Result<Acl> parse_canned_acl(std::string_view name) {
 S3Result<Acl> parse_acl_document(std::string_view xml) {
   GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, "AccessControlPolicy"));
   GODWIT_CHECK(root.expect("Owner{}? AccessControlList{}"));
+  if (const XmlElement* const owner = root.find("Owner")) {
+    GODWIT_CHECK(owner->expect("ID? DisplayName?"));
+    if (const std::string id = owner->text_of("ID"); !id.empty() && id != "godwit")
+      return refuse(kNotImplemented, "the <Owner> cannot be changed: its <ID> must be godwit");
+  }
   const XmlElement& grants = *root.all("AccessControlList").front();
   GODWIT_CHECK(grants.expect("Grant{}+"));
   std::set<std::string> everyone;
@@ -60,9 +65,12 @@ S3Result<Acl> parse_acl_document(std::string_view xml) {
     const XmlElement& grantee = *grant.all("Grantee").front();
     GODWIT_CHECK(grantee.expect("ID? DisplayName? URI? EmailAddress?"));
     const std::string permission = grant.text_of("Permission");
-    if (grantee.text_of("URI") == kAllUsers) {
+    const std::string id = grantee.text_of("ID");
+    const std::string uri = grantee.text_of("URI");
+    if (!grantee.text_of("EmailAddress").empty()) return unsupported_grant();
+    if (uri == kAllUsers && id.empty()) {
       everyone.insert(permission);
-    } else if (grantee.text_of("ID") != "godwit" || permission != "FULL_CONTROL") {
+    } else if (id != "godwit" || !uri.empty() || permission != "FULL_CONTROL") {
       return unsupported_grant();
     }
   }

@@ -75,6 +75,7 @@ S3Result<replica::DefaultRetention> parse_lock_configuration(std::string_view xm
 
 S3Result<Retention> parse_retention(std::string_view xml) {
   GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, "Retention"));
+  GODWIT_CHECK(root.expect("Mode? RetainUntilDate?"));
   if (root.children.empty()) return Retention();
   GODWIT_CHECK(root.expect("Mode RetainUntilDate"));
   GODWIT_TRY(const RetentionMode mode, mode_in(root));

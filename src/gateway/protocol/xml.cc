@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "base/utf8.h"
 #include "base/xml_reader.h"
 #include "gateway/protocol/checksums.h"
@@ -26,20 +28,29 @@ struct Element {
 
 std::unexpected<S3Error> malformed(const std::string& why) { return refuse(kMalformedXml, why); }
 
-/// Calls `on_element` at the end of each child and grandchild of the element `root`.
-S3Result<void> read_elements(std::string_view xml, const std::string& root,
+/// Calls `on_element` at the end of each child and grandchild of the element `root`. Only the
+/// children named `row` may contain elements, and each of those only once.
+S3Result<void> read_elements(std::string_view xml, const std::string& root, std::string_view row,
                              const std::function<S3Result<void>(Element)>& on_element) {
   using Event = XmlReader::Event;
   XmlReader reader(xml);
   if (reader.next() != Event::start || reader.name() != root) {
     return malformed(fmt::format("the root element must be <{}>", root));
   }
+  std::set<std::string_view> in_child;
   for (Event event = reader.next(); event != Event::finished; event = reader.next()) {
     auto text = resolve_references(reader.raw_text());
     if (event == Event::broken || !text || reader.depth() > 3) {
       return malformed(fmt::format("the <{}> is not well-formed", root));
     }
     if (event != Event::end || reader.depth() == 1) continue;
+    if (reader.depth() == 2) {
+      if (reader.name() != row && !in_child.empty())
+        return malformed(fmt::format("only <{}> may contain elements", row));
+      in_child.clear();
+    } else if (!in_child.insert(reader.name()).second) {
+      return malformed(fmt::format("<{}> may occur only once in <{}>", reader.name(), row));
+    }
     GODWIT_CHECK(on_element({reader.name(), reader.depth() == 3, *std::move(text)}));
   }
   return {};
@@ -77,7 +88,9 @@ S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
     } else if (element.is_inner) {
       return malformed(fmt::format("an <Object> cannot contain <{}>", element.name));
     } else if (element.name == "Quiet") {
-      request.is_quiet = element.text == "true";
+      request.is_quiet = equals_ignoring_case(element.text, "true");
+      if (!request.is_quiet && !equals_ignoring_case(element.text, "false"))
+        return malformed("<Quiet> must be true or false");
     } else if (element.name == "Object" && !object.key.empty()) {
       request.objects.push_back(std::exchange(object, {}));
     } else {
@@ -85,7 +98,7 @@ S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
     }
     return {};
   };
-  GODWIT_CHECK(read_elements(xml, "Delete", on_element));
+  GODWIT_CHECK(read_elements(xml, "Delete", "Object", on_element));
   if (request.objects.empty() || request.objects.size() > kMaxDeleteKeys) {
     return malformed("a <Delete> must have 1 to 1,000 objects");
   }
@@ -99,13 +112,16 @@ S3Result<Completion> parse_completion(std::string_view xml) {
   PartInfo part;
   Attributes checksum;
   const auto on_element = [&](const Element& element) -> S3Result<void> {
-    if (element.name == "ETag") part.etag = s3::unquote(element.text);
-    if (element.name == "PartNumber") {
+    if (element.name == "ETag") {
+      part.etag = s3::unquote(element.text);
+    } else if (element.name == "PartNumber") {
       const Bytes number = s3::to_size(element.text).value_or(0);
       part.number = number <= kMaxPartNumber ? static_cast<std::uint32_t>(number) : 0;
-    }
-    if (element.name.starts_with(kChecksum) && !element.text.empty()) {
+    } else if (element.name.starts_with(kChecksum) && !element.text.empty()) {
+      if (!checksum.digest.empty()) return malformed("a <Part> may have only one checksum");
       GODWIT_TRY(checksum, parse_checksum(element.name.substr(kChecksum.size()), element.text));
+    } else if (element.is_inner && !element.text.empty()) {
+      return malformed(fmt::format("a <Part> cannot contain <{}>", element.name));
     }
     if (element.is_inner) return {};
     if (element.name != "Part" || part.number == 0 || part.etag.empty()) {
@@ -119,7 +135,7 @@ S3Result<Completion> parse_completion(std::string_view xml) {
     parts.push_back(std::exchange(part, {}));
     return {};
   };
-  GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", on_element));
+  GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", "Part", on_element));
   if (parts.empty()) return malformed("an upload must have at least one part");
   return completion;
 }

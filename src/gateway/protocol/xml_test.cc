@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include "gateway/protocol/version_xml.h"
+#include "objects/acl.h"
+
 namespace godwit::gateway {
 namespace {
 
@@ -45,6 +48,52 @@ TEST(GatewayXml, completion_requires_ascending_part_numbers) {
     EXPECT_EQ(code_of(of({number})), "MalformedXML");
   }
   EXPECT_EQ(code_of(of({})), "MalformedXML");
+}
+
+TEST(GatewayXml, no_element_of_a_delete_request_is_skipped) {
+  const std::string one = "<Object><Key>k</Key></Object>";
+  EXPECT_TRUE(parse_deletions("<Delete><Quiet>True</Quiet>" + one + "</Delete>").value().is_quiet);
+  for (const std::string& inner :
+       {std::string("<Object><Key>a</Key><Key>b</Key></Object>"),
+        "<Quiet><VersionId>1</VersionId></Quiet>" + one, "<Quiet>yes</Quiet>" + one}) {
+    EXPECT_EQ(code_of(parse_deletions("<Delete>" + inner + "</Delete>")), "MalformedXML") << inner;
+  }
+}
+
+TEST(GatewayXml, no_element_of_a_completion_is_skipped) {
+  const auto with = [](const std::string& more) {
+    return code_of(
+        parse_completion("<CompleteMultipartUpload><Part><ETag>e</ETag><PartNumber>1</PartNumber>"
+                         "<ChecksumCRC32>AAAAAA==</ChecksumCRC32>" +
+                         more + "</Part></CompleteMultipartUpload>"));
+  };
+  EXPECT_EQ(with("<ChecksumSHA1/>"), "fine");
+  for (const char* more : {"<Size>5</Size>", "<PartNumber>2</PartNumber>",
+                           "<ChecksumCRC32C>AAAAAA==</ChecksumCRC32C>"}) {
+    EXPECT_EQ(with(more), "MalformedXML") << more;
+  }
+}
+
+TEST(GatewayXml, no_element_of_an_acl_is_skipped) {
+  const auto with = [](const std::string& owner, const std::string& grantee) {
+    return code_of(parse_acl_document("<AccessControlPolicy><Owner>" + owner +
+                                      "</Owner><AccessControlList><Grant><Grantee>"
+                                      "<ID>godwit</ID>" +
+                                      grantee +
+                                      "</Grantee><Permission>FULL_CONTROL</Permission></Grant>"
+                                      "</AccessControlList></AccessControlPolicy>"));
+  };
+  EXPECT_EQ(with("<ID>godwit</ID>", "<URI/>"), "fine");
+  EXPECT_EQ(with("<ID>alice</ID>", ""), "NotImplemented");
+  EXPECT_EQ(with("<Group/>", ""), "MalformedXML");
+  EXPECT_EQ(with("", "<EmailAddress>alice@example.com</EmailAddress>"), "NotImplemented");
+  EXPECT_EQ(with("", "<URI>http://acs.amazonaws.com/groups/s3/LogDelivery</URI>"),
+            "NotImplemented");
+}
+
+TEST(GatewayXml, text_is_no_request_to_remove_a_retention) {
+  EXPECT_EQ(code_of(parse_retention("<Retention> </Retention>")), "fine");
+  EXPECT_EQ(code_of(parse_retention("<Retention>COMPLIANCE</Retention>")), "MalformedXML");
 }
 
 TEST(GatewayXml, an_error_stays_readable_whatever_it_quotes) {
