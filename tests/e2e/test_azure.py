@@ -43,5 +43,6 @@ def test_doctor_probes_a_container_and_leaves_nothing(godwit, azurite, monkeypat
     findings = summary(godwit, "doctor", f"azure://{container}?{azurite.options}")["findings"]
     found = {each["name"]: each["found"] for each in findings}
     assert found == {"conditions": "If-Match works", "etags": "MD5s", **dict.fromkeys(
-        ("write", "metadata", "overwrite", "tags", "gzip", "delete"), "works")}
+        ("write", "metadata", "head", "range", "list", "upload", "list_uploads", "large_body",
+         "abort_upload", "overwrite", "tags", "gzip", "names", "delete"), "works")}
     assert b"<Blob>" not in azurite.request("GET", container, "restype=container&comp=list&")
