@@ -35,8 +35,8 @@ Result<void> check(const Request& request) {
 
 class AsioClient final : public Client {
  public:
-  AsioClient(World& world, ClientOptions options)
-      : pool_(std::make_shared<Pool>(world, std::move(options))) {}
+  AsioClient(World& world, ClientOptions options, Resolver resolver)
+      : pool_(std::make_shared<Pool>(world, std::move(options), std::move(resolver))) {}
 
   const ClientStats& stats() const override { return pool_->stats(); }
 
@@ -80,7 +80,11 @@ class AsioClient final : public Client {
 }  // namespace
 
 std::unique_ptr<Client> make_client(World& world, ClientOptions options) {
-  return std::make_unique<AsioClient>(world, std::move(options));
+  return make_client(world, std::move(options), resolve_host);
+}
+
+std::unique_ptr<Client> make_client(World& world, ClientOptions options, Resolver resolver) {
+  return std::make_unique<AsioClient>(world, std::move(options), std::move(resolver));
 }
 
 }  // namespace godwit::http

@@ -93,6 +93,10 @@ Task<std::vector<tcp::endpoint>> Pool::resolve(const Endpoint& to, Lease& lease)
   if (lease->aborted) co_return fail(lease.explain("resolve", {}));
   if (!addresses)
     co_return fail(std::move(addresses).error().with_hint("check the host name of the endpoint"));
+  // The address with the most recent timeout ends up last.
+  for (const asio::ip::address& avoided : lease->host->avoided) {
+    if (std::erase(*addresses, avoided) > 0) addresses->push_back(avoided);
+  }
   std::vector<tcp::endpoint> endpoints;
   for (const asio::ip::address& address : *addresses) endpoints.emplace_back(address, to.port);
   co_return endpoints;
@@ -113,7 +117,9 @@ Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
     const MonoTime until = left == 1
                                ? lease->expires + 1s
                                : now + std::min((lease->expires - now) / left, kAddressTimeout);
+    if (addresses.size() > 1) lease->address = addresses[i].address();
     co_await try_address(world_, socket, addresses[i], until, error);
+    if (error == asio::error::timed_out && lease->address) lease->host->avoid(*lease->address);
   }
   lease->interrupt = nullptr;
   if (error || lease->aborted) {

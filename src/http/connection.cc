@@ -18,6 +18,7 @@ constexpr Duration kWatchInterval = 200ms;
 constexpr std::size_t kReceiveBuffer = 16 * kKiB;
 /// A connection to another continent is set up within this time, unless a machine is overloaded.
 constexpr Duration kPromptHandshake = 750ms;
+constexpr std::size_t kMaxAvoidedAddresses = 64;
 
 /// Postpones the idle timeout to `idle` if the server has received more of the request's body.
 void credit_upload(Connection& connection, MonoTime idle) {
@@ -92,9 +93,20 @@ const ClientOptions& Lease::options() const { return pool_->options(); }
 ClientStats& Lease::stats() const { return pool_->stats(); }
 World& Lease::world() const { return pool_->world(); }
 
-Pool::Pool(World& world, ClientOptions options)
+void Host::avoid(const asio::ip::address& address) {
+  std::erase(avoided, address);
+  if (avoided.size() == kMaxAvoidedAddresses) avoided.erase(avoided.begin());
+  avoided.push_back(address);
+  const auto leads_there = [&](const auto& connection) { return connection->address == address; };
+  std::erase_if(idle, leads_there);
+  std::erase_if(idle_control, leads_there);
+}
+
+Pool::Pool(World& world, ClientOptions options, Resolver resolver)
     : world_(world),
       options_(std::move(options)),
+      // Each new connection follows a changed address, unless the lookup is slow.
+      names_(world, {.max_age = {}, .max_wait = 250ms, .resolve = std::move(resolver)}),
       helpers_(world.executor()),
       returned_(world.executor()) {}
 
@@ -232,6 +244,8 @@ void Pool::release(std::unique_ptr<Connection> connection, bool keep) {
   in_use_.pop_back();
   Host& server = *connection->host;
   const Lane lane = connection->lane;
+  const bool is_timed_out = connection->aborted && connection->aborted->code() == Code::timed_out;
+  if (is_timed_out && connection->address) server.avoid(*connection->address);
   // Extra bytes after the response would corrupt the next response, so do not reuse the connection.
   const bool is_reusable =
       keep && connection->stream && !connection->aborted && connection->unread().empty();

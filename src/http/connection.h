@@ -44,6 +44,7 @@ struct Connection {
   std::string input;                ///< read buffer; the unread bytes are [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
+  std::optional<asio::ip::address> address;  ///< set only if the name has other addresses too
   std::uint64_t uses = 0;
   MonoTime idle_since{};
   MonoTime expires = kNoDeadline;             ///< when the pool's watchdog aborts the connection
@@ -126,6 +127,9 @@ inline constexpr std::size_t kMaxHandshakes = 64;
 struct Host {
   [[nodiscard]] LaneUse& use(Lane lane) { return lanes[static_cast<std::size_t>(lane)]; }
   [[nodiscard]] auto& idle_for(Lane lane) { return lane == Lane::control ? idle_control : idle; }
+  /// Makes new connections try all other addresses of the name first, and closes the idle
+  /// connections to `address`, each of which could cost another timeout.
+  void avoid(const asio::ip::address& address);
 
   TlsOptions requested_tls;  // the options given in the request
   Proxying proxying = Proxying::as_environment;
@@ -134,11 +138,18 @@ struct Host {
   TlsSession session;
   std::vector<std::unique_ptr<Connection>> idle;  // most recently used last
   std::vector<std::unique_ptr<Connection>> idle_control;
+  Addresses avoided;  // the addresses that have timed out, most recent last
   std::array<LaneUse, 3> lanes;
   AdmissionQueue handshakes{kMinHandshakes};
 };
 
 enum class Reuse : std::uint8_t { allowed, never };
+
+using Resolver = decltype(DnsOptions::resolve);
+
+/// Like `make_client`, but with another resolver than the system's.
+[[nodiscard]] std::unique_ptr<Client> make_client(World& world, ClientOptions options,
+                                                  Resolver resolver);
 
 /// A client's connections, grouped by server.
 ///
@@ -146,7 +157,7 @@ enum class Reuse : std::uint8_t { allowed, never };
 /// times a second and aborts the expired ones. A second task (`reap`) closes old idle connections.
 class Pool : public std::enable_shared_from_this<Pool> {
  public:
-  Pool(World& world, ClientOptions options);
+  Pool(World& world, ClientOptions options, Resolver resolver);
   Pool(Pool&&) = delete;
 
   /// Leases an idle connection or opens a new one. Waits while the request's connection quota is
@@ -202,8 +213,7 @@ class Pool : public std::enable_shared_from_this<Pool> {
   bool watching_ = false;
   bool reaping_ = false;
   CancelSource stop_;
-  // Each new connection follows a changed address, unless the lookup is slow.
-  DnsCache names_{world_, {.max_age = {}, .max_wait = std::chrono::milliseconds(250)}};
+  DnsCache names_;
   TaskGroup helpers_;  // `watch` and `reap`
   Signal returned_;
 };

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <mutex>
 
 #include "http/connection.h"
@@ -225,6 +226,88 @@ TEST_F(PoolTest, idle_connections_are_closed_without_a_next_request) {
   bool closed_while_idle = false;
   world.run(fetch_then_idle(world, *client, request, closed, closed_while_idle));
   EXPECT_TRUE(closed_while_idle);
+}
+
+/// A name with two addresses, whose servers answer "1" and "2" unless they hang.
+class TwoAddresses : public testing::Test {
+ protected:
+  ~TwoAddresses() override { EXPECT_TRUE(test::run_task(world_, client_->close())); }
+
+  void serve(Peer& peer, int server) {
+    while (!peer.read_head().empty()) {
+      if (hung_ == server) {
+        ++swallowed_;
+      } else {
+        peer.write("HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n" + std::to_string(server));
+      }
+    }
+  }
+  Request request() const {
+    Request get;
+    get.method = "GET";
+    get.endpoint = {Scheme::http, "site.test", first_.port()};
+    get.target = "/";
+    get.proxying = Proxying::never;
+    return get;
+  }
+  std::string ask(Duration timeout = test::kHangLimit) {
+    Request get = request();
+    const Context asking = Context(world_).with_timeout(timeout);
+    const Result<test::Answer> answer = test::run_task(world_, fetch(*client_, asking, get));
+    return answer ? answer->body : std::string(to_string(answer.error().code()));
+  }
+  /// Lets one request time out at the hung server. On a slow machine, an attempt may end earlier.
+  void time_out_once() {
+    const int before = swallowed_;
+    for (Duration timeout = 200ms; ask(timeout) == "timed_out" && swallowed_ == before;)
+      timeout *= 2;
+  }
+  /// Leaves `count` idle connections in the pool.
+  Task<void> open_connections(std::size_t count) {
+    const Context asking = Context(world_).with_timeout(test::kHangLimit);
+    std::vector<Response> held;
+    while (held.size() < count) {
+      Request get = request();
+      GODWIT_CO_TRY(held.emplace_back(), co_await client_->send(asking, get));
+    }
+    for (Response& each : held) GODWIT_CO_CHECK(co_await read_all(*each.body, kKiB));
+    co_return Result<void>();
+  }
+
+  std::atomic<int> hung_ = 0;
+  std::atomic<int> swallowed_ = 0;
+  PeerServer first_{[this](Peer& peer, int) { serve(peer, 1); }};
+  PeerServer second_{[this](Peer& peer, int) { serve(peer, 2); }, nullptr, AF_INET, &first_};
+  RealWorld world_;
+  std::unique_ptr<Client> client_ = make_client(world_, {}, [](const std::string&) {
+    return Result<Addresses>(
+        Addresses{asio::ip::make_address("127.0.0.1"), asio::ip::make_address("127.0.0.2")});
+  });
+};
+
+TEST_F(TwoAddresses, a_timeout_moves_the_next_request_to_the_other_address) {
+  hung_ = 1;
+  time_out_once();
+  EXPECT_EQ(ask(), "2");
+}
+
+TEST_F(TwoAddresses, idle_connections_to_the_hung_address_are_not_used) {
+  ASSERT_TRUE(test::run_task(world_, open_connections(3)));
+  ASSERT_EQ(first_.connections(), 3);
+  hung_ = 1;
+  time_out_once();
+  EXPECT_EQ(ask(), "2");
+}
+
+TEST_F(TwoAddresses, the_first_address_is_tried_again_only_after_the_second_times_out) {
+  hung_ = 1;
+  time_out_once();
+  hung_ = 0;
+  ASSERT_TRUE(test::run_task(world_, open_connections(2)));
+  EXPECT_EQ(second_.connections(), 2);
+  hung_ = 2;
+  time_out_once();
+  EXPECT_EQ(ask(), "1");
 }
 
 }  // namespace

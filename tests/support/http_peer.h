@@ -102,14 +102,17 @@ class PeerServer {
  public:
   using Behaviour = std::function<void(Peer& peer, int number)>;
 
-  explicit PeerServer(Behaviour behaviour, SSL_CTX* tls = nullptr, int family = AF_INET)
+  /// With a `twin`, listens on 127.0.0.2 at the twin's port.
+  explicit PeerServer(Behaviour behaviour, SSL_CTX* tls = nullptr, int family = AF_INET,
+                      const PeerServer* twin = nullptr)
       : behaviour_(std::move(behaviour)), tls_(tls), listener_(::socket(family, SOCK_STREAM, 0)) {
     sockaddr_in6 v6{};
     sockaddr_in v4{};
     v6.sin6_family = AF_INET6;
     v6.sin6_addr = in6addr_loopback;
     v4.sin_family = AF_INET;
-    v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    v4.sin_addr.s_addr = htonl(twin == nullptr ? INADDR_LOOPBACK : INADDR_LOOPBACK + 1);
+    if (twin != nullptr) v4.sin_port = htons(twin->port());
     const bool is_v4 = family == AF_INET;
     auto* address = is_v4 ? reinterpret_cast<sockaddr*>(&v4) : reinterpret_cast<sockaddr*>(&v6);
     socklen_t size = is_v4 ? sizeof v4 : sizeof v6;
