@@ -22,6 +22,12 @@ set_target_properties(godwit_shared PROPERTIES EXPORT_NAME godwit
   VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
 target_link_libraries(godwit_shared PRIVATE ${dependencies})
 target_link_options(godwit_shared PRIVATE LINKER:--gc-sections)
+if(GODWIT_PRECOMPILE_LAYERS)
+  # Only unused inline code calls this private function of libstdc++ 12. mold drops that code, but
+  # would still list the symbol as undefined, and GNU ld then refuses to link with the library.
+  target_link_options(godwit_shared PRIVATE
+    LINKER:--defsym=_ZNSt10filesystem7__cxx114path5_List4typeENS1_5_TypeE=0)
+endif()
 godwit_export_public_names(godwit_shared)
 if(GODWIT_CONDA)
   set_target_properties(godwit_shared PROPERTIES INSTALL_RPATH "$ORIGIN/godwit")
