@@ -2,7 +2,7 @@
 # docs/guides/deployment.md explains how to run the image.
 FROM debian:12 AS build
 WORKDIR /src
-COPY scripts/setup scripts/setup
+COPY scripts/setup scripts/steps.sh scripts/
 RUN scripts/setup --build && apt-get install -y -qq --no-install-recommends dpkg-dev file
 COPY . .
 RUN cmake --preset release -DGODWIT_TESTS=OFF && cmake --build build/release && \
