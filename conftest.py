@@ -23,7 +23,7 @@ DAEMONS = pytest.StashKey()  # The daemons that a test has created.
 FAILED = pytest.StashKey()  # Whether a test has failed.
 MAX_LOG_CHARACTERS = 20_000  # Per daemon log in a failure report.
 
-# A test with one of these markers runs only in the stage `e2e`.
+# The quick stage leaves out the tests with one of these markers.
 MARKERS = {
     "ceph": "needs the two Ceph clusters that tests/support/with_rgw.sh starts",
     "etcd": "needs etcd",
@@ -33,10 +33,17 @@ MARKERS = {
     "tools": "needs third-party programs such as rclone, promtool or mypy",
     "chaos": "runs a fault plan against the daemon",
     "slow": "waits a long time, or needs an optimised build",
+    "release": "needs the build of the preset `release`",
 }
+
+# A test belongs to the stage of its first marker in this table, or else to the stage `e2e`.
+STAGE_OF_MARKER = {"release": "optimised", "ceph": "ceph", "patroni": "patroni", "browser": "browser",
+                   "chaos": "chaos", "databases": "tools", "tools": "tools"}
 
 
 def pytest_addoption(parser):
+    parser.addoption("--stage", choices=["e2e", *dict.fromkeys(STAGE_OF_MARKER.values())],
+                     help="run only the tests of this stage of scripts/test")
     parser.addoption("--build", type=pathlib.Path, default=ROOT / "build/quick",
                      help="the build folder to test (default: build/quick)")
     parser.addoption("--console-objects", type=int, default=1000,
@@ -78,6 +85,8 @@ def pytest_collection_modifyitems(config, items):
     selected = items
     if config.getoption("no_servers") or config.getoption("quick"):
         selected = [item for item in items if not any(map(item.get_closest_marker, MARKERS))]
+    if config.getoption("stage"):
+        selected = [item for item in selected if stage_of(item) == config.getoption("stage")]
     if config.getoption("shards"):
         selected = [item for item in selected if "shard_count" in getattr(item, "fixturenames", ())
                     and not item.get_closest_marker("one_shard")]
@@ -85,6 +94,10 @@ def pytest_collection_modifyitems(config, items):
         selected = sample(selected)
     config.hook.pytest_deselected(items=list(set(items) - set(selected)))
     items[:] = selected
+
+
+def stage_of(item):
+    return next((stage for name, stage in STAGE_OF_MARKER.items() if item.get_closest_marker(name)), "e2e")
 
 
 def sample(items):

@@ -21,8 +21,9 @@ set(GODWIT_SINGLE_THREADED_TESTS
   base_test store_layers_test store_escaping_test clock_test crdt_test catalog_test
   coordination_test group_test primary_test repair_test peers_test objects_test gateway_test
   kv_postgres_test postgres_test config_test pg_config_test)
-# The programs that take long to compile, or to run without optimisation.
-set(GODWIT_EXTENDED_TESTS daemon_test scripted_test local_reads_test locations_test fencing_test)
+# The programs that take long to compile, or to run without optimisation. The stage `extended` runs
+# them, and also the tests of each folder that has the label `extended`.
+set(GODWIT_EXTENDED_TESTS store_coding_test group_test primary_test repair_test daemon_test)
 if(GODWIT_TESTS)
   add_custom_target(threaded_tests)
   add_custom_target(quick_programs)
@@ -30,7 +31,7 @@ if(GODWIT_TESTS)
 endif()
 
 # godwit_mark_extended(TEST PROGRAM)
-# Moves a CTest test from the stage `quick` to the stage `extended`, which uses the optimised build.
+# Moves a CTest test from the stage `quick` to the stage `extended`, which uses the preset `light`.
 function(godwit_mark_extended test program)
   set_property(TEST ${test} APPEND PROPERTY LABELS extended)
   add_dependencies(extended_programs ${program})
@@ -107,7 +108,7 @@ function(godwit_add_test name)
   else()
     add_dependencies(threaded_tests ${name})
   endif()
-  if(name IN_LIST GODWIT_EXTENDED_TESTS)
+  if(name IN_LIST GODWIT_EXTENDED_TESTS OR "extended" IN_LIST labels)
     foreach(test ${tests})
       godwit_mark_extended(${test} ${name})
     endforeach()

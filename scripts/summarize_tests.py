@@ -55,7 +55,7 @@ class Summary:
         elif code == 0 and not step.endswith("-build"):
             self.passed += 1
         if code != 0 and len(self.failed) == failures_before:
-            self.failed.append((step, f"The step exited with {code}. Its output is above."))
+            self.failed.append((step, f"The step exited with {code}. Its log is above."))
 
     def fail_skipped(self):
         """Turns the tests that were skipped so far into failures."""

@@ -5,11 +5,13 @@ add_subdirectory(model)
 add_subdirectory(sim)
 add_subdirectory(fuzz)
 
-# The stage `quick` builds these programs, the examples, and most programs of godwit_add_test.
-add_dependencies(quick_programs godwit godwit-pg godwit_python godwit_python_postgres godwit_sim
-                 catalog_trace conformance_test relay rocksdb_kill)
+# The programs that most Python tests run.
+add_custom_target(python_test_programs)
+add_dependencies(python_test_programs godwit godwit-pg godwit_python godwit_python_postgres relay)
 
-# The programs that the Python tests run. `scripts/test e2e` builds only these with optimisation.
+# Each stage of scripts/test builds one of these targets. godwit_add_test adds to the first two.
+add_dependencies(quick_programs python_test_programs conformance_test rocksdb_kill)
+add_dependencies(extended_programs godwit_sim catalog_trace)
 add_custom_target(e2e_programs)
-add_dependencies(e2e_programs godwit godwit-pg godwit_python godwit_python_postgres conformance_test
-                 coordinators_test postgres_database_test regions_test relay example_read_your_writes)
+add_dependencies(e2e_programs python_test_programs conformance_test coordinators_test
+                 postgres_database_test regions_test example_read_your_writes)

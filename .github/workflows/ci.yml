@@ -33,10 +33,12 @@ jobs:
       image: debian:12
       # The tests create namespaces and mounts, and Chromium needs shared memory.
       options: --init --privileged --shm-size 2g
-    timeout-minutes: 300 # A run with an empty compiler cache builds every preset.
+    timeout-minutes: 90 # .ci/run ends by itself after 75 minutes.
     steps:
       - run: apt-get update -qq && apt-get install -y -qq git ca-certificates
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The order of the stages depends on the history.
       - uses: ./.github/actions/setup
         with:
           cache: ci

@@ -1,3 +1,5 @@
+# The quick stage covers the library through the examples and the Python package.
+set_directory_properties(PROPERTIES LABELS extended)
 godwit_add_library(library
   SOURCES object_store.cc pipe.cc read_only.cc replicated_store.cc replication_manager.cc
           attachment.cc call_client.cc object_calls.cc owner.cc sharded_calls.cc store_impl.cc update_relay.cc
@@ -16,9 +18,6 @@ if(GODWIT_TESTS)
   add_test(NAME library_nodes_test COMMAND library_test --gtest_filter=Nodes.*)
   add_test(NAME library_long_test COMMAND library_test --gtest_filter=${long})
   set_tests_properties(library_long_test PROPERTIES LABELS long)
-  set(needs_root BadInput.a_full_catalog_*)
-  add_test(NAME library_full_disk_test COMMAND library_test --gtest_filter=${needs_root})
-  godwit_mark_extended(library_full_disk_test library_test)
   set_tests_properties(library_test PROPERTIES
-    ENVIRONMENT GTEST_FILTER=-${manager}:MultiPrimary.*:Nodes.*:${long}:${needs_root})
+    ENVIRONMENT GTEST_FILTER=-${manager}:MultiPrimary.*:Nodes.*:${long})
 endif()

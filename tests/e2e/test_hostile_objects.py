@@ -1,6 +1,6 @@
 """Real servers hold whatever the endpoint accepts, and serve it after the loss of the primary.
 
-CI writes a sample. The stage `hostile` of scripts/test writes 2,000 objects in each test.
+The stage `tools` writes a sample. The stage `hostile` of scripts/test writes 2,000 objects in each test.
 """
 import contextlib
 import itertools

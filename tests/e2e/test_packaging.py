@@ -113,6 +113,7 @@ def test_the_commands_for_the_debian_package_work(package, run_in_sandbox, tmp_p
     run_in_sandbox(*INSTALL["Debian and Ubuntu"], "systemctl is-enabled godwit", "id godwit")
 
 
+@pytest.mark.release
 def test_the_commands_for_the_source_work(build, run_in_sandbox):
     if build.resolve() != ROOT / "build/release":
         pytest.skip("needs the release build, or would compile godwit again")

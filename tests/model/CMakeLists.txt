@@ -1,4 +1,4 @@
-set_directory_properties(PROPERTIES LABELS no_tsan)  # The models have one thread.
+set_directory_properties(PROPERTIES LABELS "no_tsan;extended")  # The models have one thread.
 godwit_add_program(catalog_trace SOURCES catalog_trace.cc DEPS catalog sim_world
                    LINK nlohmann_json::nlohmann_json)
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:catalog_trace>)

@@ -1,4 +1,4 @@
-set_directory_properties(PROPERTIES LABELS no_tsan)  # The simulator has one thread.
+set_directory_properties(PROPERTIES LABELS "no_tsan;extended")  # The simulator has one thread.
 find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
   audit.cc cluster.cc history.cc linearizability.cc mover_run.cc

@@ -31,7 +31,7 @@ godwit_add_program(godwit_swarm
           fleet.cc owners.cc store_faults.cc workload.cc
   DEPS swarm_client allocator)
 
-# An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the release build.
+# An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the light build.
 # The address sanitizer runs a few of them, which also shows that the results hold in another build.
 if(GODWIT_SANITIZE MATCHES "address")
   add_test(NAME simulation_swarm COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/campaign.py
