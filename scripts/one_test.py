@@ -13,6 +13,7 @@ import difflib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -71,13 +72,15 @@ def python_tests():
 
 
 def run_pytest(arguments, programs):
-    """Builds the programs that the tests' files name, and starts Ceph if a test needs it."""
+    """Builds the programs that the tests' files name, and starts Ceph if it is installed and needed."""
     text = "".join(Path(each.partition("::")[0]).read_text() for each in arguments if ".py" in each)
     named = {name for name in programs if "_" in name and name in text}
     build({"python_test_programs", *named})
     pytest = [sys.executable, "-B", "-m", "pytest", f"--build={BUILD}", *arguments]
-    needs_ceph = subprocess.run([*pytest, "--collect-only", "-m", "ceph"], capture_output=True).returncode == 0
-    return subprocess.run(["tests/support/with_rgw.sh"] * needs_ceph + pytest).returncode
+    ceph_tests = [*pytest, "--collect-only", "-m", "ceph"]
+    if shutil.which("radosgw") and subprocess.run(ceph_tests, capture_output=True).returncode == 0:
+        pytest.insert(0, "tests/support/with_rgw.sh")
+    return subprocess.run(pytest).returncode
 
 
 def run(name):

@@ -10,9 +10,9 @@ ci_seconds=$((75 * 60))
 # CI never runs these stages: they draw random inputs, have a time limit, or need the whole machine.
 other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation tidy debian12)
 
-# A rotating stage runs before the sanitizers if these paths have changed since its last pass.
+# A rotating stage runs directly after the sanitizers if these paths have changed since its last pass.
 declare -A paths_of_stage=(
-  [tools]='src pg python packaging tests/e2e tests/integration'
+  [tools]='src pg python packaging scripts tests/e2e tests/integration tests/support'
   [ceph]='src/store/s3 tests/support/rgw.sh'
   [patroni]='pg/src/patroni pg/tests/patroni'
   [browser]='web pg/web tests/e2e/test_console.py'
@@ -62,6 +62,12 @@ install_packages_for() {
   esac
 }
 
+# Asks for sudo's password before a step would hide the prompt. A stage in CI's spare time has no input.
+unlock_sudo() {
+  [ "$UID" != 0 ] || return 0
+  if [ -t 0 ]; then sudo true; else sudo --non-interactive true; fi
+}
+
 # configure PRESET
 configure() { cmake --preset "$1" -DGODWIT_TESTS=ON -DGODWIT_TEST_HOOKS=ON --log-level=WARNING; }
 
@@ -71,14 +77,14 @@ build() { configure "$1" && cmake --build "build/$1" --parallel "$cores" ${2:+--
 # run_ctest PRESET [OPTION]...
 run_ctest() {
   GTEST_BRIEF=1 step ctest ctest --test-dir "build/$1" --parallel "$workers" --timeout 1800 \
-    --no-tests=error --output-on-failure --test-output-truncation head ${fail_fast:+--stop-on-failure} \
+    --no-tests=error --output-on-failure --test-output-truncation head \
     --output-junit "$results/$stage-ctest.xml" "${@:2}"
 }
 
 # pytest_command PRESET: sets the array `pytest`.
 pytest_command() {
   pytest=("${python[@]}" -m pytest --build="build/$1" --quiet --numprocesses "$workers"
-    --dist loadgroup ${fail_fast:+--exitfirst} --junitxml "$results/$stage-pytest.xml")
+    --dist loadgroup --junitxml "$results/$stage-pytest.xml")
 }
 
 # run_python_tests [WRAPPER]: runs the Python tests that conftest.py assigns to the stage.
@@ -89,6 +95,7 @@ run_python_tests() {
 
 # run_as_newcomer RELEASE: runs and times the README's two commands in a new root.
 run_as_newcomer() {
+  unlock_sudo || return
   step run scripts/in-debian --new --results "$results/$stage" "$1" bash -ec '
     for command in scripts/demo scripts/test; do
       TIMEFORMAT="$command took %0R s, with %0U s of user and %0S s of system CPU time."
@@ -103,7 +110,7 @@ stage_quick() {
   step pytest "${pytest[@]}" --quick
 }
 
-stage_minimal() { step run scripts/in-debian --results "$results/minimal" bookworm scripts/test; }
+stage_minimal() { unlock_sudo && step run scripts/in-debian --results "$results/minimal" bookworm scripts/test; }
 stage_check() { step run scripts/check; }
 
 stage_extended() {
@@ -218,11 +225,11 @@ stage_fresh_seeds() {
 stage_containers() {
   step build build release godwit godwit-pg || return # The image's build reuses these objects.
   workers=0 pytest_command release
-  step pytest tests/support/with_image.sh "${pytest[@]}" tests/e2e/image_and_compose.py
+  unlock_sudo && step pytest tests/support/with_image.sh "${pytest[@]}" tests/e2e/image_and_compose.py
 }
 
 stage_debian12() { run_as_newcomer bookworm; }
 stage_debian13() { run_as_newcomer trixie; }
 stage_fuzz() { step run scripts/fuzz --seconds 5; }
 stage_tidy() { step run scripts/tidy; }
-stage_release() { step run scripts/release; }
+stage_release() { unlock_sudo && step run scripts/release; }

@@ -11,7 +11,9 @@ show_progress() {
   local begun=$SECONDS progress
   while kill -0 $$ 2>/dev/null; do
     progress=$(tail -n 5 "$2" | grep -aoP '^[[ ]*\K\d+/\d+|\d+%(?=]$)' | tail -n 1) || true
-    printf '\r\033[K%s ... %s%s' "$1" "${progress:+$progress, }" "$(format_duration $((SECONDS - begun)))"
+    # The line must not wrap, or each update would add a line.
+    printf '\r\033[K\033[?7l%s ... %s%s\033[?7h' "$1" "${progress:+$progress, }" \
+      "$(format_duration $((SECONDS - begun)))"
     sleep 1
   done
 }

@@ -1,4 +1,4 @@
-"""Summarises a run of scripts/test: summarize_tests.py RESULTS_FOLDER.
+"""Summarises a run of scripts/test: summarize_tests.py RESULTS_FOLDER [STAGE].
 
 Each step leaves its exit code in STEP.exit, and a test runner also leaves a JUnit report in
 STEP.xml. Prints the skipped tests, the end of each failure's output, and the totals. Exits with 1 if
@@ -66,10 +66,11 @@ class Summary:
 def main():
     summary = Summary()
     results = pathlib.Path(sys.argv[1])
-    for exit_file in sorted(results.glob("*/*.exit")):
+    stage = sys.argv[2] if sys.argv[2:] else "*"
+    for exit_file in sorted(results.glob(f"{stage}/*.exit")):
         summary.add_step(f"{exit_file.parent.name}/{exit_file.stem}", exit_file)
     summary.fail_skipped()
-    for exit_file in sorted(results.glob("*.exit")):
+    for exit_file in sorted(results.glob(f"{stage}-*.exit")):
         summary.add_step(exit_file.stem, exit_file)
     for (name, reason), count in collections.Counter(summary.skipped).items():
         print(f"SKIPPED [{count}] {name}: {reason}")

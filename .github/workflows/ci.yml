@@ -33,7 +33,7 @@ jobs:
       image: debian:12
       # The tests create namespaces and mounts, and Chromium needs shared memory.
       options: --init --privileged --shm-size 2g
-    timeout-minutes: 90 # .ci/run ends by itself after 75 minutes.
+    timeout-minutes: 90 # .ci/run stops its optional stages at minute 75.
     steps:
       - run: apt-get update -qq && apt-get install -y -qq git ca-certificates
       - uses: actions/checkout@v4

@@ -77,14 +77,23 @@ def test_due_runs_every_slow_stage_in_turn_and_repeats_one_that_fails(project):
     assert sorted(line.split()[0] for line in project.ledger.read_text().splitlines()[1:]) == sorted(SLOW)
 
 
+@pytest.mark.parametrize("body", ['step run work; step more "$typo"', "step build true"])
+def test_a_stage_that_dies_or_tests_nothing_does_not_pass(project, body):
+    assert project.run("chaos", stages=f"stage_chaos() {{ {body}; }}")[0] == 1
+    assert "chaos" not in project.ledger.read_text()
+
+
 @pytest.mark.tools
 class TestCi:
-    def test_changed_code_runs_before_the_sanitizers_and_fresh_seeds_never_run(self, checkout):
-        code, _, ran = checkout.run("ci")
-        assert (code, ran[:4], sorted(ran[4:])) == (0, ["first", "second", "browser", "sanitizers"], ["chaos", "shards"])
-        assert checkout.run("ci")[2][2] == "sanitizers"
-        checkout.commit("web", "2090-01-01T00:00:00Z")
-        assert checkout.run("ci")[2][2] == "browser"
+    def test_the_sanitizers_and_changed_code_come_first_and_fresh_seeds_never_run(self, checkout):
+        def stage_after_sanitizers():
+            code, _, ran = checkout.run("ci")
+            assert (code, ran[:3], sorted(ran[3:])) == (0, ["first", "second", "sanitizers"], sorted(SLOW[2:]))
+            return ran[3]
+
+        for day in range(10, 14):
+            checkout.commit("web", f"2090-01-{day}T00:00:00Z")
+            assert stage_after_sanitizers() == "browser"
 
     def test_the_order_rotates_with_the_commit(self, checkout):
         checkout.run("browser")
@@ -99,10 +108,13 @@ class TestCi:
         code, _, ran = checkout.run("ci", failing=failing)
         assert code == 1 and ("sanitizers" in ran) == (failing != "first")
 
-    @pytest.mark.parametrize("failing, expected", [("", 0), ("browser", 1)])
-    def test_running_out_of_time_is_printed_but_is_no_failure(self, checkout, failing, expected):
-        hangs = "ci_seconds=10; stage_browser() { step run work; step more sleep 3000; }"
+    @pytest.mark.parametrize("failing, printed, expected", [
+        ("", "....s", 0), ("sanitizers", "....s", 1), ("", "..F.", 1), ("", "1/2 Test #2: a ***Failed", 1)])
+    def test_running_out_of_time_is_no_failure_but_hides_none(self, checkout, failing, printed, expected):
+        hangs = f"""ci_seconds=15
+            hang() {{ bash -c 'trap "echo FAILED by the signal" INT; echo "{printed}"; sleep 3000'; }}
+            stage_sanitizers() {{ step run work; step more hang; }}"""
         code, output, ran = checkout.run("ci", stages=hangs, failing=failing)
-        assert (code, ran) == (expected, ["first", "second", "browser"])
-        assert "No time was left to finish these stages: browser sanitizers " in output
-        assert "browser" not in checkout.ledger.read_text()
+        assert (code, ran) == (expected, ["first", "second", "sanitizers"])
+        assert "No time was left to finish these stages: sanitizers browser " in output
+        assert "sanitizers" not in checkout.ledger.read_text()

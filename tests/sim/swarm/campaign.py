@@ -90,6 +90,13 @@ class Simulator:
                    tuple(tuple(line.split(" ", 2)) for line in values("exemption")),
                    "".join(values("trace")), done.stdout if rules else "")
 
+    def run_and_announce(self, seed):
+        """Prints a failing seed immediately, so that an interrupted campaign hides no failure."""
+        run = self.run(seed)
+        if run.rules:
+            print(f"seed {seed} fails: {min(run.rules)}", flush=True)
+        return run
+
     def map(self, function, items):
         """Applies `function` to the items in parallel, and shows the progress on a terminal."""
         results = []
@@ -192,7 +199,7 @@ def main():
         print(f"seed {run.seed} {'fails' if run.rules else 'passes'}")
         return 1 if run.rules else 0
     begun = time.monotonic()
-    runs = simulator.map(simulator.run, options.range)
+    runs = simulator.map(simulator.run_and_announce, options.range)
     print(f"{sum(bool(run.rules) for run in runs)} of {len(runs)} seeds from {options.range[0]} "
           f"break a rule; {time.monotonic() - begun:.0f} s with {options.jobs} jobs", flush=True)
     print(f"{sum(PRIMARY_LOST in run.marks for run in runs)} of {len(runs)} seeds lose the primary for good", flush=True)
