@@ -2,7 +2,6 @@
 import pytest
 
 from support.gateway import client_of, raises_s3_error
-from support.wait import eventually
 
 OPTIONS = {"s3": 'new_buckets_in = "g"\n'}
 BILLING = [{"Key": "team", "Value": "billing"}]
@@ -50,32 +49,3 @@ def test_create_bucket_refuses_what_it_cannot_apply(gateway):
     with raises_s3_error(403, "AccessDenied"):
         limited.create_bucket(Bucket="state")
     assert s3.list_buckets()["Buckets"] == []
-
-
-def buckets_of(gateway):
-    return [each["Name"] for each in gateway.s3.list_buckets()["Buckets"]]
-
-
-@pytest.mark.quick
-@pytest.mark.sharded
-def test_an_empty_folder_of_the_primary_is_a_bucket(gateway):
-    for path in ("dir/traces", "dir/nested/x/y", "dir/Not_A_Bucket", "dir2/in-a-target"):
-        (gateway.home / path).mkdir(parents=True)
-    gateway.start(**OPTIONS)
-    eventually(lambda: buckets_of(gateway) == ["nested", "traces"])
-    gateway.s3.put_object(Bucket="traces", Key="events/1.json", Body=b"{}")
-    assert (gateway.home / "dir2/traces/events/1.json").read_bytes() == b"{}"
-    eventually((gateway.home / "dir2/nested").is_dir)
-
-
-@pytest.mark.parametrize("topology", [None, "multi_primary"])
-def test_a_new_folder_becomes_a_bucket_and_a_deleted_bucket_stays_deleted(gateway, topology):
-    gateway.start(topology=topology, group="", **OPTIONS)
-    (gateway.home / "dir/doomed/empty").mkdir(parents=True)
-    eventually(lambda: buckets_of(gateway) == ["doomed"])
-    gateway.s3.delete_bucket(Bucket="doomed")
-    gateway.daemon.wait_settled()
-    (gateway.home / "dir/later").mkdir()
-    gateway.crash_and_restart()
-    eventually(lambda: "later" in buckets_of(gateway))
-    assert buckets_of(gateway) == ["later"]

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "daemon/monitoring/attention.h"
-#include "daemon/resources/empty_folders.h"
 #include "objects/records/import_state.h"
 #include "store/coding/coding_spec.h"
 
@@ -70,15 +69,10 @@ S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, Log
     : engine_(kMaxCalls, loop_of(config.gateway, groups)),
       gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
                log),
-      adopted_(adopted_service(config.gateway, groups)),
-      shard_(groups.hosting().shard) {
-  if (groups_.contains(config.gateway.new_buckets_in))
-    home_stores_ = groups.all().at(config.gateway.new_buckets_in).detect.places;
+      adopted_(adopted_service(config.gateway, groups)) {
   gateway_->set_readiness(readiness_check(gateway_->registry(), groups));
   gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
 }
-
-S3Endpoint::~S3Endpoint() = default;
 
 Result<http::ServerOptions> port_options_of(const config::S3Config& config) {
   GODWIT_TRY(const config::ListenAt at, config::parse_listen(config.listen));
@@ -118,16 +112,7 @@ Task<http::Endpoint> S3Endpoint::listen(const config::S3Config& config,
   };
   GODWIT_CO_TRY(const http::Endpoint bound, co_await engine_.call(node::deferred(start)));
   address_ = client_address(config, bound);
-  GODWIT_CO_CHECK(co_await engine_.call(node::deferred([this] { return watch_folders(); })));
   co_return bound;
-}
-
-/// Runs on the gateway's thread.
-Task<void> S3Endpoint::watch_folders() {
-  if (home_stores_.empty()) co_return Result<void>();
-  empty_folders_ = std::make_unique<EmptyFolders>(gateway_->registry(), home_stores_, shard_);
-  co_await empty_folders_->wait_for_first_buckets();
-  co_return Result<void>();
 }
 
 Task<void> S3Endpoint::set_keys(const std::vector<objects::AccessKey>& keys) {
@@ -199,10 +184,8 @@ asio::awaitable<void> S3Endpoint::close(Duration grace) {
 Task<void> S3Endpoint::stop_gateway(Duration grace) {
   co_await gateway_->stop(grace);
   if (importer_) co_await importer_->join();
-  if (empty_folders_) co_await empty_folders_->join();
   GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(engine_.world())));
   importer_.reset();
-  empty_folders_.reset();
   gateway_.reset();
   if (const auto transport = std::move(other_shards_)) co_return co_await transport->close();
   co_return Result<void>();

@@ -13,8 +13,6 @@
 
 namespace godwit::daemon {
 
-class EmptyFolders;
-
 /// An `s3://*` store of this node that is the configured primary of the group `new_buckets_in`.
 struct AdoptedService {
   std::string store;
@@ -37,7 +35,6 @@ class S3Endpoint {
   S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
              AccessLog& access_log);
   S3Endpoint(S3Endpoint&&) = delete;
-  ~S3Endpoint();
 
   /// See `gateway::Gateway::join_shards`. `addresses` must outlive this object.
   [[nodiscard]] Task<void> join_shards(Shard own, const peers::Addresses& addresses,
@@ -75,7 +72,6 @@ class S3Endpoint {
   [[nodiscard]] asio::awaitable<void> close(Duration grace);
 
  private:
-  [[nodiscard]] Task<void> watch_folders();
   [[nodiscard]] Task<void> stop_gateway(Duration grace);
 
   node::Engine engine_;
@@ -85,11 +81,8 @@ class S3Endpoint {
   const objects::Groups groups_ = gateway_->registry().groups();
   std::optional<AdoptedService> adopted_;
   std::optional<gateway::BucketImporter> importer_;  ///< like `gateway_`; present with `adopted_`
-  std::map<std::string, StoreSpec> home_stores_;     ///< this node's stores of `new_buckets_in`
-  Shard shard_;
-  std::unique_ptr<EmptyFolders> empty_folders_;  ///< like `gateway_`
-  Imports imports_;                              ///< used on the gateway's thread
-  std::uint64_t imports_generation_ = 0;         ///< of the bucket records in `imports_`
+  Imports imports_;                                  ///< used on the gateway's thread
+  std::uint64_t imports_generation_ = 0;             ///< of the bucket records in `imports_`
 };
 
 }  // namespace godwit::daemon

@@ -115,16 +115,6 @@ TEST_F(Collisions, a_folder_is_a_directory_for_as_long_as_its_key_exists) {
   EXPECT_FALSE(world_.disk().stat("/s/a"));
 }
 
-TEST_F(Collisions, deleting_a_top_level_folder_removes_its_tree_unless_the_tree_is_in_use) {
-  for (const char* key : {"a/", "b/", "b/file", "c/", "c/kept/"}) ASSERT_TRUE(put(key, ""));
-  for (const char* path : {"/s/a/x", "/s/a/x/y", "/s/a/z", "/s/b/x"})
-    ASSERT_TRUE(world_.disk().make_directory(path, Access::shared));
-  ASSERT_TRUE(remove("a/") && remove("b/") && remove("c/"));
-  EXPECT_FALSE(world_.disk().stat("/s/a"));
-  EXPECT_TRUE(world_.disk().stat("/s/b/x"));
-  EXPECT_TRUE(world_.disk().stat("/s/c/kept"));
-}
-
 TEST_F(Collisions, a_power_loss_at_any_step_leaves_the_old_or_the_new_object) {
   // An empty value is a delete.
   const std::vector<std::pair<std::string, std::string>> writes = {

@@ -3,7 +3,6 @@
 #include <vector>
 
 #include "store/escaping/escaped_name.h"
-#include "store/file/file_folders.h"
 #include "store/file/file_key.h"
 #include "store/file/file_tree.h"
 #include "store/objects.h"
@@ -105,12 +104,7 @@ void OwnNames::after_removal(const std::string& name) const {
   if (escaping::is_escaped_name(name)) {
     key = key_spelled_by(name);
     if (!is_folder_key(key) || !tree_.has_exactly(folder_above(key)).value_or(false)) return;
-    const std::string path = tree_.path_of(folder_above(key));
-    prune(path);
-    // A top-level directory that stayed behind would become a bucket again.
-    if (!folder_above(key).contains('/') && tree_.options().symlinks != SymlinkPolicy::follow) {
-      for (const std::string& empty : innermost_empty_directories(tree_.disk(), path)) prune(empty);
-    }
+    prune(tree_.path_of(folder_above(key)));
   }
   const Lock held = lock();
   if (key == name && key.size() < escaping::kMaxSpelledBytes) {
