@@ -178,6 +178,27 @@ TEST_P(MergedValues, versions_that_a_killed_process_has_replaced_do_not_return) 
   EXPECT_EQ(bodies("deleted"), everywhere("{}"));
 }
 
+TEST_P(MergedValues, a_version_that_a_plain_write_has_replaced_stays_for_review) {
+  const std::string long_key(1000, 'k');
+  for (const std::string& key : {std::string("text"), long_key}) {
+    diverge(key, {"no JSON", "no JSON either"}, {});
+    put("sgp1", key, "newest");
+  }
+  wait(1s);
+  replace_disk();
+  const auto bare = store_of("sgp1");
+  std::vector<std::string> keys;
+  const auto entries = run(replica::list_archive(context_, *bare, "", 10)).value();
+  for (const replica::Archived& entry : entries) {
+    keys.push_back(entry.key);
+    const auto kept = run(replica::open_archived(context_, *bare, entry.name)).value();
+    EXPECT_TRUE(run(read_all(*kept.object.body, kMiB))->starts_with("no JSON"));
+  }
+  std::ranges::sort(keys);
+  EXPECT_EQ(keys, (std::vector<std::string>{long_key, "text"}));
+  EXPECT_EQ(bodies("text"), everywhere("newest"));
+}
+
 TEST_P(MergedValues, review_lists_and_drops_only_versions_that_no_read_merges) {
   count("visits");
   diverge("text", {"no JSON", "no JSON either"}, {});

@@ -68,7 +68,7 @@ std::string reason_of(const replica::Archived& archived, const replica::Roles& r
   if (replica::is_damaged(archived.name)) return "damaged, and replaced by a good copy";
   if (replica::is_unacknowledged(archived.name))
     return "rolled back after a failover; never acknowledged, so no action is needed";
-  if (replica::is_resolved(archived.name)) return "replaced by a restore or a repair";
+  if (replica::is_resolved(archived.name)) return "replaced by a restore, a repair or a write";
   if (is_unmanaged(archived)) return "written externally, then replaced by the group's version";
   if (archived.version.epoch > 0 && archived.version.epoch < roles.epoch) {
     return "rolled back after a failover, but may have been acknowledged";

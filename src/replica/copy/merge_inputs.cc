@@ -2,9 +2,11 @@
 
 #include <utility>
 
+#include "crdt/merge.h"
 #include "replica/format/stored_attributes.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
+#include "transfer/incoming.h"
 
 namespace godwit::replica {
 namespace {
@@ -34,6 +36,25 @@ catalog::Record row_of_archived(const ObjectInfo& object, const Stamp& stamp) {
   catalog::Record row{.versions = {version}, .context = stamp.context};
   row.context.raise(stamp.dot);
   return row;
+}
+
+/// Removes the entry of a replaced input. Unless the key's value is a merge, the version's data is
+/// nowhere else, so the version stays for review under a name that no rebuild imports.
+Task<void> retire(const Context& context, Store& store, const ArchivedLoser& loser) {
+  const std::string entry = archive_key(loser.dot, loser.key);
+  GODWIT_CO_TRY(const auto value, co_await head_if_exists(context, store, loser.key));
+  if (!value || !value->metadata.user.contains(kMergedMetadata)) {
+    const GetOptions whole;
+    auto got = co_await store.get(context, entry, whole);
+    if (is_not_found(got)) co_return Result<void>();
+    if (!got) co_return std::unexpected(std::move(got).error());
+    const transfer::Incoming incoming{.body = got->body.get(), .size = got->info.size};
+    GODWIT_CO_TRY(transfer::PrefetchedBody body, co_await transfer::prefetch_body(incoming));
+    const std::string kept = resolved_key(loser.dot, loser.key);
+    const PutOptions options{.metadata = got->info.metadata};
+    GODWIT_CO_CHECK(co_await transfer::put_body(context, store, kept, body, options));
+  }
+  co_return co_await remove_one(context, store, entry);
 }
 
 }  // namespace
@@ -107,7 +128,7 @@ Task<void> MergeInputs::sweep(const Context& context, Pass pass) {
         co_return std::unexpected(may_drop.error());
       core_.report("scan a version in the conflict archive", may_drop);
       if (may_drop.value_or(false) && (is_urgent || entry.modified <= cutoff))
-        GODWIT_CO_CHECK(co_await remove_one(context, core_.store, entry.key));
+        GODWIT_CO_CHECK(co_await retire(context, core_.store, **loser));
     }
   }
 }
