@@ -28,6 +28,8 @@ def test_create_bucket_stores_its_tags(gateway, topology):
     # A repetition succeeds only if the bucket is as requested, and never changes the bucket.
     assert create(gateway, "state", content)[0] == 200
     assert create(gateway, "state", "")[0] == 200
+    for body in (b"\n", b"<CreateBucketConstraint/>"):
+        assert gateway.send_signed("PUT", "/state", body)[0] == 200
     assert create(gateway, "state", tags(("team", "other"))) == (409, "BucketAlreadyOwnedByYou")
     assert s3.get_bucket_tagging(Bucket="state")["TagSet"] == BILLING
 

@@ -72,8 +72,11 @@ struct BucketConfiguration {
 S3Result<BucketConfiguration> parse_bucket_configuration(const Config& config,
                                                          const std::string& xml) {
   BucketConfiguration parsed;
-  if (xml.empty()) return parsed;
-  GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, "CreateBucketConfiguration"));
+  if (xml.find_first_not_of(" \t\r\n") == std::string::npos) return parsed;
+  // Old versions of boto and of the SDK for .NET use another name for the root.
+  const bool is_old = xml.contains("<CreateBucketConstraint");
+  const char* const name = is_old ? "CreateBucketConstraint" : "CreateBucketConfiguration";
+  GODWIT_TRY(const XmlElement root, XmlElement::parse(xml, name));
   GODWIT_CHECK(root.expect("LocationConstraint? Tags{}?"));
   // Clients send their own region by default, so any name is accepted while there is no choice.
   const std::string location = root.text_of("LocationConstraint");

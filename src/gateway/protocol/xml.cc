@@ -88,8 +88,9 @@ S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
     } else if (element.is_inner) {
       return malformed(fmt::format("an <Object> cannot contain <{}>", element.name));
     } else if (element.name == "Quiet") {
-      request.is_quiet = equals_ignoring_case(element.text, "true");
-      if (!request.is_quiet && !equals_ignoring_case(element.text, "false"))
+      const std::string_view text = trim(element.text);
+      request.is_quiet = equals_ignoring_case(text, "true") || text == "1";
+      if (!request.is_quiet && !equals_ignoring_case(text, "false") && text != "0")
         return malformed("<Quiet> must be true or false");
     } else if (element.name == "Object" && !object.key.empty()) {
       request.objects.push_back(std::exchange(object, {}));
@@ -120,6 +121,8 @@ S3Result<Completion> parse_completion(std::string_view xml) {
     } else if (element.name.starts_with(kChecksum) && !element.text.empty()) {
       if (!checksum.digest.empty()) return malformed("a <Part> may have only one checksum");
       GODWIT_TRY(checksum, parse_checksum(element.name.substr(kChecksum.size()), element.text));
+    } else if (element.name == "Size" || element.name == "LastModified") {
+      // minio-java repeats these fields of ListParts. They describe the part that the ETag names.
     } else if (element.is_inner && !element.text.empty()) {
       return malformed(fmt::format("a <Part> cannot contain <{}>", element.name));
     }

@@ -52,6 +52,7 @@ TEST(GatewayXml, completion_requires_ascending_part_numbers) {
 
 TEST(GatewayXml, no_element_of_a_delete_request_is_skipped) {
   const std::string one = "<Object><Key>k</Key></Object>";
+  EXPECT_TRUE(parse_deletions("<Delete><Quiet> 1 </Quiet>" + one + "</Delete>").value().is_quiet);
   EXPECT_TRUE(parse_deletions("<Delete><Quiet>True</Quiet>" + one + "</Delete>").value().is_quiet);
   for (const std::string& inner :
        {std::string("<Object><Key>a</Key><Key>b</Key></Object>"),
@@ -68,7 +69,8 @@ TEST(GatewayXml, no_element_of_a_completion_is_skipped) {
                          more + "</Part></CompleteMultipartUpload>"));
   };
   EXPECT_EQ(with("<ChecksumSHA1/>"), "fine");
-  for (const char* more : {"<Size>5</Size>", "<PartNumber>2</PartNumber>",
+  EXPECT_EQ(with("<Size>5</Size><LastModified>2027-01-03T00:00:00Z</LastModified>"), "fine");
+  for (const char* more : {"<Offset>5</Offset>", "<PartNumber>2</PartNumber>",
                            "<ChecksumCRC32C>AAAAAA==</ChecksumCRC32C>"}) {
     EXPECT_EQ(with(more), "MalformedXML") << more;
   }
