@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v4
       - id: list
         run: |
-          stages=$(scripts/test --list | jq -Rnc '[inputs]')
+          stages=$(bash scripts/test --list | jq -Rnc '[inputs]')
           echo "stages=$stages" >>"$GITHUB_OUTPUT"
 
   # One job for each stage of `scripts/test all`. The stage `release` builds and installs the release.
