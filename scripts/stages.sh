@@ -89,7 +89,7 @@ pytest_command() {
 
 # run_python_tests [WRAPPER]: runs the Python tests that conftest.py assigns to the stage.
 run_python_tests() {
-  workers=$((3 * cores)) pytest_command light
+  pytest_command light
   step pytest "$@" "${pytest[@]}" --stage "$stage"
 }
 
@@ -126,7 +126,11 @@ stage_swarm() {
   step owners "${campaign[@]}" --with owners --seeds 1 4
 }
 
-stage_e2e() { step build build light python_test_programs coordinators_test && run_python_tests; }
+stage_e2e() {
+  workers=$((3 * cores)) # These tests share no server, which more workers would overload.
+  step build build light python_test_programs coordinators_test && run_python_tests
+}
+
 stage_tools() { step build build light e2e_programs && run_python_tests; }
 stage_ceph() { step build build light e2e_programs && run_python_tests tests/support/with_rgw.sh; }
 stage_patroni() { step build build light python_test_programs && run_python_tests; }
