@@ -21,7 +21,7 @@ class CloseReport:
     backlogs: Mapping[str, int] = field(default_factory=dict)
     """The stores that have not caught up, each with the number of writes that it is known to lack."""
     in_doubt: int = 0
-    """The number of writes that a store may or may not have applied."""
+    """The number of writes that a store may or may not have applied, among the keys that this process wrote."""
     message: str = "no copies are pending"
     """A description of the remaining work and its causes."""
 

@@ -2,18 +2,21 @@
 
 import os
 import signal
+import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from textwrap import dedent
 
 import pytest
 
+import godwit
 from godwit import GodwitError
 from godwit.backup import ReplicationManager, S3Client
 from godwit.stores import get_store
 from godwit.stores.replication import ReplicaHealth, ReplicaTarget
 from helpers import FOREVER, logged, run_python
-from support.fake_s3 import FakeS3, drop_request, hold_until, refuse
+from support.fake_s3 import CREDENTIALS, FakeS3, drop_request, refuse
 from support.wait import eventually
 
 
@@ -33,9 +36,16 @@ def on_copy(fault):
 
 
 def hang_copies(s3, cleanup):
-    ended = threading.Event()
+    """Returns an event that is set when the first copy hangs."""
+    is_hanging, ended = threading.Event(), threading.Event()
     cleanup.callback(ended.set)
-    s3.rules.append(on_copy(hold_until(ended, drop_request)))
+
+    def hang(_execute):
+        is_hanging.set()
+        ended.wait()
+
+    s3.rules.append(on_copy(hang))
+    return is_hanging
 
 
 def run_backup_job(home, s3, ending):
@@ -178,6 +188,83 @@ def test_a_limit_also_ends_the_close_of_another_thread(s3, cleanup, open_store):
     store.save(b"1", id="dump")
     closing = begin_close(store, cleanup)
     assert store.close(0).backlogs == closing.result().backlogs == {"t": 1}
+
+
+@pytest.fixture
+def start_job(s3, cleanup, monkeypatch):
+    """Returns a function that opens a store. The stores share a data_dir, as overlapping jobs do."""
+    for name, value in CREDENTIALS.items():
+        if value:
+            monkeypatch.setenv(name, value)
+
+    def start_job(primary, copy):
+        store = godwit.open(primary, {"t": copy})
+        cleanup.callback(store.close, 0)
+        store.list_ids()
+        return store
+
+    return start_job
+
+
+def test_jobs_succeed_although_an_owner_has_interrupted_a_copy(home, s3, cleanup, start_job):
+    is_hanging = hang_copies(s3, cleanup)
+    owner, client = (start_job(home / "primary", s3.url()) for _ in range(2))
+    client.save(b"1", id="dump")
+    eventually(is_hanging.is_set)
+    s3.rules.clear()
+    owner.close(0)
+    later = start_job(home / "primary", s3.url())
+    later.save(b"2", id="later")
+    assert [later.close().message, client.close().message] == ["no copies are pending"] * 2
+    assert ids_in(s3) == ["dump", "later"]
+
+
+def test_a_job_succeeds_after_another_was_killed_during_its_copy(home, s3, cleanup, start_job):
+    is_hanging = hang_copies(s3, cleanup)
+    program = f"import godwit; store = godwit.open('primary', {{'t': '{s3.url()}'}}); store.save(b'1', id='dump'); input()"
+    with subprocess.Popen([sys.executable, "-c", program], cwd=home, stdin=subprocess.PIPE) as killed:
+        eventually(is_hanging.is_set)
+        killed.kill()
+    s3.rules.clear()
+    job = start_job(home / "primary", s3.url())
+    job.save(b"2", id="later")
+    assert job.close().message == "no copies are pending"
+    assert ids_in(s3) == ["dump", "later"]
+
+
+@pytest.mark.parametrize("writer", ["owner", "client"])
+def test_only_its_writer_reports_a_put_that_can_still_arrive(home, s3, start_job, writer):
+    jobs = {name: start_job(s3.url(), home / "copy") for name in ("owner", "client")}
+    faults = [drop_request]
+    s3.rules.append(lambda request: on_copy(True)(request) and faults and faults.pop())
+    for name, job in jobs.items():
+        job.save(b"1", id="dump" if name == writer else "other")
+    for name in ("client", "owner"):
+        left = jobs[name].close()
+        assert (left.drained, left.in_doubt) == ((False, 1) if name == writer else (True, 0))
+
+
+def test_a_job_reports_a_late_copy_that_would_replace_its_write(home, s3, cleanup, start_job):
+    is_hanging = hang_copies(s3, cleanup)
+    first = start_job(home / "primary", s3.url())
+    first.save(b"old", id="dump")
+    eventually(is_hanging.is_set)
+    first.close(0)
+    s3.rules.clear()
+    second = start_job(home / "primary", s3.url())
+    second.save(b"new", id="dump")
+    left = second.close()
+    assert (left.drained, left.in_doubt, left.backlogs) == (False, 1, {})
+
+
+@pytest.mark.parametrize("later_id", ["dump", "other"])
+def test_a_later_write_of_another_job_does_not_hide_a_missing_copy(home, s3, cleanup, start_job, later_id):
+    hang_copies(s3, cleanup)
+    owner, client = (start_job(home / "primary", s3.url()) for _ in range(2))
+    owner.save(b"1", id="dump")
+    closing = begin_close(owner, cleanup)
+    client.save(b"2", id=later_id)
+    assert "t" in owner.close(0).backlogs and not closing.result().drained
 
 
 async def test_backup_managers_at_different_endpoints_share_no_state(home):

@@ -250,7 +250,7 @@ Task<CloseReport> Attachment::close(std::optional<Duration> limit, std::stop_tok
   detached_.cancel();
   co_await attaching_.join();
   if (owner_) {
-    left = co_await owner_->close(scope.context());
+    left = co_await owner_->close(scope.context(), own_keys_);
   } else {
     GODWIT_CO_CHECK(engine_.refuse_calls());
     closed_.cancel();
@@ -275,10 +275,12 @@ Task<CloseReport> Attachment::finish_as_client(const Context& context) {
   const bool is_idle = (co_await engine_.wait_until_idle(own_calls)).has_value();
   if (uses_daemons() || !link_)
     co_return CloseReport{.drained = is_idle, .in_doubt = engine_.calls()};
-  auto left = co_await forward(context, encode_call<node::calls::finish>(std::nullopt), {});
+  auto left =
+      co_await forward(context, encode_call<node::calls::finish>(std::nullopt, own_keys_), {});
   if (!left) {
     const Context brief = context_.with_timeout(kResponseGrace);
-    left = co_await forward(brief, encode_call<node::calls::finish>(Duration::zero()), {});
+    left =
+        co_await forward(brief, encode_call<node::calls::finish>(Duration::zero(), own_keys_), {});
   }
   if (!left) co_return fail(std::move(left).error().with_context("cannot confirm the copies"));
   co_return *left ? node::codec::decode<CloseReport>(**left) : CloseReport();

@@ -41,6 +41,11 @@ class Attachment {
   /// Runs `function` of node/calls.h. `args` must outlive the task.
   template <auto function, class... Args>
   [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
+    // Only the group knows the keys that these calls write.
+    using Type = node::CallType<function>;
+    if constexpr (std::same_as<Type, node::CallType<node::calls::restore>> ||
+                  std::same_as<Type, node::CallType<node::calls::resolve>>)
+      own_keys_.has_all = true;
     if (!owner_) {
       const node::StopScope scope(context_, streams.stop);
       // The first greeting has the number of shards.
@@ -60,6 +65,9 @@ class Attachment {
     node::Call local{session, owner_->calls(), scope.context(), streams.upload, streams.emit};
     co_return co_await node::deferred(function, local, args...);
   }
+
+  /// Makes `close` answer for writes in doubt of `key`. Call this before writing the key.
+  void will_write(std::string_view key) { own_keys_.add(key); }
 
   [[nodiscard]] bool is_owner() const { return is_owner_; }
   /// REQUIRES: `is_owner`.
@@ -101,6 +109,7 @@ class Attachment {
   CancelRegistration until_owner_closes_;
   CallClient client_;
   AdmissionQueue writes_;  ///< keeps a write's permit from expiring in the queue for a connection
+  node::OwnKeys own_keys_;
   std::unique_ptr<Owner> owner_;
   std::atomic<bool> is_owner_ = false;
   std::shared_ptr<Link> link_;  ///< the current or the last server

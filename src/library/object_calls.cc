@@ -72,12 +72,14 @@ Task<node::ValueOf<function>> call_read(Attachment& group, const Subject& subjec
 
 Task<Receipt> put_object(Attachment& group, const std::string& key, std::string_view body,
                          const WriteOptions& options) {
+  group.will_write(key);
   if (group.is_owner()) return node::put_object(group.owner().session(), key, body, options);
   return forward_put(group, key, body, with_defaults(group, options));
 }
 
 Task<Receipt> put_from_pipe(Attachment& group, std::string key, const Pipe& pipe,
                             std::optional<Bytes> size, const WriteOptions& options) {
+  group.will_write(key);
   const Context& context = group.context();
   const std::unique_ptr<Body> body = pipe.body(
       options.timeout > Duration::zero() ? context.with_timeout(options.timeout) : context);
@@ -89,6 +91,7 @@ Task<Receipt> put_from_pipe(Attachment& group, std::string key, const Pipe& pipe
 
 Task<Receipt> remove_object(Attachment& group, const std::string& key,
                             const WriteOptions& options) {
+  group.will_write(key);
   if (group.is_owner()) return node::remove_object(group.owner().session(), key, options);
   return forward_remove(group, key, with_defaults(group, options));
 }

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/checksum.h"
 #include "node/admin.h"
 #include "node/call_codec.h"
-#include "node/drain.h"
 
 namespace godwit::library {
 namespace {
@@ -124,11 +124,16 @@ asio::awaitable<void> Owner::serve(http::Exchange& exchange) {
                        {{"error", sent.error().to_string()}});
 }
 
-Task<CloseReport> Owner::close(const Context& context) {
+Task<CloseReport> Owner::close(const Context& context, const node::OwnKeys& keys) {
   const auto has_earlier_calls = calls_.watch_running_calls();
-  const node::Callers callers{
-      .are_running = [&] { return engine_.calls() > calls_.running() || has_earlier_calls(); },
-      .have_company = [this] { return calls_.has_had_clients(); }};
+  bool has_own_calls = engine_.calls() > calls_.running();
+  const auto are_running = [&] {
+    has_own_calls = engine_.calls() > calls_.running();
+    return has_own_calls || has_earlier_calls();
+  };
+  const node::Callers callers{.are_running = are_running,
+                              .have_company = [this] { return calls_.has_had_clients(); },
+                              .keys = &keys};
   const CloseReport own = co_await node::drain_and_report(context, session_, callers);
   GODWIT_CO_CHECK(engine_.refuse_calls());
 
@@ -138,11 +143,18 @@ Task<CloseReport> Owner::close(const Context& context) {
   const Context last_calls = Context(engine_.world()).with_timeout(kLastCallsTimeout);
   if (calls_.running() > 0 && !co_await engine_.wait_until_idle(last_calls))
     session_.log().write(LogLevel::warning, "closing interrupts calls of other processes", {});
+  std::uint64_t interrupted = 0;
+  const CancelRegistration after_last_call =
+      session_.on_release([&] { interrupted = node::count_unanswered_writes(session_, keys); });
   Result<CloseReport> left = co_await session_.close(Duration::zero());
   co_await stopping.join();
   lock_.reset();
+  if (!left) co_return left;
   // The next owner finishes the clients' later writes.
-  if (left && !left->drained && calls_.has_had_clients()) left = own;
+  if (!left->backlogs.empty() && calls_.has_had_clients() && !has_own_calls)
+    left->backlogs = own.backlogs;
+  left->in_doubt = std::max(own.in_doubt, interrupted);
+  left->drained = left->in_doubt == 0 && left->backlogs.empty();
   co_return left;
 }
 

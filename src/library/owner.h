@@ -5,6 +5,7 @@
 #include <string>
 
 #include "node/call_server.h"
+#include "node/drain.h"
 
 namespace godwit::library {
 
@@ -24,7 +25,8 @@ class Owner {
   [[nodiscard]] static Task<std::unique_ptr<Owner>> try_open(node::Engine& engine,
                                                              GroupConfig config);
   /// See ReplicatedStore::close. Serves clients until `context` ends or the copies are finished.
-  [[nodiscard]] Task<CloseReport> close(const Context& context);
+  /// `keys` are those of this process, and must outlive the task.
+  [[nodiscard]] Task<CloseReport> close(const Context& context, const node::OwnKeys& keys);
 
   // These calls fail while the owner has clients, whose takeover would undo the change.
   [[nodiscard]] Task<void> add_target(const StoreConfig& target);

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "catalog/key_kind.h"
-#include "node/drain.h"
 #include "node/objects.h"
 #include "objects/encryption.h"
 #include "objects/object.h"
@@ -164,10 +163,11 @@ Duration extend(Call& call, std::uint64_t id, Duration deadline) {
   return call.server.extend(id, MonoTime(deadline));
 }
 
-Task<CloseReport> finish(Call& call, std::optional<Duration> limit) {
+Task<CloseReport> finish(Call& call, std::optional<Duration> limit, const OwnKeys& keys) {
   const Context context = limit ? call.context.with_timeout(*limit) : call.context;
   const Callers callers{.are_running = call.server.watch_running_calls(),
-                        .have_company = [] { return true; }};
+                        .have_company = [] { return true; },
+                        .keys = &keys};
   co_return co_await drain_and_report(context, call.session, callers);
 }
 

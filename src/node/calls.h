@@ -6,6 +6,7 @@
 #include "node/admin.h"
 #include "node/call_codec.h"
 #include "node/call_server.h"
+#include "node/drain.h"
 #include "world/remote_clock.h"
 
 // The operations that a library can run in its own process or in another. To add one, write a
@@ -66,7 +67,8 @@ namespace calls {
 [[nodiscard]] Greeting greet(Call& call);
 [[nodiscard]] Duration extend(Call& call, std::uint64_t id, Duration deadline);
 /// Waits like `ReplicatedStore::close`, but leaves the group open.
-[[nodiscard]] Task<CloseReport> finish(Call& call, std::optional<Duration> limit);
+[[nodiscard]] Task<CloseReport> finish(Call& call, std::optional<Duration> limit,
+                                       const OwnKeys& keys);
 
 // Objects. A timeout of 0 means none. `get` emits the body.
 [[nodiscard]] Task<Receipt> put(Call& call, const std::string& key, std::optional<Bytes> size,

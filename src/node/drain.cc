@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "base/crc.h"
+#include "catalog/key_kind.h"
 
 namespace godwit::node {
 namespace {
@@ -88,7 +92,43 @@ GroupStatus status_of_copies(Session& session) {
   return status;
 }
 
+/// Waits until the catalogs list all acknowledged writes, so that the status counts them. Returns
+/// the last error.
+Task<void> commit_catalogs(const Context& context, Session& session) {
+  Result<void> result;
+  const std::vector<group::Member*> members = session.stores().replicas().members();
+  for (group::Member* const member : members) {
+    if (member->replica->uncommitted_writes() == 0) continue;
+    const Result<void> committed = co_await member->replica->drain(context);
+    if (!committed) result = committed;
+  }
+  co_return result;
+}
+
+/// Returns true if a write of `store` may have been acknowledged, but its result is not recorded.
+bool has_interrupted_writes(const replica::Replica& store) {
+  return store.uncommitted_writes() > 0 && store.status().in_doubt > 0;
+}
+
+/// Returns true if the change feeds that the targets follow list all acknowledged writes, provided
+/// that the catalogs are committed. A target that is unavailable reports its own backlog.
+bool are_feeds_complete(const group::ReplicaSet& replicas) {
+  const group::Member& home = replicas.home();
+  if (home.awaits_replay()) return false;
+  return std::ranges::all_of(replicas.members(), [&](const group::Member* member) {
+    const replica::Replica& store = *member->replica;
+    if (!store.is_target()) return !has_interrupted_writes(store);
+    // The target may be a former primary.
+    return replicas.is_unavailable(store) ||
+           (!has_interrupted_writes(store) &&
+            home.replica->self().clock.covers(store.self().clock));
+  });
+}
+
 /// Decides how long a closing group waits.
+///
+/// Other processes may never stop writing, so a target may never catch up. Once the callers' calls
+/// have ended, the ends of the change feeds become the goal, and later writes are not awaited.
 class Drain {
  public:
   Drain(Session& session, Callers callers) : callers_(std::move(callers)), session_(session) {}
@@ -102,8 +142,10 @@ class Drain {
       if (std::exchange(was_busy, !idle) || !idle) {
         last_call_at_ = now();
         writes_at_last_call_ = writes();
+        goal_.reset();
       }
       co_await resolve_interrupted_writes(context);
+      if (idle && callers_.keys != nullptr && !has_goal()) co_await set_goal(context);
       const bool awaits_copies = co_await observe(context);
       const bool awaits_calls = !idle && now() < progressed_at_ + kCallStallTimeout;
       if (!awaits_copies && !awaits_calls) break;
@@ -113,19 +155,58 @@ class Drain {
 
   /// Returns true if `target` lacks only writes that other processes have made after the last call.
   [[nodiscard]] bool lacks_only_later_writes(const TargetStatus& target) const {
-    if (!callers_.have_company() || writes() == writes_at_last_call_) return false;
-    return !target.sync && target.dead_letters == 0 && !is_out_of_service(target) &&
-           target.lag < now() - last_call_at_;
+    if (!callers_.have_company() || !has_goal()) return false;
+    if (goal_->caught_up.contains(target.name)) return true;
+    if (writes() == writes_at_last_call_) return false;
+    if (target.sync || target.dead_letters > 0 || is_out_of_service(target)) return false;
+    // Other nodes report only their lag.
+    if (!replicas_.options().remote.empty()) return target.lag < now() - last_call_at_;
+    const auto member = replicas_.find(target.name);
+    return member && target.health != Health::unknown && has_reached_goal(**member);
   }
 
  private:
+  struct Goal {
+    std::uint32_t epoch = 0;
+    std::map<std::string, catalog::FeedPosition> feed_ends = {};  ///< by store
+    std::set<std::string> caught_up = {};  ///< the targets that have had all writes since
+  };
+
+  /// A failover ends the goal, because the next primary has the writes at other positions.
+  [[nodiscard]] bool has_goal() const {
+    return goal_ && goal_->epoch == replicas_.roles().epoch && !replicas_.home().awaits_replay();
+  }
+
+  /// Leaves no goal unless the change feeds list all acknowledged writes.
+  asio::awaitable<void> set_goal(const Context& context) {
+    goal_.reset();
+    const Context bounded = context.with_timeout(kCallStallTimeout);
+    const Result<void> committed = co_await commit_catalogs(bounded, session_);
+    if (!committed || !are_feeds_complete(replicas_)) co_return;
+    goal_ = Goal{.epoch = replicas_.roles().epoch};
+    for (const group::Member* const member : replicas_.members())
+      goal_->feed_ends[member->name()] = member->replica->self().last;
+  }
+
+  /// The lag cannot replace this test: a later write of a key can hide the earlier write's age.
+  [[nodiscard]] bool has_reached_goal(const group::Member& member) const {
+    if (!member.replica->trust().incomplete().empty()) return false;
+    const replica::Roles& roles = replicas_.roles();
+    return std::ranges::all_of(replicas_.followers_of(member), [&](const auto* follower) {
+      const std::string& source = follower->peer().name();
+      if (roles.has_primary && source != roles.primary) return true;
+      const auto end = goal_->feed_ends.find(source);
+      return end != goal_->feed_ends.end() && follower->has_all_up_to(end->second);
+    });
+  }
+
   /// Ends the writes that a killed process has left in doubt, once per store. Otherwise no target
   /// would be caught up until `late_write_window` has passed.
   asio::awaitable<void> resolve_interrupted_writes(const Context& context) {
     const std::vector<group::Member*> members = replicas_.members();
     for (group::Member* const member : members) {
       replica::Replica& store = *member->replica;
-      if (store.uncommitted_writes() == 0 || store.status().in_doubt == 0) continue;
+      if (!has_interrupted_writes(store)) continue;
       if (member->health.health() != Health::healthy || !store.readiness().is_known) continue;
       if (!resolved_.insert(member->name()).second) continue;
       std::vector<std::string> keys;
@@ -149,6 +230,7 @@ class Drain {
     if (!status.primary.empty() && !replicas_.find(status.primary)) co_return false;
     bool is_awaited = awaits_replay();
     for (const TargetStatus& target : status.targets) {
+      if (goal_ && target.caught_up) goal_->caught_up.insert(target.name);
       confirm_refill(target);
       ProgressWatch& watch = watches_.try_emplace(target.name, now()).first->second;
       const Result<Bytes> bytes = co_await received_bytes(context, target);
@@ -256,25 +338,75 @@ class Drain {
   MonoTime progressed_at_ = now();   ///< the last progress of any target
   MonoTime last_call_at_ = now();    ///< the callers have made no write since this time
   std::uint64_t writes_at_last_call_ = writes();
+  std::optional<Goal> goal_;
   std::pair<catalog::FeedPosition, Bytes> replay_work_;
   MonoTime replayed_at_ = now();  ///< when `replay_work_` last changed
 };
 
-/// Waits until the catalogs list all acknowledged writes, so that the status counts them.
-asio::awaitable<void> commit_catalogs(Session& session) {
-  const Context bounded = session.context(kCallStallTimeout);
-  if (!bounded.check()) co_return;  // the session has been cancelled
-  const std::vector<group::Member*> members = session.stores().replicas().members();
-  for (group::Member* const member : members) {
-    if (member->replica->uncommitted_writes() == 0) continue;
-    const Result<void> committed = co_await member->replica->drain(bounded);
-    if (committed) continue;
-    session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
-                        {{"error", committed.error().to_string()}});
+/// Counts the `keys` that an abandoned write can still change in `store`. A late copy of the
+/// current version changes nothing. Such a copy remains whenever an owner closes during that copy.
+asio::awaitable<std::uint64_t> count_changeable_keys(const Context& context,
+                                                     replica::Replica& store, const OwnKeys& keys) {
+  const replica::ReplicaCore& core = store.cuts().core();
+  replica::ExposedKeys exposed = core.exposed;
+  std::uint64_t count = 0;
+  for (const std::string& key : exposed.keys()) {
+    if (!keys.contains(key)) continue;
+    const auto state = co_await store.catalog().find(context, key);
+    if (!state) {
+      ++count;
+      continue;
+    }
+    const auto current = core.winner(state->record.versions);
+    // Reduce the key's abandoned writes to the current version, and see if that removes any.
+    const std::string abandoned = exposed.encode(key);
+    exposed.add(key, current ? current->dot : replica::kNoObject, MonoTime::max());
+    exposed.forget_before(key, MonoTime::max());
+    if (exposed.encode(key) != abandoned) ++count;
   }
+  co_return count;
+}
+
+asio::awaitable<std::uint64_t> count_writes_in_doubt(const Context& context, Session& session,
+                                                     const OwnKeys& keys) {
+  std::uint64_t count = count_unanswered_writes(session, keys);
+  const std::vector<group::Member*> members = session.stores().replicas().members();
+  for (group::Member* const member : members)
+    count += co_await count_changeable_keys(context, *member->replica, keys);
+  co_return count;
+}
+
+std::vector<TargetBacklog> backlogs_of(const GroupStatus& status) {
+  std::vector<TargetBacklog> backlogs;
+  for (const TargetStatus& target : status.targets) {
+    if (target.caught_up) continue;
+    std::string cause = target.why_failed.empty() ? target.last_error : target.why_failed;
+    if (cause.empty()) cause = status.primary_error;
+    if (target.state == State::paused) cause = "replication is paused";
+    backlogs.push_back({.target = target.name,
+                        .tasks = target.tasks,
+                        .dead_letters = target.dead_letters,
+                        .cause = std::move(cause)});
+  }
+  return backlogs;
 }
 
 }  // namespace
+
+void OwnKeys::add(std::string_view key) {
+  if (contains(key)) return;
+  if (checksums.size() == kMaxKeys) {
+    *this = {.has_all = true};
+    return;
+  }
+  const std::uint32_t checksum = crc32c(as_bytes(key));
+  checksums.insert(std::ranges::lower_bound(checksums, checksum), checksum);
+}
+
+bool OwnKeys::contains(std::string_view key) const {
+  return has_all ||
+         std::ranges::binary_search(checksums, crc32c(as_bytes(catalog::client_key_of(key))));
+}
 
 asio::awaitable<void> drain(const Context& context, Session& session) {
   Drain waiting(session, {});
@@ -283,29 +415,38 @@ asio::awaitable<void> drain(const Context& context, Session& session) {
 
 asio::awaitable<CloseReport> drain_and_report(const Context& context, Session& session,
                                               Callers callers) {
-  if (callers.have_company()) co_await commit_catalogs(session);
+  const OwnKeys* const keys = callers.keys;
   Drain waiting(session, std::move(callers));
   co_await waiting.run(context);
-  co_await commit_catalogs(session);
+  const Context bounded = session.context(kCallStallTimeout);
+  Result<void> committed;
+  if (bounded.check()) committed = co_await commit_catalogs(bounded, session);
+  if (!committed) {
+    session.log().write(LogLevel::warning, "cannot count the latest writes before closing",
+                        {{"error", committed.error().to_string()}});
+  }
   GroupStatus status = status_of_copies(session);
   std::erase_if(status.targets, std::bind_front(&Drain::lacks_only_later_writes, &waiting));
-  co_return close_report_of(status);
+  CloseReport report{.in_doubt = status.in_doubt, .backlogs = backlogs_of(status)};
+  if (keys != nullptr) report.in_doubt = co_await count_writes_in_doubt(bounded, session, *keys);
+  report.drained = report.in_doubt == 0 && report.backlogs.empty();
+  co_return report;
 }
 
-CloseReport close_report_of(const GroupStatus& status) {
-  CloseReport report{.in_doubt = status.in_doubt};
-  for (const TargetStatus& target : status.targets) {
-    if (target.caught_up) continue;
-    std::string cause = target.why_failed.empty() ? target.last_error : target.why_failed;
-    if (cause.empty()) cause = status.primary_error;
-    if (target.state == State::paused) cause = "replication is paused";
-    report.backlogs.push_back({.target = target.name,
-                               .tasks = target.tasks,
-                               .dead_letters = target.dead_letters,
-                               .cause = std::move(cause)});
+std::uint64_t count_unanswered_writes(Session& session, const OwnKeys& keys) {
+  std::uint64_t count = 0;
+  for (const group::Member* const member : session.stores().replicas().members()) {
+    const replica::ReplicaStatus store = member->replica->status();
+    const auto is_own = [&, id = member->replica->self().id](const auto& write) {
+      const std::optional<catalog::Dot>& version = write.second.stored_dot;
+      const bool is_copy = version && *version != replica::kNoObject && version->replica != id;
+      return !is_copy && keys.contains(write.first);
+    };
+    // The pending writes include those in flight.
+    const auto own = static_cast<std::size_t>(std::ranges::count_if(store.pending, is_own));
+    count += std::min(own, store.in_doubt);
   }
-  report.drained = report.in_doubt == 0 && report.backlogs.empty();
-  return report;
+  return count;
 }
 
 }  // namespace godwit::node
