@@ -9,7 +9,6 @@
 
 #include "coordination/local_coordinator.h"
 #include "coordination/witness.h"
-#include "group/group_options.h"
 #include "http/client.h"
 #include "node/store_opener.h"
 #include "node/vault.h"
@@ -196,32 +195,6 @@ std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
     found.push_back(read ? FoundMarker(names[i]) : FoundMarker(std::unexpected(read.error())));
   }
   return found;
-}
-
-bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& stores,
-                       Duration timeout) {
-  GODWIT_ASSERT(config.stores.size() == 2 && stores.size() == 2);
-  RealWorld world;
-  const group::GroupOptions options{.group = config.name, .data_dir = config.data_dir};
-  CancelSource decided;
-  bool is_swapped = false;
-  std::vector<Visit> visits;
-  for (std::size_t i = 0; i < stores.size(); ++i) {
-    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
-    const auto read = [&, i](const Context& context, Store& store) -> Task<void> {
-      GODWIT_CO_TRY(const group::StoredNames names, co_await group::load_names(world, options));
-      GODWIT_CO_TRY(const auto marker, co_await replica::read_marker_names(context, store));
-      if (!marker || marker->group != (names.group.empty() ? config.name : names.group))
-        co_return Result<void>();
-      is_swapped = marker->store == names.stored(config.stores[1 - i].name);
-      decided.cancel();
-      co_return Result<void>();
-    };
-    visits.push_back({.spec = stores[i], .read = read});
-  }
-  const Context context = Context(world).with_cancel(decided.token()).with_timeout(timeout);
-  world.run(visit_all(context, config.ca_file, visits));  // opening the group reports any error
-  return is_swapped;
 }
 
 Result<bool> has_foreign_objects(const StoreSpec& store, const std::string& ca_file,

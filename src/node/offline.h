@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "node/group_config.h"
 #include "objects/tasks/inventory.h"
 #include "replica/format/marker.h"
 #include "store/spec.h"
@@ -18,12 +17,6 @@ using FoundMarker = Result<std::optional<replica::MarkerNames>>;
 /// Reads the markers of `stores` concurrently, within `timeout`. Creates no store.
 [[nodiscard]] std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
                                                     const std::string& ca_file, Duration timeout);
-
-/// Returns true if the markers show that each of the two stores of `config` has the name of the
-/// other store. `stores` are their locations, in the same order. The first marker that arrives
-/// within `timeout` decides, so one store may be unreachable. Writes nothing.
-[[nodiscard]] bool are_names_swapped(const GroupConfig& config,
-                                     const std::vector<StoreSpec>& stores, Duration timeout);
 
 /// Returns true if another program wrote any of the first few objects of `store`. Writes nothing.
 /// Errors: store errors, except for a store that does not exist; timed_out after `timeout`.
