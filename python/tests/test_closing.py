@@ -257,6 +257,21 @@ def test_a_job_reports_a_late_copy_that_would_replace_its_write(home, s3, cleanu
     assert (left.drained, left.in_doubt, left.backlogs) == (False, 1, {})
 
 
+async def test_a_backup_job_reports_a_late_copy_that_would_replace_its_backup(home, s3, cleanup):
+    async def run_job(body, wait, *timeout):
+        primary = S3Client(f"file://{home}", bucket_name="a", region="a")
+        manager = ReplicationManager(primary, S3Client(s3.endpoint, "k", "s", "bucket", "b"))
+        await manager.start()
+        await manager.replicate_backup(await primary.upload(body, "dump"))
+        eventually(wait)
+        return await manager.stop(*timeout)
+
+    await run_job(b"old", hang_copies(s3, cleanup).is_set, 0)
+    s3.rules.clear()
+    left = await run_job(b"new", lambda: True)
+    assert (left.drained, left.in_doubt) == (False, 1)
+
+
 @pytest.mark.parametrize("later_id", ["dump", "other"])
 def test_a_later_write_of_another_job_does_not_hide_a_missing_copy(home, s3, cleanup, start_job, later_id):
     hang_copies(s3, cleanup)

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <vector>
 
 #include "library/call_client.h"
@@ -41,11 +42,7 @@ class Attachment {
   /// Runs `function` of node/calls.h. `args` must outlive the task.
   template <auto function, class... Args>
   [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
-    // Only the group knows the keys that these calls write.
-    using Type = node::CallType<function>;
-    if constexpr (std::same_as<Type, node::CallType<node::calls::restore>> ||
-                  std::same_as<Type, node::CallType<node::calls::resolve>>)
-      own_keys_.has_all = true;
+    note_written_keys<function>(args...);
     if (!owner_) {
       const node::StopScope scope(context_, streams.stop);
       // The first greeting has the number of shards.
@@ -82,6 +79,23 @@ class Attachment {
   [[nodiscard]] node::EventPump& handlers() { return handlers_; }
 
  private:
+  template <auto function, auto... others>
+  static constexpr bool kIsOneOf =
+      (std::same_as<node::CallType<function>, node::CallType<others>> || ...);
+
+  /// Adds the keys that a call can write, or have copied, to those for which `close` answers.
+  template <auto function, class... Args>
+  void note_written_keys(const Args&... args) {
+    if constexpr (kIsOneOf<function, node::calls::begin_job>) {
+      will_write(std::get<0>(std::tie(args...)).key);
+    } else if constexpr (kIsOneOf<function, node::import_change>) {
+      will_write(std::get<0>(std::tie(args...)));
+    } else if constexpr (kIsOneOf<function, node::calls::restore, node::calls::resolve, node::scan,
+                                  node::calls::sync, node::calls::repair>) {
+      own_keys_.has_all = true;  // only the group knows the keys
+    }
+  }
+
   /// Returns the encoded result of a call, or nullopt if this process has become the owner.
   [[nodiscard]] Task<std::optional<std::string>> forward(Context context, EncodedCall call,
                                                          const CallStreams& streams);
