@@ -13,6 +13,8 @@ from support.serving import client_for, listen_options, serving, wait_until_well
 from support.wait import eventually
 
 SECRET = ("--secret-file", "state/cluster_secret")
+# The marker and the probes of a paused store may change under `tar`, but no object or record may.
+HEALTH_CHECK_WARNING = re.compile(rb"tar: objects/\.godwit(/(group|(tmp|attributes|probes)(/.*)?))?: .*")
 
 
 @pytest.fixture
@@ -26,9 +28,12 @@ def version_ids(s3):
 
 def run_example(godwit, commands, ports):
     """Runs commands of the guide, and returns the output of the last command."""
-    for program, *arguments in map(shlex.split, commands):
+    for command in commands:
+        program, *arguments = shlex.split(command)
         if program != "godwit":
-            output = run_tool(godwit, program, *arguments).stdout
+            done = run_tool(godwit, "sh", "-c", command)
+            assert all(map(HEALTH_CHECK_WARNING.fullmatch, done.stderr.splitlines())), done.stderr
+            output = done.stdout
         else:
             output = godwit(*arguments, *(ports if arguments[0] == "recover" else ())).stdout
     return output
