@@ -58,7 +58,7 @@ struct ReadOptions {
   /// Reads only from the store with this name, even if its copy is older than an acknowledged
   /// write. Empty: choose a store by `preference`.
   /// Additional errors: invalid_argument for an unknown store (not_found always refers to the
-  /// object); precondition_failed for a paused target.
+  /// object); precondition_failed for a paused target; corrupted if that copy is damaged.
   std::string from = {};
   std::string region = {};  ///< the reader's region; empty: `ReplicationConfig::region`
   /// The part of the body to read. May extend past the end of the object.

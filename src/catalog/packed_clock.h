@@ -9,7 +9,7 @@ namespace godwit {
 namespace catalog {
 BOOST_DESCRIBE_STRUCT(Dot, (), (replica, counter))
 BOOST_DESCRIBE_STRUCT(Content, (),
-                      (etag, is_rebuilt, attributes, value, region, replaced, label, crc))
+                      (etag, is_rebuilt, attributes, value, region, replaced, label, crc, blocks))
 BOOST_DESCRIBE_STRUCT(Timeline, (), (writes, unfinished, end, epoch))
 BOOST_DESCRIBE_STRUCT(CutState, (),
                       (timeline, ahead_after, is_sealed, is_recorded, is_rebuilt, is_torn))

@@ -37,7 +37,7 @@ namespace godwit::catalog {
 
 /// The schema version. If this release and the previous one would misread each other's rows,
 /// increment the version and add a step to migrations.cc.
-inline constexpr std::uint32_t kFormat = 8;
+inline constexpr std::uint32_t kFormat = 9;
 
 /// The number and total size of user objects.
 struct Usage {

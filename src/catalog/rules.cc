@@ -23,6 +23,14 @@ bool is_preferred(const SharedContent& one, const SharedContent& other) {
   return rank(*one) > rank(*other);
 }
 
+/// Returns the preferred description of a version, with the finer checksums of the two.
+SharedContent best_content(const SharedContent& own, const SharedContent& offered) {
+  const SharedContent& best = is_preferred(offered, own) ? offered : own;
+  if (!own || !offered || best->crc) return best;
+  const std::string& finer = (offered->blocks.size() > own->blocks.size() ? offered : own)->blocks;
+  return finer == best->blocks ? best : with_blocks(best, finer);
+}
+
 /// Returns true if the write `dot` is in `record`, as a version or as a hidden write.
 bool lists(const Record& record, const Dot& dot) {
   return holds(record.versions, dot) || holds(record.hidden, dot);
@@ -95,6 +103,12 @@ bool predates(const Record& record, std::uint32_t epoch) {
   return std::max(epoch_of(record), kFirstEpoch) < epoch;
 }
 
+SharedContent with_blocks(const SharedContent& content, std::string blocks) {
+  auto copy = std::make_shared<Content>(*content);
+  copy->blocks = std::move(blocks);
+  return copy;
+}
+
 bool is_outdated_echo(const Record& offer, const Record& own, const VersionVector& clock) {
   return own.versions.size() == 1 && own.hidden.empty() &&
          !offer.context.covers(own.versions.front().dot) && seen(own, clock).covers(offer.context);
@@ -143,9 +157,9 @@ Merged merge(const Record& old, const VersionVector& known, const Record& offer)
   Merged merged;
   for (const Version& version : offer.versions) {
     const auto own = std::ranges::find(next.versions, version.dot, &Version::dot);
-    if (own != next.versions.end() && is_preferred(version.content, own->content)) {
-      own->content = version.content;
-      merged.has_new_content = true;
+    if (own != next.versions.end()) {
+      const SharedContent best = best_content(own->content, version.content);
+      if (std::exchange(own->content, best) != best) merged.has_new_content = true;
     }
     if (lists(old, version.dot)) continue;
     if (known.covers(version.dot)) {

@@ -72,12 +72,21 @@ struct Content {
   VersionVector replaced = {};  ///< the writes that this version replaced
 
   std::string label = {};  ///< a replica::Label; empty outside buckets with S3 versioning
-  /// The CRC-32C of the data, if a client wrote it through godwit. See replica/copy/integrity.h.
+  /// The CRC-32C of the data, if a client wrote it through godwit.
   std::optional<std::uint32_t> crc = {};
+  /// Encoded transfer::BlockChecksums; empty if unknown, or if `crc` is that of the only block.
+  std::string blocks = {};
 
+  /// Returns the size of the fields that can be large.
+  [[nodiscard]] std::size_t bulk_size() const {
+    return attributes.size() + value.size() + blocks.size();
+  }
   bool operator==(const Content&) const = default;
 };
 using SharedContent = std::shared_ptr<const Content>;
+
+/// Returns a copy of `content`, which must not be null, with other block checksums.
+[[nodiscard]] SharedContent with_blocks(const SharedContent& content, std::string blocks);
 
 /// A version of a key, created by one put. In Record::hidden, also a delete, whose time is 0 or
 /// the result of `repeated_delete`.

@@ -186,15 +186,34 @@ const Intent& CatalogTables::open(RowBatch& changes, const std::string& key, Int
   return intents_[key] = std::move(intent);
 }
 
-void CatalogTables::amend(const std::string& key, std::string attributes, std::uint32_t crc) {
+void CatalogTables::amend(const std::string& key, const Content& checksums) {
   const auto intent = intents_.find(key);
   if (intent == intents_.end() || intent->second.change.versions.empty()) return;
   SharedContent& shared = intent->second.change.versions.front().content;
   Content content = shared ? *shared : Content();
-  content.attributes = std::move(attributes);
-  content.crc = crc;
+  content.attributes = checksums.attributes;
+  content.crc = checksums.crc;
+  content.blocks = checksums.blocks;
   shared = std::make_shared<const Content>(std::move(content));
   pending_.push_back(pending_of(intent->second));
+}
+
+Result<void> CatalogTables::set_blocks(RowBatch& changes, const std::string& key, const Dot& dot,
+                                       const std::string& blocks) {
+  const auto set_in = [&](Record& record) {
+    const auto version = std::ranges::find(record.versions, dot, &Version::dot);
+    if (version == record.versions.end() || !version->content) return false;
+    version->content = with_blocks(version->content, blocks);
+    return true;
+  };
+  const auto intent = intents_.find(key);
+  if (intent != intents_.end()) {
+    set_in(intent->second.change);
+    return {};
+  }
+  GODWIT_TRY(const Entry old, find(changes, key));
+  Entry entry = old;
+  return set_in(entry.record) ? put_entry(changes, key, old, entry) : Result<void>();
 }
 
 Result<void> CatalogTables::finish(RowBatch& changes, const std::string& key,
@@ -364,7 +383,7 @@ Result<FeedPage> CatalogTables::page(FeedPosition after, std::size_t limit) cons
     GODWIT_TRY(Entry entry, find(none, row.value));
     for (const Version& version : entry.record.versions) {
       if (!version.content) continue;
-      values += version.content->value.size() + version.content->attributes.size();
+      values += version.content->bulk_size();
     }
     page.end = number_of(row.key);
     page.offers.push_back(

@@ -72,7 +72,10 @@ class CatalogTables {
   void begin_copy(RowBatch& changes, const std::string& key, Record offer, const Dot& stored_dot,
                   const std::optional<OwnWrite>& mark = {});
   /// Sets the checksums in the Content of the key's pending local put. Only `finish` stores them.
-  void amend(const std::string& key, std::string attributes, std::uint32_t crc);
+  void amend(const std::string& key, const Content& checksums);
+  /// Sets Content::blocks of the version `dot`, in the key's pending copy or else in its row.
+  [[nodiscard]] Result<void> set_blocks(RowBatch& changes, const std::string& key, const Dot& dot,
+                                        const std::string& blocks);
   /// Ends the key's pending write (intent). `stored` describes the object that the store now holds,
   /// or is absent if the write was not applied and never will be.
   [[nodiscard]] Result<void> finish(RowBatch& changes, const std::string& key,

@@ -136,6 +136,8 @@ TEST_F(GatewayFailureTest, a_failing_store_body_never_looks_like_a_complete_obje
   put("/data/large", pattern(kMiB));
   advance(5s);
   faults_.break_body = 500;
+  EXPECT_TRUE(get("/data/large") == pattern(kMiB)) << "the target supplies the rest";
+  target_faults_.break_body = 500;
   EXPECT_EQ(get("/data/small"), "500 InternalError");
   EXPECT_EQ(get("/data/large"), "200 truncated");
   EXPECT_EQ(status({"PUT", "/data/copy", "", {{"x-amz-copy-source", "data/large"}}}),

@@ -18,9 +18,9 @@ std::vector<Member*> filter_members(std::vector<Member*> order,
 }
 
 Task<ReadResult> get_at(const Context& context, const Member& member, const std::string& key,
-                        const GetOptions& options) {
+                        const GetOptions& options, replica::IfDamaged action) {
   // GODWIT_CO_TRY would move the metadata once more, which bench/instructions.py notices.
-  Result<replica::ReadResult> got = co_await member.replica->get(context, key, options);
+  Result<replica::ReadResult> got = co_await member.replica->get(context, key, options, action);
   if (!got) co_return fail(std::move(got).error());
   co_return Result<ReadResult>(std::in_place, std::move(got->object), std::move(got->version),
                                member.name());
@@ -165,7 +165,10 @@ Task<ReadResult> ReadPath::get_from(const Context& context, std::vector<Member*>
                                     const std::string& key, const ReadOptions& options) {
   const MonoTime begun = context.world().mono_now();
   const GetOptions get_options{.range = options.range, .if_match = {}};
-  const auto read = [&](Member& from) { return get_at(context, from, key, get_options); };
+  // A caller that names a store, as a drill does, wants to know what that store holds.
+  const auto action =
+      options.from.empty() ? replica::IfDamaged::read_elsewhere : replica::IfDamaged::fail;
+  const auto read = [&](Member& from) { return get_at(context, from, key, get_options, action); };
   const auto stream = [&](const UncopiedReader& from) { return from.get(context, get_options); };
   auto got = co_await read_first<ReadResult>(context, replicas_, order, key, options, read, stream);
   if (!got) co_return got;

@@ -108,9 +108,9 @@ TEST_F(ScrubTest, a_merging_put_does_not_make_damage_permanent) {
   open({"sgp1", "nyc3"});
   put("sgp1", "k", "15");
   wait(5s);
-  rot_["sgp1"].bytes = "95";
+  rot_["sgp1"].bytes = rot_["nyc3"].bytes = "95";
   EXPECT_FALSE(run(write("k", "20", {.region = "sgp1", .merge = true})));
-  wait(10s);
+  rot_["nyc3"] = {};
   EXPECT_TRUE(run(write("k", "20", {.region = "sgp1", .merge = true})));
   EXPECT_EQ(read(), "20");
 }

@@ -18,15 +18,18 @@ Task<std::optional<ReadResult>> UncopiedReader::get(const Context& context,
                                                     const GetOptions& options) const {
   GODWIT_CO_TRY(const std::vector<Holder> holders, co_await find_holders(context));
   for (const Holder& holder : holders) {
-    auto got = co_await holder.peer->store().get(context, key_, options);
+    Store& store = holder.peer->store();
+    const GetOptions sent = transfer::widened(
+        options, replica::checksums_in(holder.version.content.get(), holder.size));
+    auto got = co_await store.get(context, key_, sent);
     if (!got && !may_succeed_elsewhere(got.error())) co_return std::unexpected(got.error());
     std::optional<Version> version = got ? version_of(holder, got->info) : std::nullopt;
     if (!version) continue;
-    if (replica::selects_all(options, got->info)) {
-      const replica::Owner owner{replicas_.options().stored_group(), key_};
-      verify_on_read(context.world(), *got,
-                     recorded_checksum(holder.peer->store(), owner, holder.version, got->info));
-    }
+    auto verification = member_.replica->applier().fetcher().verification(
+        context, key_, holder.version, got->info, replica::IfDamaged::read_elsewhere, holder.peer);
+    const transfer::AnsweredGet answered{store, key_, sent, got->info.etag};
+    GODWIT_CO_CHECK(resolve_range(options, got->info.size));
+    if (!co_await verify_range(context, answered, *got, options, std::move(verification))) continue;
     replica::set_public_attributes(got->info, holder.version);
     co_return ReadResult{*std::move(got), *std::move(version), holder.peer->name()};
   }
@@ -64,7 +67,10 @@ Task<std::vector<UncopiedReader::Holder>> UncopiedReader::find_holders(
     if (versions.size() != 1) co_return none;
     if (!holders.empty() && holders.front().version != versions.front()) co_return none;
     if (entry->stored.size <= kMaxCopiedForRead || entry->stored.is_hole()) co_return none;
-    holders.push_back({.peer = peer, .version = versions.front(), .etag = entry->stored.etag});
+    holders.push_back({.peer = peer,
+                       .version = versions.front(),
+                       .size = entry->stored.size,
+                       .etag = entry->stored.etag});
   }
   // The key may have been copied, written or deleted here during the queries.
   GODWIT_CO_TRY(const catalog::Entry own, co_await member_.replica->entry_of(context, key_));

@@ -36,6 +36,7 @@ class UncopiedReader {
   struct Holder {
     replica::Peer* peer = nullptr;
     catalog::Version version;
+    Bytes size = 0;
     std::string etag;
   };
   [[nodiscard]] Task<std::vector<Holder>> find_holders(const Context& context) const;

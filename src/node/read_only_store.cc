@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/copy/integrity.h"
 #include "replica/format/stamp.h"
 #include "replica/format/stored_attributes.h"
+#include "store/errors.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
 
@@ -16,6 +16,9 @@ namespace {
 
 /// Sorts after all of godwit's own keys, which can far outnumber those of the user.
 constexpr std::string_view kAfterOwnKeys = ".godwit/~";
+/// A reader without a catalog cannot keep finer checksums, so each range would read its whole
+/// block.
+constexpr Bytes kLargestVerifiedBlock = 64 * kMiB;
 
 /// Returns the object without a body if `options` is absent.
 Task<GetResult> get_or_head(const Context& context, Store& store, const std::string& key,
@@ -186,9 +189,16 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find_at(const Context& context, ReadSo
     catalog::Content content{.label = stamp->label};
     replica::restore_attributes(info, content);
     row.content = std::make_shared<const catalog::Content>(std::move(content));
-    if (request.get && replica::selects_all(*request.get, info)) {
-      replica::verify_on_read(world(), object,
-                              replica::recorded_checksum(*source.store, owner, row, info));
+    const transfer::Checksums checksums = replica::checksums_in(*source.store, info);
+    if (request.get &&
+        (!request.get->range || checksums.block_size(info.size) <=
+                                    std::max(kLargestVerifiedBlock, request.get->range->size))) {
+      const transfer::AnsweredGet answered{*source.store, request.key, *request.get, info.etag};
+      const auto opened =
+          co_await verify_range(context, answered, object, *request.get, {checksums});
+      if (!opened && is_unmet_condition(opened.error()))
+        co_return fail(Code::unavailable, opened.error().message());
+      GODWIT_CO_CHECK(opened);
     }
     replica::set_public_attributes(info, row);
   }

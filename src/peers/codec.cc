@@ -31,7 +31,7 @@ GODWIT_MAP(RemoteObjectInfo, RemoteObjectInfo, (info, etag_is_md5));
 GODWIT_MAP(SmallObject, SmallObject, (head, body));
 
 GODWIT_MAP(catalog::Content, Content,
-           (etag, is_rebuilt, attributes, value, region, replaced, label, crc));
+           (etag, is_rebuilt, attributes, value, region, replaced, label, crc, blocks));
 GODWIT_MAP(catalog::Version, KeyVersion, (dot, time, epoch, content));
 GODWIT_MAP(catalog::Record, Record, (versions, context, hidden));
 GODWIT_MAP(catalog::StoredObject, StoredObject, (size, etag, gap, part_sizes));

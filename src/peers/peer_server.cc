@@ -52,7 +52,8 @@ Task<std::string> serve_key_call(const Context& context, replica::Replica& repli
                   co_await replica.applier().recent_bodies().head(context, key, write));
     co_return encode(RemoteObjectInfo{info, replica.store().capabilities().etag_is_md5});
   }
-  replica.recheck(key);
+  if (call == "recheck") replica.recheck(key);
+  if (call == "suspect") replica.suspect(key);
   co_return "";
 }
 
@@ -256,7 +257,8 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
     GODWIT_CO_TRY(const auto writer, decode<WriterRequest>(arguments));
     co_return encode(Counter{replica.self().seen_in_records.of(writer.replica)});
   }
-  if (call == "key" || call == "state" || call == "head" || call == "recheck") {
+  if (call == "key" || call == "state" || call == "head" || call == "recheck" ||
+      call == "suspect") {
     GODWIT_CO_TRY(const auto request, decode<KeyRequest>(arguments));
     co_return co_await serve_key_call(context, replica, call, request);
   }

@@ -16,7 +16,7 @@ Bytes size_of(const replica::Push& push) {
   Bytes size = kOverhead * (1 + (push.history ? push.history->offers.size() : 0)) +
                (push.object ? push.object->body.size() : 0);
   for (const catalog::Version& version : push.entry.record.versions) {
-    if (version.content) size += version.content->value.size() + version.content->attributes.size();
+    if (version.content) size += version.content->bulk_size();
   }
   return size;
 }

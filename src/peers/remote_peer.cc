@@ -18,10 +18,10 @@ constexpr Duration kWhoTimeout = std::chrono::seconds(2);
 constexpr Duration kDuplicateRetention = std::chrono::seconds(30);
 
 /// Asks `node` to check `key`, and then removes the key from `pending`.
-asio::awaitable<void> request_recheck(Context context, const http::RpcClient& node, std::string key,
-                                      std::set<std::string>& pending) {
+asio::awaitable<void> request_check(Context context, const http::RpcClient& node, const char* call,
+                                    std::string key, std::set<std::string>& pending) {
   // A lost request is harmless: the next failed copy of the key sends another.
-  std::ignore = co_await ask<void>(context, node, "recheck", encode(KeyRequest{key}));
+  std::ignore = co_await ask<void>(context, node, call, encode(KeyRequest{key}));
   pending.erase(key);
 }
 
@@ -134,8 +134,14 @@ Task<T> RemotePeer::call(const Context& context, std::string name, std::string a
 void RemotePeer::recheck(const std::string& key) {
   const bool is_new = !stopped_.token().cancelled() && rechecking_.insert(key).second;
   if (!is_new) return;
-  tasks_.spawn(
-      request_recheck(Context(world_).with_cancel(stopped_.token()), client_, key, rechecking_));
+  tasks_.spawn(request_check(Context(world_).with_cancel(stopped_.token()), client_, "recheck", key,
+                             rechecking_));
+}
+
+void RemotePeer::suspect(const std::string& key) {
+  if (stopped_.token().cancelled() || !suspecting_.insert(key).second) return;
+  tasks_.spawn(request_check(Context(world_).with_cancel(stopped_.token()), client_, "suspect", key,
+                             suspecting_));
 }
 
 void RemotePeer::record_report(ReplicaReport report) {
@@ -188,7 +194,9 @@ Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std:
 Task<catalog::FeedEntry> RemotePeer::renounce(const Context& context,
                                               const catalog::FeedEntry& put) {
   if (is_unresponsive_) co_return fail(Code::unavailable, client_.url() + " is not responding");
-  co_return co_await call<catalog::FeedEntry>(context, "renounce", encode(put));
+  // The checksums of a large object would exceed kMaxArgumentsSize.
+  const catalog::FeedEntry brief{.key = put.key, .own = put.own};
+  co_return co_await call<catalog::FeedEntry>(context, "renounce", encode(brief));
 }
 
 Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {

@@ -86,6 +86,7 @@ class RemotePeer final : public replica::RemoteReplica {
   }
   void report_failure() override {}  // `run` polls continuously anyway
   void recheck(const std::string& key) override;
+  void suspect(const std::string& key) override;
   [[nodiscard]] const std::optional<Error>& refusal() const override { return refusal_; }
   [[nodiscard]] bool has_duplicate() const override;
   [[nodiscard]] bool has_met_duplicate() const override;
@@ -130,6 +131,7 @@ class RemotePeer final : public replica::RemoteReplica {
   std::optional<MonoTime> duplicate_seen_;
   Signal changed_;
   std::set<std::string> rechecking_;  ///< keys with a `recheck` request in flight
+  std::set<std::string> suspecting_;  ///< the same for `suspect`
   CancelSource stopped_;              ///< cancelled when `run` ends
   TaskGroup tasks_;
 };

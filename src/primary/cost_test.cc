@@ -133,8 +133,12 @@ TEST_F(CostTest, healthy_targets_download_nothing) {
     EXPECT_EQ(bills_[store].downloads, 0) << store;
     for (const char* const key : {"buffered", "streamed"}) {
       EXPECT_TRUE(held(store, key) == text + "2") << store;
-      EXPECT_EQ(metadata_at(store, key), metadata_at("sgp1", key));
     }
+    EXPECT_EQ(metadata_at(store, "buffered"), metadata_at("sgp1", "buffered"));
+    // Only a copy can carry the checksums of a streamed body.
+    Metadata streamed = metadata_at(store, "streamed");
+    EXPECT_EQ(streamed.user.erase(kAttributesMetadata), store == "sgp1" ? 0U : 1U);
+    EXPECT_EQ(streamed, metadata_at("sgp1", "streamed"));
   }
 }
 

@@ -357,10 +357,11 @@ Task<void> VerifyRun::repair_key(const Difference& diff) {
 Task<void> VerifyRun::replace_damaged(const Difference& diff) {
   replica::Replica& target = *target_.replica;
   using replica::Integrity;
-  GODWIT_CO_TRY(const Integrity integrity, co_await target.scrub(context_, diff.key));
+  GODWIT_CO_TRY(const Integrity integrity, co_await target.scrubber().scrub(context_, diff.key));
   if (integrity == Integrity::damaged) co_return Result<void>();
   if (const auto source = stores_.replicas().find(source_.name())) {
-    GODWIT_CO_TRY(const Integrity other, co_await (*source)->replica->scrub(context_, diff.key));
+    GODWIT_CO_TRY(const Integrity other,
+                  co_await (*source)->replica->scrubber().scrub(context_, diff.key));
     if (other == Integrity::damaged) co_return Result<void>();
   } else if (integrity == Integrity::intact && diff.kind != FindingKind::metadata_only) {
     co_return fail(Code::corrupted,

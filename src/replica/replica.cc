@@ -146,12 +146,6 @@ Task<LastCut> Replica::last_cut(const Context& context, std::uint32_t epoch) {
   co_return LastCut{cut.timeline, !cut.timeline && is_complete};
 }
 
-Task<Integrity> Replica::scrub(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const Integrity integrity, co_await scrubber_.check(context, key));
-  if (integrity == Integrity::damaged) GODWIT_CO_CHECK(co_await scrubber_.repair(context, key));
-  co_return integrity;
-}
-
 Task<void> Replica::run_maintenance(const Context& context) {
   fetcher_.kept_bodies().expire(core_.world.mono_now());
   fetcher_.recent_bodies().expire(core_.world.mono_now());

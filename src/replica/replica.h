@@ -80,8 +80,9 @@ class Replica final : public LocalPeer {
     return writer_.apply(context, write, replication);
   }
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
-                                     const GetOptions& options) {
-    return reader_.get(context, key, options);
+                                     const GetOptions& options,
+                                     IfDamaged action = IfDamaged::read_elsewhere) {
+    return reader_.get(context, key, options, action);
   }
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key) {
     return reader_.head(context, key);
@@ -120,8 +121,6 @@ class Replica final : public LocalPeer {
                                          Peer& source) {
     return reconciler_.repair_object(context, key, source);
   }
-  /// Reads the object `key`, repairs it if it is damaged (Scrubber), and returns what was read.
-  [[nodiscard]] Task<Integrity> scrub(const Context& context, const std::string& key);
 
   // The components that a task of the group drives. They live as long as this replica.
 
@@ -165,6 +164,9 @@ class Replica final : public LocalPeer {
   [[nodiscard]] Task<LastCut> last_cut(const Context& context, std::uint32_t epoch) override;
   void report_failure() override { trust_.report_failure(); }
   void recheck(const std::string& key) override { reconciler_.recheck(key); }
+  void suspect(const std::string& key) override {
+    if (core_.scrub_soon(key)) trust_.report_failure();  // wakes the maintenance task
+  }
 
  private:
   Replica(World& world, const NodeResources& shared, std::unique_ptr<Store> store,

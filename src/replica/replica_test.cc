@@ -69,6 +69,7 @@ class SilentPeer final : public Peer {
   [[nodiscard]] Store& store() override { return replica_.store(); }
   void report_failure() override { replica_.report_failure(); }
   void recheck(const std::string& key) override { replica_.recheck(key); }
+  void suspect(const std::string& key) override { replica_.suspect(key); }
 
  private:
   Replica& replica_;

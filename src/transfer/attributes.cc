@@ -3,6 +3,8 @@
 #include <zlib.h>
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <optional>
 #include <tuple>
 #include <utility>
@@ -66,6 +68,8 @@ struct CrcRing {
     return power;
   }
 };
+
+constexpr CrcRing kCrc32cRing{0x82f63b78, 4};
 
 /// Encodes the parts' sizes as pairs of a count and a size.
 std::string encode_size_runs(std::span<const Attributes::Part> parts) {
@@ -210,11 +214,24 @@ std::string composite_digest(ChecksumKind kind, std::span<const Attributes::Part
   return checksum.digest();
 }
 
+std::uint32_t concatenated_crc32c(std::uint32_t first, std::uint32_t second, Bytes second_size) {
+  static const auto factors = [] {
+    std::array<std::uint64_t, 64> by_bit{};
+    for (std::size_t i = 0; i < by_bit.size(); ++i) by_bit[i] = kCrc32cRing.shift(Bytes{1} << i);
+    return by_bit;
+  }();
+  std::uint64_t shifted = first;
+  for (Bytes left = second_size; left != 0 && shifted != 0; left &= left - 1)
+    shifted =
+        kCrc32cRing.multiply(shifted, factors[static_cast<std::size_t>(std::countr_zero(left))]);
+  return static_cast<std::uint32_t>(shifted) ^ second;
+}
+
 // crc(A + B) = crc(A) * x^(8 * |B|) + crc(B), because the initial and final inversions cancel out.
 std::string combined_crc(ChecksumKind kind, std::span<const Attributes::Part> parts) {
   GODWIT_ASSERT(is_crc(kind));
   CrcRing ring{0xedb88320, 4};
-  if (kind == ChecksumKind::crc32c) ring = {0x82f63b78, 4};
+  if (kind == ChecksumKind::crc32c) ring = kCrc32cRing;
   if (kind == ChecksumKind::crc64nvme) ring = {0x9a6c9329ac4bc9b5, 8};
   std::uint64_t whole = 0;
   std::uint64_t factor = ring.one();

@@ -80,6 +80,9 @@ class Checksummer {
                                            std::span<const Attributes::Part> parts);
 /// Derives the CRC of the whole data from the parts' CRCs. REQUIRES: `is_crc(kind)`.
 [[nodiscard]] std::string combined_crc(ChecksumKind kind, std::span<const Attributes::Part> parts);
+/// Derives the CRC-32C of two consecutive pieces of data from their own.
+[[nodiscard]] std::uint32_t concatenated_crc32c(std::uint32_t first, std::uint32_t second,
+                                                Bytes second_size);
 
 /// Passes a body through, and computes its checksum on the I/O threads.
 class ChecksummedBody final : public Body {

@@ -39,10 +39,12 @@ struct SourceCheck {
   std::string expected;            // the ETag that the hash must produce
 };
 
-SourceCheck source_check_for(const StorePair& stores, const ObjectInfo& info) {
+SourceCheck source_check_for(const StorePair& stores, const SourceReader& reader,
+                             const ObjectInfo& info) {
   const bool target_returns_md5 = stores.target.capabilities().put_returns_md5;
   const auto token = content_etag_of(stores.source, info.etag);
   if (!token) return {};
+  if (reader.verifies) return {.hash = false, .part_size = {}, .expected = info.etag};
   if (token->parts == 0) {
     return {.hash = !target_returns_md5, .part_size = {}, .expected = info.etag};
   }
@@ -75,7 +77,7 @@ PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
 }
 
 struct Copier::Impl {
-  Impl(StorePair pair, const TransferOptions& chosen, CopyResources shared)
+  Impl(StorePair pair, const TransferOptions& chosen, const CopyResources& shared)
       : stores(pair),
         options(chosen),
         resources(shared),
@@ -128,7 +130,9 @@ struct Copier::Impl {
     GetResult got = std::exchange(opened, {});
     if (!got.body) {
       const GetOptions whole{.size_hint = size_hint};
-      GODWIT_CO_TRY(got, co_await stores.source.get(context, key, whole));
+      const auto& read = resources.reader.get;
+      auto getting = read ? read(context, whole) : stores.source.get(context, key, whole);
+      GODWIT_CO_TRY(got, co_await std::move(getting));
     }
     if (guard.fits && !guard.fits(got.info)) co_return fail(unexpected_version(stores.source, key));
     co_return got;
@@ -150,7 +154,7 @@ struct Copier::Impl {
     GODWIT_CO_TRY(const std::optional<Bytes> part_size, co_await part_size_of(context, entry));
     GODWIT_CO_TRY(GetResult got, co_await open(context, entry.key, guard, entry.size));
     if (got.info.etag == entry.etag && part_size) got.info.part_size = part_size;
-    const SourceCheck check = source_check_for(stores, got.info);
+    const SourceCheck check = source_check_for(stores, resources.reader, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
     // Give the target the source's ETag only if this transfer checks the data against that ETag.
     put.content_etag = check.expected;
@@ -178,7 +182,8 @@ struct Copier::Impl {
                                      const std::string& target_key, const CopyGuard& guard) {
     GODWIT_CO_TRY(ObjectInfo info, co_await stores.source.head(context, key));
     if (guard.fits && !guard.fits(info)) co_return fail(unexpected_version(stores.source, key));
-    const PartsCopyParams params = parts_params(guard.target, info.etag);
+    PartsCopyParams params = parts_params(guard.target, info.etag);
+    params.must_stream = resources.reader.get != nullptr;
     GODWIT_CO_CHECK(co_await copy_in_parts(context, params, key, target_key));
     co_return info;
   }
@@ -221,7 +226,7 @@ struct Copier::Impl {
   std::vector<Bytes> part_sizes;
 };
 
-Copier::Copier(StorePair stores, const TransferOptions& options, CopyResources resources)
+Copier::Copier(StorePair stores, const TransferOptions& options, const CopyResources& resources)
     : impl_(std::make_unique<Impl>(stores, options, resources)) {}
 
 Copier::~Copier() = default;
@@ -237,6 +242,8 @@ void Copier::use_opened(GetResult source) {
   use_single_get();
   impl_->opened = std::move(source);
 }
+
+void Copier::use_reader(SourceReader reader) { impl_->resources.reader = std::move(reader); }
 
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {

@@ -46,6 +46,12 @@ struct Copied {
   std::string etag;
 };
 
+/// Replaces the GETs of one source object.
+struct SourceReader {
+  std::function<Task<GetResult>(const Context&, const GetOptions&)> get;
+  bool verifies = false;  ///< `get` checks every byte, so a copy need not compute the MD5 again
+};
+
 /// The limits, counters and settings that all object copies of one sync run share.
 struct CopyResources {
   World& world;
@@ -54,6 +60,7 @@ struct CopyResources {
   Observer& observer;
   const Annotate* annotate = nullptr;     ///< if null, copies keep the source's metadata
   BandwidthLimiter* bandwidth = nullptr;  ///< if set, replaces `TransferOptions::bandwidth`
+  SourceReader reader = {};               ///< see `Copier::use_reader`
 };
 
 /// Copies whole objects from one store to another, using the first method that applies:
@@ -69,7 +76,7 @@ struct CopyResources {
 /// Copies may run concurrently on the event loop thread.
 class Copier {
  public:
-  Copier(StorePair stores, const TransferOptions& options, CopyResources resources);
+  Copier(StorePair stores, const TransferOptions& options, const CopyResources& resources);
   Copier(Copier&&) = delete;
   ~Copier();
 
@@ -81,6 +88,8 @@ class Copier {
   void use_single_get();
   /// Like `use_single_get`, but the next copy reads `source`, the response to such a GET.
   void use_opened(GetResult source);
+  /// Makes later copies read through `reader`. `copy_if` then streams even within one service.
+  void use_reader(SourceReader reader);
   /// Copies the listed source object `entry` to `target_key` and returns the bytes transferred,
   /// which are also added to `progress.bytes`. Afterwards the target holds either its previous
   /// version or a version that the source had during the call. A single-request server-side copy

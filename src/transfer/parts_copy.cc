@@ -71,7 +71,8 @@ class PartsCopy {
         plan_(std::move(plan)),
         multipart_(*params.stores.target.multipart()),
         // Ceph RGW decodes the source of a part twice, and so would copy another object.
-        in_service_(same_service(params.stores) && !source.key.contains('%')),
+        in_service_(same_service(params.stores) && !params.must_stream &&
+                    !source.key.contains('%')),
         checkpoint_(params.resources.world, params.options.state_directory,
                     params.stores.source.identity().location + "/" + source.key,
                     params.stores.target.identity().location + "/" + target_key),
@@ -152,7 +153,10 @@ class PartsCopy {
 
   /// Sends a GET to the source. An "invalid range" error means that the source object has shrunk.
   Task<GetResult> get(const GetOptions& options) {
-    auto got = co_await params_.stores.source.get(context_, source_.key, options);
+    const auto& read = params_.resources.reader.get;
+    auto getting =
+        read ? read(context_, options) : params_.stores.source.get(context_, source_.key, options);
+    auto got = co_await std::move(getting);
     if (got || got.error().code() != Code::invalid_argument) co_return got;
     const std::string& name = got.error().service_code();
     const bool is_shorter = name.empty() || name == "InvalidRange";

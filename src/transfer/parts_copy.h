@@ -21,6 +21,7 @@ struct PartsCopyParams {
   /// lets a source file grow during the copy.
   std::string version = {};
   std::vector<Bytes> part_sizes = {};  ///< see Copier::keep_etag
+  bool must_stream = false;            ///< even within one service
 };
 
 /// Returns the put options that preserve `info`'s metadata, mtime, permissions and MD5-based ETag.

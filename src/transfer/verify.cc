@@ -12,10 +12,10 @@ namespace {
 enum class OnProblem : std::uint8_t { report, repair };
 
 /// One verification run, which can also repair each problem as it is found.
-class Verification final : public DiffRun {
+class CheckRun final : public DiffRun {
  public:
-  Verification(const Context& context, StorePair stores, const SyncOptions& options,
-               Observer& observer, VerifyLevel level, OnProblem on_problem)
+  CheckRun(const Context& context, StorePair stores, const SyncOptions& options, Observer& observer,
+           VerifyLevel level, OnProblem on_problem)
       : DiffRun(context, stores, options, observer),
         level_(level),
         repairs_(on_problem == OnProblem::repair) {}
@@ -154,7 +154,7 @@ Task<VerifySummary> verify(const Context& context, Store& source, Store& target,
   GODWIT_CO_CHECK(check_pair(stores));
   const SyncOptions settings{
       .transfer = options.transfer, .filter = options.filter, .run = Run::dry};
-  Verification verification(context, stores, settings, observer, options.level, OnProblem::report);
+  CheckRun verification(context, stores, settings, observer, options.level, OnProblem::report);
   GODWIT_CO_TRY(RepairSummary summary, co_await verification.verify(options.prefix));
   co_return std::move(summary.found);
 }
@@ -170,8 +170,8 @@ Task<RepairSummary> repair(const Context& context, Store& source, Store& target,
                              .extra = options.extra,
                              .max_delete = options.max_delete,
                              .run = options.run};
-  Verification verification(context, stores, settings, observer, options.verify.level,
-                            OnProblem::repair);
+  CheckRun verification(context, stores, settings, observer, options.verify.level,
+                        OnProblem::repair);
   co_return co_await verification.verify(options.verify.prefix);
 }
 

@@ -123,15 +123,13 @@ def test_damaged_ciphertext_is_never_returned_and_is_repaired(gateway):
     start(gateway)
     body, path = noise(200_000), gateway.home / "dir/k"
     gateway.put("k", body, **SSE_C)
-    before = path.stat()
+    before, ciphertext = path.stat(), path.read_bytes()
     with path.open("r+b") as file:
         file.seek(70_000)
         file.write(b"damage")
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
-    assert gateway.get("k", Range="bytes=0-9", **SSE_C) == body[:10]
-    with raises_s3_error(500, "InternalError"):
-        gateway.get("k", Range="bytes=66000-66009", **SSE_C)
-    eventually(lambda: gateway.get("k", **SSE_C) == body, ignoring=(gateway.s3.exceptions.ClientError,))
+    assert gateway.get("k", Range="bytes=69000-70999", **SSE_C) == body[69_000:71_000]
+    eventually(lambda: path.read_bytes() == ciphertext)
 
 
 @pytest.mark.quick

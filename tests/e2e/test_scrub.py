@@ -1,7 +1,6 @@
-"""Silent corruption: reads refuse it, and the scrub and repair jobs replace it from a good copy."""
+"""Silent corruption: reads avoid it, and the scrub and repair jobs replace it from a good copy."""
 import os
 
-import botocore.exceptions
 import pytest
 
 from support.daemon import GROUP
@@ -63,7 +62,7 @@ def test_repair_never_deletes_a_version_that_the_primary_has_lost(gateway):
 
 
 @pytest.mark.parametrize("kind", ["small", "streamed", "multipart"])
-def test_a_get_of_a_damaged_object_fails_and_starts_its_repair(gateway, kind):
+def test_a_get_of_a_damaged_object_succeeds_and_starts_its_repair(gateway, kind):
     gateway.start()
     parts = {"small": [b"good data"], "streamed": [noise(9 * MIB)],
              "multipart": [noise(5 * MIB), b"end"]}[kind]
@@ -74,8 +73,7 @@ def test_a_get_of_a_damaged_object_fails_and_starts_its_repair(gateway, kind):
         gateway.put("k", body)
     assert gateway.get("k") == body
     corrupt(gateway.home / "dir/k")
-    with pytest.raises((botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError)):
-        gateway.get("k")
+    assert gateway.get("k") == body
     eventually(lambda: scrub_of(gateway.daemon, "dir").get("repaired") == 1)
     assert gateway.get("k") == body
     for item in gateway.daemon.get_json(f"{GROUP}/review")["items"]:

@@ -21,6 +21,7 @@ function(godwit_add_fuzz name layer)
   endif()
 endfunction()
 
+godwit_add_fuzz(block_checksums transfer)
 godwit_add_fuzz(catalog_dump replica_format)
 godwit_add_fuzz(config config)
 godwit_add_fuzz(cut_record replica_format)

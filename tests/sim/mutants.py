@@ -314,6 +314,8 @@ MUTANTS = [
 SWARM_FEATURES = "versions,locks,tags,conditions,lifecycle,access_keys,policies,multipart,encryption,events,buckets,locations"
 HISTORY, LOCKS = "src/replica/write/versioned_write.cc", "src/replica/format/versioning.cc"
 SWARM_MUTANTS = [
+    ("range_is_not_verified", "src/transfer/verified_body.cc", "const ByteRange needed =",
+     "if (BUG) blocks.clear(); const ByteRange needed ="),
     ("legal_hold_ignored", LOCKS, "if (lock.legal_hold.value_or(false)) {", "if (!BUG && lock.legal_hold.value_or(false)) {"),
     ("lock_change_forgets_hold", LOCKS, "request.legal_hold ? request.legal_hold", "BUG || request.legal_hold ? request.legal_hold"),
     ("marker_delete_uncovers_nothing", HISTORY, "if (!current_ && previous) {", "if (!BUG && !current_ && previous) {"),

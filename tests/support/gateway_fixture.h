@@ -222,7 +222,8 @@ class GatewayTest : public testing::Test {
   Context context_{world_};
   test::PartRules part_rules_;  ///< of all stores
   StoreFaults faults_;          ///< faults of the primary stores
-  int open_bodies_ = 0;         ///< number of open GET bodies of the primary stores
+  StoreFaults target_faults_;
+  int open_bodies_ = 0;  ///< number of open GET bodies of all stores
 
  private:
   std::unique_ptr<Store> open_store(const std::string& name) {
@@ -236,7 +237,9 @@ class GatewayTest : public testing::Test {
     std::vector<group::ReplicaStore> stores;
     stores.push_back({primary, primary,
                       std::make_unique<FaultyStore>(open_store(primary), faults_, open_bodies_)});
-    stores.push_back({target, target, open_store(target)});
+    stores.push_back(
+        {target, target,
+         std::make_unique<FaultyStore>(open_store(target), target_faults_, open_bodies_)});
     const group::GroupOptions options{.group = name,
                                       .data_dir = "/" + name,
                                       .topology = Topology::primary_replica,

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "replica/copy/integrity.h"
 #include "replica/format/stored_attributes.h"
 #include "replica/state/archive.h"
 #include "store/etag.h"
@@ -46,6 +45,11 @@ bool is_side_copy(const Fetcher::CopyRequest& request) {
   return request.target_key != request.key && !request.target_key.starts_with(kCutKeys);
 }
 
+/// Returns true if `row` is too small for a copy in parts or between stores of one service.
+bool is_small_copy(const ReplicaCore& core, const ListEntry& row) {
+  return row.size <= std::min(kMaxStreamedSize, core.options.part_size);
+}
+
 /// Returns true if the store can copy `row`, its own object, for `request` without reading it, and
 /// if that is worthwhile.
 bool copies_own_in_service(const ReplicaCore& core, const ListEntry& row,
@@ -55,8 +59,7 @@ bool copies_own_in_service(const ReplicaCore& core, const ListEntry& row,
       row.key != request.target_key &&
       catalog::client_key_of(row.key) == catalog::client_key_of(request.target_key);
   if (!can.server_side_copy) return moves_version && row.size < can.version_copy_limit;
-  return moves_version || is_history_copy(request) ||
-         row.size > std::min(kMaxStreamedSize, core.options.part_size);
+  return moves_version || is_history_copy(request) || !is_small_copy(core, row);
 }
 
 /// Returns the region of the store that wrote `version`, or this region if that store is unknown.
@@ -181,17 +184,14 @@ bool may_be_edited(const Fetcher::Source& source, const Fetcher::CopyRequest& re
          request.version.content && request.version.content->crc;
 }
 
-/// Opens `source` with a body that verifies `crc`, if its ETag is not the recorded ETag. Otherwise
-/// the result has no body.
-Task<GetResult> open_if_touched(const Context& context, const Fetcher::Source& source,
-                                std::uint32_t crc) {
+/// Opens `source` if its ETag is not the recorded ETag, so that its copy is streamed and verified.
+/// Otherwise the result has no body.
+Task<GetResult> open_if_touched(const Context& context, const Fetcher::Source& source) {
   GODWIT_CO_TRY(const ObjectInfo object, co_await source.store().head(context, source.row.key));
   if (object.etag == source.row.etag) co_return GetResult();
   if (object.size != source.row.size) co_return no_such_object();
   const GetOptions whole;
-  GODWIT_CO_TRY(GetResult got, co_await source.store().get(context, source.row.key, whole));
-  verify_on_read(context.world(), got, {.crc = crc});
-  co_return got;
+  co_return co_await source.store().get(context, source.row.key, whole);
 }
 
 }  // namespace
@@ -377,9 +377,8 @@ Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
     Result<GetResult> touched;
     // A repair often follows a change that has hit the other stores too.
     if (first.replica == nullptr && may_be_edited(source, request))
-      touched = co_await open_if_touched(context, source, *request.version.content->crc);
-    const bool is_touched = touched && touched->body;
-    if (is_touched) source.opened = &*touched;
+      touched = co_await open_if_touched(context, source);
+    if (touched && touched->body) source.opened = &*touched;
     const bool is_part =
         kind_of(request.target_key).has_draft && part_number_in(request.target_key) != 0;
     auto copying = is_part && i == 0 && assembler_.downloads_parts()
@@ -392,9 +391,6 @@ Task<catalog::StoredObject> Fetcher::copy_from_any(const Context& context,
       copied = std::unexpected(touched.error());
     }
     if (copied) co_return copied;
-    if (is_touched && copied.error().code() == Code::corrupted &&
-        copied.error().outcome() == Outcome::not_applied)
-      copied = no_such_object();
     if (copied.error().code() == Code::not_found) {
       // A search of the other stores takes several round trips, while the push waits for the lock.
       if (request.target_key == request.key &&
@@ -561,33 +557,9 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     }
     stamp_copy(core_, source, request, info, copy.metadata);
   };
-  const transfer::StorePair stores{from, core_.store};
-  const bool is_metered = source.replica != &self_ && core_.is_target();
-  auto copier = copies_.between(stores, &annotate, is_metered ? &bandwidth_ : nullptr);
-  // The data of a server-side copy bypasses the limit.
-  const bool must_stream = is_metered && !bandwidth_.unlimited();
-  const bool is_small = row.size <= std::min(kMaxStreamedSize, core_.options.part_size);
-  const bool is_own = source.replica == &self_;
-  const bool is_open = source.opened != nullptr && source.opened->body;
-  const bool is_hot = is_open || (!is_own && rewritten_.contains(row.key, core_.world.mono_now()));
-  const bool is_in_service =
-      !is_hot && (is_own ? copies_own_in_service(core_, row, request)
-                         : !is_small && !must_stream && transfer::same_service(stores));
-  // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
-  if (row.size > core_.options.part_size && !is_in_service && source.part_sizes.empty())
-    row.etag.clear();
-  copier.keep_etag(source.part_sizes);
-  if (is_hot) copier.use_single_get();
-  if (is_open) copier.use_opened(std::move(*source.opened));
-  const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
-  Result<catalog::StoredObject> copied;
-  if (is_in_service) {
-    copied = co_await copy_in_service(context, copier, source, row, request.target_key, guard);
-  } else {
-    copied = co_await copy_streamed(context, copier, row, request.target_key, guard);
-  }
+  auto copied = co_await copy_checked(context, source, row, request, fits, annotate);
   if (copied && copied->etag == source.row.etag) copied->part_sizes = source.part_sizes;
-  if (!copied && !is_other && !is_small && may_be_source_change(copied.error()))
+  if (!copied && !is_other && !is_small_copy(core_, row) && may_be_source_change(copied.error()))
     rewritten_.add(row.key, core_.world.mono_now());
   if (!is_other) co_return copied;
   // The source held the wrong version, which is now in this store unless the copy had no effect.
@@ -595,6 +567,70 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   if (is_harmless) co_return fail(Code::not_found, "the store holds a different version");
   co_return fail(
       Error(Code::unavailable, "the object changed while it was copied").with(Outcome::applied));
+}
+
+/// Moves the bytes of `copy`, and verifies those that leave their store or service. Any other copy
+/// keeps the version's checksums, so that its reads detect inherited damage.
+Task<catalog::StoredObject> Fetcher::copy_checked(const Context& context, const Source& source,
+                                                  ListEntry row, const CopyRequest& request,
+                                                  const transfer::SourcePredicate& fits,
+                                                  const transfer::Annotate& annotate) {
+  const transfer::StorePair stores{source.store(), core_.store};
+  const bool is_own = source.replica == &self_;
+  const bool is_metered = !is_own && core_.is_target();
+  const bool is_open = source.opened != nullptr && source.opened->body;
+  const bool is_hot = is_open || (!is_own && rewritten_.contains(row.key, core_.world.mono_now()));
+  // Nothing verifies a copy by the kernel. Only other programs' files need one, to stay sparse.
+  const bool is_from_disk = !is_own && stores.source.capabilities().no_late_writes;
+  const catalog::SharedContent& content = request.version.content;
+  const bool is_client_write = content && content->crc;
+  // A server-side copy would also bypass the limit, and the blocks that a repair takes elsewhere.
+  const bool must_stream = (is_from_disk && is_client_write) ||
+                           (is_metered && !bandwidth_.unlimited()) || source.is_only;
+  const bool is_in_service = !is_hot && (is_own ? copies_own_in_service(core_, row, request)
+                                                : !is_small_copy(core_, row) && !must_stream &&
+                                                      transfer::same_service(stores));
+
+  // The other callers try the next source themselves.
+  const auto action = is_own || source.is_only ? IfDamaged::read_elsewhere : IfDamaged::fail;
+  CheckedSource checked(core_, self_, {*source.replica, row.key, request.key, request.version},
+                        stores.source, {row.size, row.etag}, action);
+  auto copier = copies_.between(stores, &annotate, is_metered ? &bandwidth_ : nullptr);
+  copier.keep_etag(source.part_sizes);
+  copier.use_reader({std::bind_front(&CheckedSource::get, &checked), checked.verifies()});
+  const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
+  Result<catalog::StoredObject> copied;
+  if (is_in_service) {
+    if (is_from_disk) {
+      Result<void> read = co_await checked.read_all(context);
+      if (!read) copied = fail(std::move(read).error().with(Outcome::not_applied));
+    }
+    if (copied)
+      copied = co_await copy_in_service(context, copier, source, row, request.target_key, guard);
+  } else {
+    // Without a source ETag to preserve, the copier uses parts, so a failure loses only one part.
+    if (row.size > core_.options.part_size && source.part_sizes.empty()) row.etag.clear();
+    if (is_hot || checked.needs_single_get()) copier.use_single_get();
+    if (is_open) copier.use_opened(checked.adopt(context, std::move(*source.opened)));
+    copied = co_await copy_streamed(context, copier, row, request.target_key, guard);
+  }
+
+  if (copied && request.target_key == request.key)
+    co_await record_checksums(context, core_, request.key, request.version.dot, checked.computed());
+  if (copied || !is_damage(copied.error())) co_return copied;
+  // A file that was edited in place keeps its stamp, but no longer holds the version.
+  if (checked.has_changed() && copied.error().outcome() == Outcome::not_applied)
+    co_return no_such_object();
+  co_return fail(std::move(copied).error().with(is_own ? Retry::never : Retry::later));
+}
+
+transfer::Verification Fetcher::verification(const Context& context, const std::string& key,
+                                             const catalog::Version& version,
+                                             const ObjectInfo& object, IfDamaged action,
+                                             Peer* holder) const {
+  Peer& replica = holder != nullptr ? *holder : self_;
+  return {recorded_checksums(replica.store(), core_.options.owner_of(key), version, object),
+          other_copies(context, core_, self_, {replica, object.key, key, version}, action)};
 }
 
 /// Like `copy`, for a part. Keeps the body, so that the assembly need not download it.

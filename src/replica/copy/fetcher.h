@@ -7,6 +7,7 @@
 
 #include "replica/copy/assembler.h"
 #include "replica/copy/body_finder.h"
+#include "replica/copy/integrity.h"
 #include "replica/copy/kept_bodies.h"
 #include "replica/copy/rewritten_keys.h"
 #include "replica/trust/store_trust.h"
@@ -100,6 +101,12 @@ class Fetcher {
   [[nodiscard]] BodyFinder search(const std::string& key, const catalog::Version& version) const {
     return {core_, &self_, key, version};
   }
+  /// Returns how to verify `object`, which holds `version` of `key` at `holder`, by default in this
+  /// replica's store.
+  [[nodiscard]] transfer::Verification verification(const Context& context, const std::string& key,
+                                                    const catalog::Version& version,
+                                                    const ObjectInfo& object, IfDamaged action,
+                                                    Peer* holder = nullptr) const;
   /// Returns the peer's state of `key`, and sets `opened` to a GET of the current version if both
   /// agree. A GET that is sent later misses a key that is rewritten within each round trip.
   /// Errors: those of Peer::read_key.
@@ -154,6 +161,11 @@ class Fetcher {
   [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
                                                  const CopyRequest& request);
+  [[nodiscard]] Task<catalog::StoredObject> copy_checked(const Context& context,
+                                                         const Source& source, ListEntry row,
+                                                         const CopyRequest& request,
+                                                         const transfer::SourcePredicate& fits,
+                                                         const transfer::Annotate& annotate);
   [[nodiscard]] Task<catalog::StoredObject> copy_and_spool(const Context& context, Source source,
                                                            const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy_streamed(const Context& context,

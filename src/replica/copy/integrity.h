@@ -1,68 +1,80 @@
 #pragma once
 
-#include <functional>
+#include <map>
 #include <memory>
-#include <optional>
-#include <span>
 #include <string>
 
-#include "base/crc.h"
-#include "catalog/rules.h"
-#include "replica/format/stamp.h"
-#include "store/store.h"
+#include "replica/format/stored_attributes.h"
+#include "replica/state/replica_core.h"
 
-/// Detects silent corruption. A client's write records the CRC-32C of its data in the version
-/// (catalog::Content), and every read of a whole object compares the bytes with that CRC. The MD5
-/// in an ETag would serve too, but costs 16 times as much CPU, so it is only the fallback.
+/// Connects transfer/verified_body.h to a replica: where a version's other copies are, whom to tell
+/// about damage, and how a version gets the checksums that its write did not record.
 namespace godwit::replica {
 
-/// The CRC-32C of `size` consecutive bytes of an object.
-struct PartCrc {
-  Bytes size = 0;
-  std::uint32_t crc = 0;
+/// What a read does with a damaged block, besides reporting it.
+enum class IfDamaged : std::uint8_t { read_elsewhere, fail };
+
+/// An object that is being read.
+struct ReadCopy {
+  Peer& holder;
+  std::string name;  ///< in the holder's store
+  std::string key;
+  catalog::Version version;
 };
 
-/// Returns the CRC-32C of `bytes`. Uses an I/O thread unless they are few.
-[[nodiscard]] asio::awaitable<std::uint32_t> crc_of(World& world, std::string_view bytes);
-/// Derives the CRC-32C of the concatenation of `parts`.
-[[nodiscard]] std::uint32_t concatenated_crc(std::span<const PartCrc> parts);
+/// Returns the copies of the same version in all stores, starting with `self`, the replica of
+/// `core`. Damage is reported to the holder. The replicas must outlive the result.
+[[nodiscard]] std::unique_ptr<transfer::OtherCopies> other_copies(const Context& context,
+                                                                  const ReplicaCore& core,
+                                                                  Peer& self, ReadCopy read,
+                                                                  IfDamaged action);
 
-/// Passes a body through, and computes its CRC-32C. `source` must outlive this object.
-class CrcBody final : public Body {
+/// Adds `checksums` to the version `dot` of `key`, which may still be pending. Logs any error.
+[[nodiscard]] asio::awaitable<void> record_checksums(const Context& context,
+                                                     const ReplicaCore& core, std::string key,
+                                                     catalog::Dot dot,
+                                                     const transfer::BlockChecksums& checksums);
+
+/// Reads the source of one copy, whole or in concurrent ranges. Verifies the bytes if the version
+/// has checksums, and otherwise computes the version's first checksums. Must outlive its bodies.
+class CheckedSource {
  public:
-  explicit CrcBody(Body& source) : source_(source) {}
-  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
-  /// Describes the bytes that have been read.
-  [[nodiscard]] PartCrc result() const { return {size_, crc_.value()}; }
+  /// `store` is the holder's store or a view of it, and should hold `stored`. All references must
+  /// outlive this object.
+  CheckedSource(const ReplicaCore& core, Peer& self, ReadCopy read, Store& store,
+                catalog::StoredObject stored, IfDamaged action);
+
+  /// Returns true if the version has checksums, so that every range is verified. Otherwise only a
+  /// GET of the whole object is verified, by any checksum that the object carries.
+  [[nodiscard]] bool verifies() const { return !expected_.blocks().empty(); }
+  /// Returns true if a copy in ranges would not be verified, or would read each block repeatedly.
+  [[nodiscard]] bool needs_single_get() const;
+  /// Like Store::get. A body fails with corrupted if the source is damaged.
+  [[nodiscard]] Task<GetResult> get(const Context& context, const GetOptions& options);
+  /// Like `get`, for the response to an earlier GET of the whole object.
+  [[nodiscard]] GetResult adopt(const Context& context, GetResult whole);
+  /// Reads the whole object, for a copy whose bytes bypass this process.
+  [[nodiscard]] Task<void> read_all(const Context& context);
+
+  /// Returns true if a response had another ETag than `stored`, as a file has after an edit.
+  [[nodiscard]] bool has_changed() const { return has_changed_; }
+  /// Returns the first checksums. Has no blocks unless every byte of the object has been read.
+  [[nodiscard]] transfer::BlockChecksums computed() const;
 
  private:
-  Body& source_;
-  Crc32c crc_;
-  Bytes size_ = 0;
+  [[nodiscard]] transfer::Verification verification(const Context& context,
+                                                    transfer::Checksums expected) const;
+  void observe(GetResult& got, Bytes offset);
+
+  const ReplicaCore& core_;
+  Peer& self_;
+  const ReadCopy read_;
+  Store& store_;
+  const catalog::StoredObject stored_;
+  const IfDamaged action_;
+  const transfer::BlockChecksums expected_;
+  std::map<Bytes, transfer::BlockChecksums> ranges_;  ///< that have been read, by offset
+  bool has_changed_ = false;
 };
-
-/// The checksum that the bytes of an object must have. At most one field is set.
-struct Checksum {
-  std::optional<std::uint32_t> crc = {};
-  std::string md5 = {};  ///< in hex
-
-  [[nodiscard]] bool is_known() const { return crc || !md5.empty(); }
-};
-
-/// Returns the checksum that godwit recorded for `object`, which holds `version` in `store`. An
-/// object that another program wrote has none, but godwit's copies of that object may have an MD5.
-[[nodiscard]] Checksum recorded_checksum(const Store& store, const Owner& owner,
-                                         const catalog::Version& version, const ObjectInfo& object);
-
-/// Returns true if a GET with `options` returns all bytes of `object`.
-[[nodiscard]] inline bool selects_all(const GetOptions& options, const ObjectInfo& object) {
-  return !options.range || (options.range->offset == 0 && options.range->size >= object.size);
-}
-
-/// Makes the body of `object`, which must be the whole object, verify `expected`. If the bytes
-/// differ, the read of the last bytes calls `on_damage` and fails with corrupted, so a reader never
-/// receives all bytes of a damaged object. Does nothing if the checksum is unknown.
-void verify_on_read(World& world, GetResult& object, Checksum expected,
-                    std::function<void()> on_damage = {});
 
 }  // namespace godwit::replica

@@ -7,7 +7,6 @@
 
 #include "base/integer.h"
 #include "crdt/merge.h"
-#include "replica/copy/integrity.h"
 #include "replica/state/archive.h"
 
 namespace godwit::replica {
@@ -34,20 +33,6 @@ std::unexpected<Error> superseded() {
   return fail(Code::not_found, "a version was replaced while it was read");
 }
 
-/// Returns the requested range of the current object, without merging.
-Task<ReadResult> read_unmerged(const Context& context, Store& store, const std::string& key,
-                               const GetOptions& options, ReadResult current) {
-  if (!options.range) co_return current;
-  current.object.body.reset();
-  GODWIT_CO_TRY(GetResult part, co_await store.get(context, key, options));
-  // Keep the version's public ETag and time, unless another write has replaced the object.
-  ObjectInfo& info = current.object.info;
-  if (part.info.metadata != info.metadata || part.info.size != info.size)
-    info = std::move(part.info);
-  current.object.body = std::move(part.body);
-  co_return current;
-}
-
 }  // namespace
 
 /// Reads a conflict's loser from the local archive, fetching it from a peer first if necessary.
@@ -61,8 +46,8 @@ Task<std::optional<MergeSide>> VersionMerger::read_archived(const Context& conte
   auto found = co_await core_.store.get(context, entry, complete);
   if (is_not_found(found)) co_return std::nullopt;
   if (!found) co_return std::unexpected(std::move(found).error());
-  verify_on_read(core_.world, *found,
-                 recorded_checksum(core_.store, core_.options.owner_of(key), loser, found->info));
+  verify_whole(core_.world, *found,
+               fetcher_.verification(context, key, loser, found->info, IfDamaged::read_elsewhere));
   const auto stamp = core_.stamp(found->info, key);
   const Version version = public_version(loser, stamp ? stamp->version.region : "");
   ReadResult got{.object = *std::move(found), .version = version};
@@ -81,10 +66,9 @@ Task<ReadResult> VersionMerger::read_merged(const Context& context, const std::s
   const auto erased = std::erase_if(others, [&](const auto& other) { return other.dot == dot; });
   // The store holds a version that the catalog has not recorded yet, so the caller must retry.
   if (erased == 0 && missing == IfMissing::fail) co_return superseded();
-  if (others.empty() || current.object.info.size > kLargestMergeBody) {
-    co_return co_await read_unmerged(context, core_.store, key, options, std::move(current));
-  }
+  if (current.object.info.size > kLargestMergeBody) co_return current;
   GODWIT_CO_TRY(MergeSide merged, co_await side_of(current));
+  if (others.empty()) co_return co_await range_of(options, std::move(current), merged.body);
   const std::string current_body = merged.body;
   std::ranges::sort(others, {}, &catalog::Version::time);  // the same order at every replica
   for (const catalog::Version& other_version : others) {

@@ -23,7 +23,8 @@ class VersionMerger {
 
   /// Merges `current`, the store's complete current object, with the key's other versions, and
   /// returns the range that `options` selects. Returns only the latest version if the merger fails
-  /// or a body is too large. Errors: store errors; not_found for IfMissing::fail.
+  /// or a body is too large. REQUIRES: no range if `current` is too large. Errors: store errors;
+  /// not_found for IfMissing::fail.
   [[nodiscard]] Task<ReadResult> read_merged(const Context& context, const std::string& key,
                                              const GetOptions& options, ReadResult current,
                                              IfMissing missing);

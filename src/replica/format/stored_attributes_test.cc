@@ -46,6 +46,25 @@ TEST(StoredAttributes, give_way_to_the_limit_on_metadata) {
   EXPECT_EQ(rebuilt_content(uploaded_content(3), full), catalog::Content());
 }
 
+TEST(StoredAttributes, merge_the_block_checksums_until_they_fit) {
+  using transfer::BlockChecksums;
+  BlockChecksums written;
+  for (std::uint32_t crc = 0; crc < 1000; ++crc)
+    written.append(BlockChecksums::of_whole(BlockChecksums::kBlockSize, crc));
+  catalog::Content content;
+  set_checksums(content, written);
+  for (const auto& [note_size, blocks] : {std::pair(0U, 125U), std::pair(1400U, 16U)}) {
+    ObjectInfo object{.size = written.size(),
+                      .metadata = {.user = {{"note", std::string(note_size, 'x')}}}};
+    store_attributes(object.metadata, "k", object.size, content);
+    catalog::Content rebuilt;
+    restore_attributes(object, rebuilt);
+    const BlockChecksums restored = checksums_in(&rebuilt, object.size);
+    EXPECT_EQ(restored.blocks().size(), blocks);
+    EXPECT_EQ(restored.crc(), written.crc());
+  }
+}
+
 TEST(StoredAttributes, add_nothing_to_a_small_object_without_a_checksum) {
   Metadata metadata;
   store_attributes(metadata, "k", 100, {.etag = std::string(32, 'a')});

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "replica/copy/integrity.h"
-
 namespace godwit::replica {
 
 Task<ReadResult> read_hole(const Context& context, const ReplicaCore& core, const Fetcher& fetcher,
@@ -21,13 +19,16 @@ Task<ReadResult> read_hole(const Context& context, const ReplicaCore& core, cons
       if (options == nullptr) break;
       GODWIT_CO_CHECK(resolve_range(*options, found.object.size));
       Store& store = found.replica->store();
-      Result<GetResult> got = co_await store.get(context, found.object.key, *options);
+      auto verification = fetcher.verification(context, key, *version, found.object,
+                                               IfDamaged::read_elsewhere, found.replica);
+      const GetOptions sent = transfer::widened(*options, verification.expected.crcs);
+      Result<GetResult> got = co_await store.get(context, found.object.key, sent);
       core.report("read a hole from another store", got);
       if (!got || got->info.etag != found.object.etag) continue;
+      const transfer::AnsweredGet answered{store, found.object.key, sent, found.object.etag};
+      if (!co_await verify_range(context, answered, *got, *options, std::move(verification)))
+        continue;
       object.body = std::move(got->body);
-      const Owner owner = core.options.owner_of(key);
-      if (selects_all(*options, object.info))
-        verify_on_read(core.world, object, recorded_checksum(store, owner, *version, object.info));
       break;
     }
     core.world.mark("a hole is read from another store");

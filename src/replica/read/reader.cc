@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "crdt/merge.h"
 #include "replica/format/marker.h"
 #include "replica/read/history_listing.h"
 #include "replica/read/hole_reader.h"
@@ -29,6 +30,36 @@ Task<catalog::KeyState> find_public(const Context& context, ReplicaCore& core,
                                   : find_with_imported_labels(context, core, key);
 }
 
+/// Returns the GET that has the blocks of the range in `options`, unless the key is replaced first.
+Task<GetOptions> widen_by_catalog(const Context& context, ReplicaCore& core, const std::string& key,
+                                  const GetOptions& options) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(context, key));
+  const auto version = core.winner(state.record.versions);
+  if (!version) co_return options;
+  co_return transfer::widened(options, checksums_in(version->content.get(), state.stored.size));
+}
+
+/// Returns the version in `state` that `object` holds, which may be a pending write, or null.
+const catalog::Version* stored_version(const ReplicaCore& core, const std::string& key,
+                                       const ObjectInfo& object, const catalog::KeyState& state) {
+  const auto stamp = state.pending ? core.stamp(object, key) : std::nullopt;
+  if (stamp && stamp->dot == state.pending) {
+    for (const catalog::Record* const record : {&state.record, &state.change}) {
+      const auto written = std::ranges::find(record->versions, stamp->dot, &catalog::Version::dot);
+      if (written != record->versions.end()) return &*written;
+    }
+  }
+  return chosen(core.options.policy, state.record.versions);
+}
+
+/// Gives `object`, which holds `version` of `key`, the attributes that clients see.
+void describe_for_clients(const std::string& key, ObjectInfo& object,
+                          const catalog::Version* version, const catalog::KeyState& state) {
+  if (kind_of(key).is_in_history && version != nullptr && version->label().empty())
+    version = labelled(state.record);
+  if (version != nullptr) set_public_attributes(object, *version);
+}
+
 Result<Head> head_of(const ReplicaCore& core, Result<ReadResult> got) {
   if (!got) return std::unexpected(std::move(got).error());
   return Head{std::move(got->object.info), std::move(got->version), core.options.name};
@@ -37,19 +68,22 @@ Result<Head> head_of(const ReplicaCore& core, Result<ReadResult> got) {
 }  // namespace
 
 Task<ReadResult> Reader::get(const Context& context, const std::string& key,
-                             const GetOptions& options) {
+                             const GetOptions& options, IfDamaged action) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
   if (kind_of(key).has_value_in_catalog)
     co_return co_await get_system_record(context, key, options);
-  GODWIT_CO_TRY(const bool merges, co_await needs_merge(context, key));
-  const GetOptions without_range{.range = {}, .if_match = options.if_match};
+  GODWIT_CO_TRY(const bool may_merge, co_await needs_merge(context, key));
+  GetOptions sent{.range = {}, .if_match = options.if_match, .size_hint = options.size_hint};
   bool was_refused = false;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (core_.catalog.self().holes > 0) {
       GODWIT_CO_TRY(const auto hole, co_await find_hole(context, key));
       if (hole) co_return co_await read_hole(context, core_, fetcher_, key, *hole, &options);
     }
-    auto response = co_await core_.store.get(context, key, merges ? without_range : options);
+    if (options.range && !may_merge) {
+      GODWIT_CO_TRY(sent, co_await widen_by_catalog(context, core_, key, options));
+    }
+    auto response = co_await core_.store.get(context, key, sent);
     core_.report_if_damaged(key, response);
     if (!response && !is_not_found(response)) {
       // The store may have checked the range or the ETag against a late write.
@@ -64,20 +98,29 @@ Task<ReadResult> Reader::get(const Context& context, const std::string& key,
     }
     ObjectInfo* const object = response ? &response->info : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
-    Checksum checksum;
-    std::optional<Version> version = identify(key, object, state, &checksum);
+    std::optional<Version> version = reconciler_.match(key, object, state);
     if (!version) {
       if (response) response->body.reset();  // releases the connection
       GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
       continue;
     }
     if (!response) co_return std::unexpected(response.error());
-    if (merges || selects_all(options, *object)) {
-      verify_on_read(core_.world, *response, std::move(checksum), [this, key] {
-        core_.report_damage(key);
-        trust_.report_failure();  // wakes the maintenance task, which starts the repair
-      });
+    const catalog::Version* const stored = stored_version(core_, key, *object, state);
+    transfer::Verification verification;
+    if (stored != nullptr && stored->time == version->time)
+      verification = fetcher_.verification(context, key, *stored, *object, action);
+    const bool merges = may_merge && object->size <= kLargestMergeBody;
+    if (merges || !options.range) {
+      verify_whole(core_.world, *response, std::move(verification));
+    } else {
+      if (verification.expected.is_coarse(object->size)) core_.scrub_soon(key);
+      const transfer::AnsweredGet answered{core_.store, key, sent, object->etag};
+      auto opened =
+          co_await verify_range(context, answered, *response, options, std::move(verification));
+      if (is_not_found(opened) || (!opened && is_unmet_condition(opened.error()))) continue;
+      GODWIT_CO_CHECK(opened);
     }
+    describe_for_clients(key, *object, stored, state);
     Result<ReadResult> current(std::in_place, *std::move(response), *std::move(version));
     if (!merges) co_return current;
     current->object.info.attributes.clear();  // they describe only one of the merged versions
@@ -95,7 +138,7 @@ Task<Head> Reader::head(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const bool merges, co_await needs_merge(context, key));
   if (!merges) co_return co_await head_stored(context, key);
   const GetOptions options;
-  GODWIT_CO_TRY(ReadResult merged, co_await get(context, key, options));
+  GODWIT_CO_TRY(ReadResult merged, co_await get(context, key, options, IfDamaged::read_elsewhere));
   co_return Head{std::move(merged.object.info), std::move(merged.version), core_.options.name};
 }
 
@@ -121,9 +164,12 @@ Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
     }
     ObjectInfo* const object = response ? &*response : nullptr;
     GODWIT_CO_TRY(const catalog::KeyState state, co_await find_public(context, core_, key));
-    std::optional<Version> version = identify(key, object, state);
+    std::optional<Version> version = reconciler_.match(key, object, state);
     if (version && !response) co_return std::unexpected(response.error());
-    if (version) co_return Head{*std::move(response), *std::move(version), core_.options.name};
+    if (version) {
+      describe_for_clients(key, *object, stored_version(core_, key, *object, state), state);
+      co_return Head{*std::move(response), *std::move(version), core_.options.name};
+    }
     GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
   }
   co_return core_.in_doubt_error(key);
@@ -178,30 +224,6 @@ Task<std::optional<catalog::KeyState>> Reader::find_hole(const Context& context,
   }
   if (!state.stored.is_hole()) co_return std::nullopt;
   co_return state;
-}
-
-/// Like Reconciler::match, and gives a matching `object` the attributes that clients see. Also
-/// sets `checksum`, unless it is null.
-std::optional<Version> Reader::identify(const std::string& key, ObjectInfo* object,
-                                        const catalog::KeyState& state, Checksum* checksum) const {
-  std::optional<Version> matched = reconciler_.match(key, object, state);
-  if (!matched || object == nullptr) return matched;
-  const catalog::Version* version = chosen(core_.options.policy, state.record.versions);
-  const auto stamp = state.pending ? core_.stamp(*object, key) : std::nullopt;
-  if (stamp && stamp->dot == state.pending) {
-    for (const catalog::Record* const record : {&state.change, &state.record}) {
-      const auto written = std::ranges::find(record->versions, stamp->dot, &catalog::Version::dot);
-      if (written != record->versions.end()) version = &*written;
-    }
-  }
-  if (checksum != nullptr && version != nullptr && version->time == matched->time) {
-    *checksum = recorded_checksum(core_.store, core_.options.owner_of(key), *version, *object);
-  }
-  if (kind_of(key).is_in_history && version != nullptr && version->label().empty()) {
-    version = labelled(state.record);
-  }
-  if (version != nullptr) set_public_attributes(*object, *version);
-  return matched;
 }
 
 Task<std::set<std::string>> Reader::settle_catalog(const Context& context) const {

@@ -20,11 +20,10 @@ class Reader {
         reconciler_(reconciler),
         applier_(applier) {}
 
-  /// Reads the version that the conflict policy selects. Errors: also not_found. Without
-  /// a range, the body verifies the object's checksum (integrity.h). A hole is read from another
-  /// store (hole_reader.h).
+  /// Reads the version that the conflict policy selects. The body verifies its bytes (integrity.h).
+  /// A hole is read from another store (hole_reader.h). Errors: also not_found.
   [[nodiscard]] Task<ReadResult> get(const Context& context, const std::string& key,
-                                     const GetOptions& options);
+                                     const GetOptions& options, IfDamaged action);
   /// Like `get`, without the body.
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key);
   /// Like `head`, but describes the stored object even if `get` would merge several versions, and
@@ -44,9 +43,6 @@ class Reader {
  private:
   [[nodiscard]] Task<ReadResult> get_system_record(const Context& context, const std::string& key,
                                                    GetOptions options);
-  [[nodiscard]] std::optional<Version> identify(const std::string& key, ObjectInfo* object,
-                                                const catalog::KeyState& state,
-                                                Checksum* checksum = nullptr) const;
   [[nodiscard]] Task<std::optional<catalog::KeyState>> find_hole(const Context& context,
                                                                  const std::string& key);
   [[nodiscard]] Task<ReadResult> read_elsewhere(const Context& context, const std::string& key,

@@ -151,10 +151,10 @@ asio::awaitable<bool> rules_out_delete(const Context& context, const ReplicaCore
   co_return !is_async;
 }
 
-/// Returns the checksum that the catalog has for `version`. A rebuilt catalog has no CRC.
-Checksum catalog_checksum(const catalog::Version& version) {
-  if (!version.content) return {};
-  if (version.content->crc) return {.crc = version.content->crc};
+/// Returns the checksums that the catalog has for `version`, of `size` bytes.
+transfer::Checksums catalog_checksums(const catalog::Version& version, Bytes size) {
+  transfer::Checksums recorded{.crcs = checksums_in(version.content.get(), size)};
+  if (!version.content || recorded.is_known()) return recorded;
   const std::string original = Label::of(version).etag;
   const auto etag = ContentEtag::parse(original);
   if (!etag || etag->parts > 0 || !envelope_of(version).empty()) return {};
@@ -176,14 +176,14 @@ Task<bool> has_expected_bytes(const Context& context, const ReplicaCore& core,
   if (object.size != record.stored.size || lacks_envelope(object, *record.expected))
     co_return false;
   if (object.size == 0) co_return true;
-  const Checksum checksum = catalog_checksum(*record.expected);
-  if (!checksum.is_known()) co_return false;
+  const transfer::Checksums checksums = catalog_checksums(*record.expected, object.size);
+  if (!checksums.is_known()) co_return false;
   const GetOptions whole;
   Result<GetResult> got = co_await core.store.get(context, object.key, whole);
   if (!got && got.error().code() == Code::corrupted) co_return false;
   if (!got) co_return std::unexpected(got.error());
   if (got->info.etag != object.etag) co_return core.in_doubt_error(object.key);
-  verify_on_read(core.world, *got, checksum);
+  transfer::verify_whole(core.world, *got, {checksums});
   std::vector<std::byte> buffer(std::min<Bytes>(object.size, 256 * kKiB));
   while (true) {
     const Result<std::size_t> count = co_await got->body->read(buffer);
@@ -213,7 +213,7 @@ Task<bool> passes_for_expected(const Context& context, const ReplicaCore& core, 
   if (finding == Finding::recorded) {
     const bool must_read = is_suspect && kind_of(object.key).is_in_history &&
                            !record.stored.etag.empty() &&
-                           catalog_checksum(*record.expected).is_known();
+                           catalog_checksums(*record.expected, record.stored.size).is_known();
     if (!must_read) co_return true;
     co_return co_await has_expected_bytes(context, core, object, record);
   }

@@ -193,6 +193,8 @@ Task<ReadResult> open_archived(const Context& context, Store& store, const std::
   GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
   const GetOptions whole;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, object.key, whole));
+  if (!is_damaged(name))
+    transfer::verify_whole(context.world(), got, {checksums_in(store, got.info)});
   got.info.key = original_key(object, kArchiveKeys);
   catalog::Content content;
   restore_attributes(object, content);

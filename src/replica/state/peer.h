@@ -125,6 +125,8 @@ class Peer {
   virtual void report_failure() = 0;
   /// Asks the peer to compare `key` with its catalog soon, because a copy from the peer failed.
   virtual void recheck(const std::string& key) = 0;
+  /// Asks the peer to scrub its object `key` soon, because a read has received damaged bytes.
+  virtual void suspect(const std::string& key) = 0;
 };
 
 /// A replica on another node. The remote node itself pulls changes from this node's replicas.

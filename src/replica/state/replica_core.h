@@ -22,6 +22,8 @@ namespace godwit::replica {
 
 /// Maximum number of attempts when a key keeps changing.
 inline constexpr int kMaxAttempts = 8;
+/// Maximum number of keys that await a repair, and of those that await a scrub.
+inline constexpr std::size_t kMaxDamagedKeys = 1000;
 /// The write ID that stands for "no object", as the result of a delete.
 inline constexpr catalog::Dot kNoObject{};
 
@@ -64,6 +66,8 @@ struct ReplicaCore {
   catalog::VersionVector lost = {};
   /// The keys whose objects contradict their checksums, until Scrubber has repaired them.
   std::set<std::string> damaged = {};
+  /// The keys that Scrubber reads ahead of its next pass.
+  std::set<std::string> to_scrub = {};
 
   [[nodiscard]] bool is_target() const {
     return roles.has_primary && roles.primary != options.name;
@@ -123,8 +127,12 @@ struct ReplicaCore {
   }
   /// Adds `key` to `damaged`. If that set is full, the next pass of the scrub finds the key again.
   void report_damage(const std::string& key) {
-    constexpr std::size_t kMaxDamagedKeys = 1000;
     if (damaged.size() < kMaxDamagedKeys) damaged.insert(key);
+  }
+  /// Adds `key` to `to_scrub`. Returns false if that is needless, or if the set is full.
+  bool scrub_soon(const std::string& key) {
+    return to_scrub.size() < kMaxDamagedKeys && !damaged.contains(key) &&
+           to_scrub.insert(key).second;
   }
   /// Reports damage if the store has refused the object `key`, as an encrypted store does with a
   /// forged object.

@@ -8,6 +8,7 @@
 #include "replica/copy/integrity.h"
 #include "replica/format/marker.h"
 #include "store/etag.h"
+#include "transfer/bodies.h"
 
 namespace godwit {
 BOOST_DESCRIBE_STRUCT(ScrubStatus, (), (finished, objects, bytes, repaired))
@@ -43,6 +44,35 @@ Task<void> discard_body(const Context& context, Body& body, Bytes size, bool is_
     }
     if (count == 0) co_return Result<void>();
   }
+}
+
+/// Fails unless the damaged `object` contradicts checksums that it once had. Checksums from another
+/// copy prove only a difference: that copy may have rotted before they were computed, and some
+/// programs keep the modification time when they edit a file.
+Task<void> check_is_proven(const Context& context, const ReplicaCore& core,
+                           const ObjectInfo& object) {
+  GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(context, object.key));
+  const auto version = core.winner(state.record.versions);
+  const catalog::SharedContent content = version ? version->content : nullptr;
+  const auto stamp = core.stamp(object, object.key);
+  if (!content || content->crc || content->blocks.empty() ||
+      (stamp && stamp->dot == version->dot && !content->is_rebuilt))
+    co_return Result<void>();
+  const GetOptions whole;
+  Result<GetResult> got = co_await core.store.get(context, object.key, whole);
+  Result<void> read;
+  if (!got) {
+    read = std::unexpected(got.error());
+  } else {
+    transfer::verify_whole(core.world, *got, {checksums_in(core.store, got->info)});
+    Bytes size = 0;
+    read = co_await transfer::read_through(*got->body, size);
+  }
+  if (!read) co_return read.error().retry() == Retry::never ? Result<void>() : read;
+  co_return fail(Error(Code::corrupted, "the copies differ, and no checksum proves which is right")
+                     .at(location_of(core.store, "get", object.key))
+                     .with_hint("write the right data again, or replace this copy with `godwit "
+                                "jobs repair --level content`"));
 }
 
 }  // namespace
@@ -92,7 +122,11 @@ std::optional<ScrubStatus> Scrubber::status() const {
 
 Task<void> Scrubber::step(const Context& context) {
   Result<void> continued;
-  if (!is_repair_due()) continued = co_await continue_pass(context);
+  if (!core_.to_scrub.empty()) {
+    continued = co_await scrub_early(context);
+  } else if (!is_repair_due()) {
+    continued = co_await continue_pass(context);
+  }
   if (is_repair_due()) co_await repair_damaged(context);
   GODWIT_CO_CHECK(co_await save());
   co_return continued;
@@ -121,6 +155,15 @@ Task<void> Scrubber::continue_pass(const Context& context) {
   co_return Result<void>();
 }
 
+Task<void> Scrubber::scrub_early(const Context& context) {
+  const std::string key = *core_.to_scrub.begin();
+  const Result<Integrity> integrity = co_await check(context, key);
+  core_.to_scrub.erase(key);  // after an error, the next read of the key asks again
+  GODWIT_CO_CHECK(integrity);
+  if (*integrity == Integrity::damaged) core_.report_damage(key);
+  co_return Result<void>();
+}
+
 asio::awaitable<void> Scrubber::repair_damaged(const Context& context) {
   const std::set<std::string> keys = core_.damaged;
   unrepaired_ = 0;
@@ -132,6 +175,10 @@ asio::awaitable<void> Scrubber::repair_damaged(const Context& context) {
       // reported until it is overwritten or deleted, even if the catalog lacks its key.
       const auto head = co_await head_if_exists(context, core_.store, key);
       if (!head && is_damage(head.error())) integrity = std::unexpected(head.error());
+      if (integrity == Integrity::damaged && head && *head) {
+        const Result<void> allowed = co_await check_is_proven(context, core_, **head);
+        if (!allowed) integrity = std::unexpected(allowed.error());
+      }
     }
     Result<void> repaired;
     if (!integrity) repaired = std::unexpected(integrity.error());
@@ -148,13 +195,21 @@ Task<Integrity> Scrubber::check(const Context& context, const std::string& key) 
   return read_own(context, key, Pace::full);
 }
 
+Task<Integrity> Scrubber::scrub(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Integrity integrity, co_await check(context, key));
+  if (integrity == Integrity::damaged) GODWIT_CO_CHECK(co_await repair(context, key));
+  co_return integrity;
+}
+
 Task<Integrity> Scrubber::read_own(const Context& context, const std::string& key, Pace pace) {
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   const catalog::FeedEntry entry{key, state.record, state.position, state.stored};
   co_return co_await read(context, self_, entry, pace);
 }
 
-/// Reads the object that `entry`, a catalog row of `holder`, describes.
+/// Reads the object that `entry`, a catalog row of `holder`, describes. Another store's object
+/// counts as intact if further copies have its damaged blocks, because it can then repair this
+/// store.
 Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
                                const catalog::FeedEntry& entry, Pace pace) {
   const auto version = core_.winner(entry.record.versions);
@@ -175,12 +230,25 @@ Task<Integrity> Scrubber::read(const Context& context, Peer& holder,
   if (!got) {
     delivered = std::unexpected(got.error());
   } else {
-    const Checksum checksum =
-        recorded_checksum(store, core_.options.owner_of(entry.key), *version, got->info);
-    verify_on_read(core_.world, *got, checksum);
-    delivered =
-        co_await discard_body(context, *got->body, got->info.size, pace == Pace::limited, begun);
-    if (delivered) co_return checksum.is_known() ? Integrity::intact : Integrity::unverified;
+    const Bytes size = got->info.size;
+    transfer::Verification verification{
+        recorded_checksums(store, core_.options.owner_of(entry.key), *version, got->info)};
+    const bool is_known = verification.expected.is_known();
+    const bool refines = &holder == &self_ && verification.expected.is_coarse(size);
+    if (&holder != &self_ && version->content && !version->content->blocks.empty()) {
+      verification.others =
+          other_copies(context, core_, self_, {holder, entry.key, entry.key, *version},
+                       IfDamaged::read_elsewhere);
+    }
+    verify_whole(core_.world, *got, std::move(verification));
+    transfer::BlockChecksums finer;
+    transfer::BlockHashingBody hashing(*got->body, finer);
+    delivered = co_await discard_body(context, refines ? hashing : *got->body, size,
+                                      pace == Pace::limited, begun);
+    if (delivered) {
+      co_await record_checksums(context, core_, entry.key, version->dot, finer);
+      co_return is_known ? Integrity::intact : Integrity::unverified;
+    }
   }
   GODWIT_CO_CHECK(context.check());
   const Error& error = delivered.error();

@@ -28,19 +28,23 @@ class Scrubber {
 
   /// Reads the saved progress. Call this first.
   [[nodiscard]] Task<void> load();
-  /// Returns true if a pass is due or unfinished, or if damaged objects await another attempt.
-  [[nodiscard]] bool is_due() const { return is_pass_due() || is_repair_due(); }
+  /// Returns true if a pass is due or unfinished, or if single objects await a read or a repair.
+  [[nodiscard]] bool is_due() const {
+    return is_pass_due() || is_repair_due() || !core_.to_scrub.empty();
+  }
   /// Continues the pass for a few seconds, at a limited rate, and repairs the damaged objects.
   /// REQUIRES: no other `step` is running.
   [[nodiscard]] Task<void> step(const Context& context);
   /// Returns nullopt until a pass has finished or an object was found damaged.
   [[nodiscard]] std::optional<ScrubStatus> status() const;
 
-  /// Reads the object `key` at full speed.
+  /// Reads the object `key` at full speed. Like a pass, also replaces coarse checksums.
   [[nodiscard]] Task<Integrity> check(const Context& context, const std::string& key);
   /// Replaces the object `key` with a verified copy from another store, and archives the old bytes.
   /// Errors: also corrupted if no reachable store has a good copy.
   [[nodiscard]] Task<void> repair(const Context& context, const std::string& key);
+  /// Calls `check`, and `repair` if the object is damaged. Returns the result of `check`.
+  [[nodiscard]] Task<Integrity> scrub(const Context& context, const std::string& key);
 
  private:
   enum class Pace : std::uint8_t { full, limited };
@@ -48,6 +52,7 @@ class Scrubber {
   [[nodiscard]] bool is_pass_due() const;
   [[nodiscard]] bool is_repair_due() const;
   [[nodiscard]] Task<void> continue_pass(const Context& context);
+  [[nodiscard]] Task<void> scrub_early(const Context& context);
   [[nodiscard]] asio::awaitable<void> repair_damaged(const Context& context);
   [[nodiscard]] Task<Integrity> read(const Context& context, Peer& holder,
                                      const catalog::FeedEntry& entry, Pace pace);

@@ -87,6 +87,7 @@ class Applier {
   [[nodiscard]] Task<Holding> holding_of(const Context& context, const Push& push);
   [[nodiscard]] Withdrawals& withdrawals() { return withdrawals_; }
   [[nodiscard]] PushInbox& pushes() { return core_.pushes; }
+  [[nodiscard]] const Fetcher& fetcher() const { return fetcher_; }
   [[nodiscard]] KeptBodies& kept_bodies() { return fetcher_.kept_bodies(); }
   [[nodiscard]] RecentBodies& recent_bodies() { return fetcher_.recent_bodies(); }
   [[nodiscard]] const Assembler& assembler() { return fetcher_.assembler(); }

@@ -84,8 +84,8 @@ Task<void> History::keep(const Context& context, const Held& held, const catalog
   if (audience == Audience::tenants) {
     GODWIT_CO_TRY(write.content, co_await labelled_content(context, held.key(), named));
   } else if (version.content) {
-    write.content =
-        std::make_shared<const catalog::Content>(catalog::Content{.crc = version.content->crc});
+    write.content = std::make_shared<const catalog::Content>(
+        catalog::Content{.crc = version.content->crc, .blocks = version.content->blocks});
   }
   const std::string copy_key = version_key(held.key(), version_id(version));
   GODWIT_CO_TRY(const Held copy, co_await core_.locks.acquire(context, copy_key));

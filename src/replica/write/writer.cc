@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <array>
 #include "replica/copy/integrity.h"
 #include "replica/format/stored_attributes.h"
 #include "replica/state/archive.h"
@@ -11,11 +10,13 @@
 #include "store/etag.h"
 #include "transfer/attributes.h"
 #include "transfer/modified.h"
+#include "world/io_threads.h"
 
 namespace godwit::replica {
 namespace {
 
 using catalog::StoredObject;
+using transfer::BlockChecksums;
 
 /// Returns the label and the time of a put that imports an older version (see Put), or nullopt.
 std::optional<Stamp> imported_stamp(const ClientWrite& request) {
@@ -44,18 +45,31 @@ HybridTime exact_time(WallTime time) {
   return {rounded.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-/// Returns the CRC-32C of the object that `upload` forms, or nullopt if a part has no CRC.
-Task<std::optional<std::uint32_t>> crc_of_parts(const Context& context, const ReplicaCore& core,
-                                                const transfer::Uploaded& upload) {
-  std::vector<PartCrc> parts;
+/// Returns the checksums of `bytes`. Uses an I/O thread unless they are few.
+asio::awaitable<BlockChecksums> checksums_of(World& world, std::string_view bytes) {
+  BlockChecksums checksums;
+  const auto hash = [&] { checksums.update(as_bytes(bytes)); };
+  if (bytes.size() < kMinIoJobSize) {
+    hash();
+  } else {
+    co_await run_on_io_thread(world, bytes.size(), hash);
+  }
+  co_return checksums;
+}
+
+/// Returns the checksums of the object that `upload` forms, or nullopt if a part has none.
+Task<std::optional<BlockChecksums>> checksums_of_parts(const Context& context,
+                                                       const ReplicaCore& core,
+                                                       const transfer::Uploaded& upload) {
+  BlockChecksums all;
   for (const transfer::UploadedPart& part : upload.parts) {
     const std::string key = part_key(upload.id, part);
     GODWIT_CO_TRY(const catalog::KeyState state, co_await core.catalog.find(context, key));
     const auto version = core.winner(state.record.versions);
     if (!version || !version->content || !version->content->crc) co_return std::nullopt;
-    parts.push_back({part.size, *version->content->crc});
+    all.append(checksums_in(version->content.get(), part.size));
   }
-  co_return concatenated_crc(parts);
+  co_return all;
 }
 
 /// Returns nullopt for a streamed body of unknown length.
@@ -77,10 +91,11 @@ Task<catalog::SharedContent> content_of(const Context& context, const ReplicaCor
   if (body.is_whole) {
     if (!content.attributes.empty())
       content.attributes = transfer::with_digest(content.attributes, body.rest);
-    content.crc = co_await crc_of(core.world, body.begun);
+    set_checksums(content, co_await checksums_of(core.world, body.begun));
   } else if (request.upload() != nullptr) {
     content.etag = request.upload()->etag;  // the store may use other parts, or opaque ETags
-    GODWIT_CO_TRY(content.crc, co_await crc_of_parts(context, core, *request.upload()));
+    GODWIT_CO_TRY(const auto parts, co_await checksums_of_parts(context, core, *request.upload()));
+    if (parts) set_checksums(content, *parts);
   }
   co_return std::make_shared<const catalog::Content>(std::move(content));
 }
@@ -115,19 +130,19 @@ Task<PutResult> stream_body(const Context& context, ReplicaCore& core, const Cli
     copy->reserve(body.rest.size.value_or(0));
   }
   TeeBody source_and_copy(*body.rest.body, copy);
-  const PartCrc begun{body.begun.size(), co_await crc_of(core.world, body.begun)};
-  CrcBody rest(source_and_copy);
+  BlockChecksums checksums = co_await checksums_of(core.world, body.begun);
+  transfer::BlockHashingBody rest(source_and_copy, checksums);
   Body* const source = std::exchange(body.rest.body, &rest);
   Result<PutResult> put =
       co_await transfer::put_body(context, core.store, request.key, body, options);
   body.rest.body = source;
   if (!put) co_return put;
-  const std::array parts{begun, rest.result()};
-  auto step = [key = request.key,
-               attributes = transfer::with_digest(request.options.attributes, body.rest),
-               crc = concatenated_crc(parts)](catalog::CatalogTables& tables,
-                                              catalog::RowBatch& /*changes*/) {
-    tables.amend(key, attributes, crc);
+  catalog::Content content{.attributes =
+                               transfer::with_digest(request.options.attributes, body.rest)};
+  set_checksums(content, checksums);
+  auto step = [key = request.key, content = std::move(content)](catalog::CatalogTables& tables,
+                                                                catalog::RowBatch& /*changes*/) {
+    tables.amend(key, content);
     return Result<void>();
   };
   core.report("record a checksum",
@@ -432,10 +447,9 @@ Task<catalog::VersionVector> Writer::merge_stored(const Context& context, const 
   // The result of a merge gets a new checksum, which would make damage permanent in every store.
   GODWIT_CO_TRY(const catalog::KeyState state, co_await core_.catalog.find(context, key));
   if (const auto base = core_.winner(state.record.versions); base && base->time == version->time) {
-    verify_on_read(
+    verify_whole(
         core_.world, *response,
-        recorded_checksum(core_.store, core_.options.owner_of(key), *base, response->info),
-        [this, key] { core_.report_damage(key); });
+        fetcher_.verification(context, key, *base, response->info, IfDamaged::read_elsewhere));
   }
   ReadResult current{*std::move(response), *std::move(version)};
   GODWIT_CO_TRY(ReadResult merged, co_await merger_.read_merged(

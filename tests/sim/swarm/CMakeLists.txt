@@ -27,7 +27,7 @@ godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc sibli
 godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc catalog_dumps_test.cc DEPS swarm_client)
 
 godwit_add_program(godwit_swarm
-  SOURCES backup_tool.cc disaster.cc lost_disks.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
+  SOURCES backup_tool.cc bit_rot.cc disaster.cc lost_disks.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
           fleet.cc owners.cc store_faults.cc workload.cc
   DEPS swarm_client allocator)
 

@@ -8,7 +8,6 @@
 #include "http/url.h"
 #include "objects/protocol/xml.h"
 #include "objects/tasks/restore.h"
-#include "sim/swarm/dice.h"
 
 namespace godwit::swarm {
 namespace {
@@ -312,6 +311,11 @@ S3Request Client::encode(const Request& request) const {
 
 asio::awaitable<Response> Client::send_to_gateway(Node& node, Operation& operation) {
   const Request& request = operation.request;
+  const bool is_get = request.verb == Verb::get || request.verb == Verb::get_version;
+  if (is_get && ranges_ && ranges_->chance(50)) {
+    const Response part = co_await get_range(node, request);
+    if (part.error != "InvalidRange") co_return part;  // the client does not know the size
+  }
   S3Request encoded = encode(request);
   if (encrypts_ && (request.verb == Verb::put || request.verb == Verb::copy) && ++writes_ % 3 != 0)
     encoded.headers.push_back({kEncryption, "AES256"});
@@ -326,6 +330,17 @@ asio::awaitable<Response> Client::send_to_gateway(Node& node, Operation& operati
   if (!operation.is_write() && !received.header(kEncryption).empty())
     world_.mark("an encrypted object is read");
   co_return decode(request, received);
+}
+
+asio::awaitable<Response> Client::get_range(Node& node, const Request& request) {
+  const auto draw = [this] { return ranges_->below(ranges_->chance(70) ? 4 : kTwoBlocks); };
+  const ByteRange range{draw(), 1 + draw()};
+  S3Request get = encode(request);
+  get.headers.emplace_back("range",
+                           fmt::format("bytes={}-{}", range.offset, range.offset + range.size - 1));
+  const S3Response received = co_await node.s3->send(std::move(get));
+  if (received.status == 206) world_.mark("a range is read");
+  co_return decode(request, received, range);
 }
 
 /// Uploads the body of `put` as the only part of an upload, since all parts but the last need
@@ -362,7 +377,8 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
   co_return Response{step.version->replaced ? Status::ok : Status::declined};
 }
 
-Response Client::decode(const Request& request, const S3Response& received) const {
+Response Client::decode(const Request& request, const S3Response& received,
+                        std::optional<ByteRange> range) const {
   Response response = outcome_of(received);
   if (response.status == Status::failed && received.body.contains("had no effect")) {
     if (!request.key.empty()) {
@@ -393,7 +409,7 @@ Response Client::decode(const Request& request, const S3Response& received) cons
                       received.header("x-amz-object-lock-legal-hold") == "ON"};
       [[fallthrough]];
     case Verb::get:
-      version.content = decode_content(request, received);
+      version.content = decode_content(request, received, range);
       response.versions = {version};
       break;
     case Verb::list_versions: response.versions = decode_listing(request, received.body); break;
@@ -411,10 +427,12 @@ Response Client::decode(const Request& request, const S3Response& received) cons
   return response;
 }
 
-std::string Client::decode_content(const Request& request, const S3Response& received) const {
+std::string Client::decode_content(const Request& request, const S3Response& received,
+                                   std::optional<ByteRange> range) const {
   std::string content = content_of(between(received.header("ETag"), "\"", "\""));
-  if (body_of(content) != received.body)
-    return content + " with the body " + received.body.substr(0, 40);
+  std::string body = body_of(content);
+  if (range) body = body.substr(std::min<Bytes>(range->offset, body.size()), range->size);
+  if (body != received.body) return content + " with the body " + received.body.substr(0, 40);
   for (const auto& [name, value] : metadata_of(request, content)) {
     if (received.header(name) != value)
       return fmt::format("{} with {}: {:.40}", content, name, received.header(name));

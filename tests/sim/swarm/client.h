@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sim/cluster.h"
+#include "sim/swarm/dice.h"
 #include "sim/swarm/hostile.h"
 #include "sim/swarm/lineage.h"
 #include "sim/swarm/story.h"
@@ -27,6 +28,8 @@ class Client {
  public:
   /// Begins the content of a body that no put has written.
   static constexpr const char* kUnknownContent = "the unknown ETag ";
+  /// The size of a body with two block checksums.
+  static constexpr Bytes kTwoBlocks = 330 * kKiB;
 
   /// All arguments must outlive this object.
   Client(World& world, sim::Cluster& cluster, Story& story)
@@ -40,6 +43,8 @@ class Client {
   /// Gives the objects outside `kExisting` hostile keys, tags and metadata, which vary with `seed`.
   /// A read that returns other values shows a content or a tag that no request has written.
   void use_hostile_values(std::uint64_t seed) { hostile_seed_ = seed; }
+  /// Makes half of the later gets ask for a range.
+  void use_ranges(std::uint64_t seed) { ranges_.emplace(seed, "ranges"); }
   /// Records a successful write that another program has just made in a store.
   void record_external(Request request);
   /// Marks all later operations as final.
@@ -53,6 +58,7 @@ class Client {
 
   [[nodiscard]] asio::awaitable<Response> send_to_gateway(Node& node, Operation& operation);
   [[nodiscard]] asio::awaitable<test::S3Response> upload_part(Node& node, test::S3Request& put);
+  [[nodiscard]] asio::awaitable<Response> get_range(Node& node, const Request& request);
   [[nodiscard]] asio::awaitable<Response> restore(Node& node, const Request& request);
   [[nodiscard]] bool is_hostile(const Request& request) const;
   [[nodiscard]] std::string key_of(const Request& request) const;
@@ -60,11 +66,12 @@ class Client {
   [[nodiscard]] TextPairs metadata_of(const Request& request, const std::string& content) const;
   [[nodiscard]] test::S3Request encode(const Request& request) const;
   void remember_content(const std::string& content);
-  [[nodiscard]] std::string decode_content(const Request& request,
-                                           const test::S3Response& received) const;
+  [[nodiscard]] std::string decode_content(const Request& request, const test::S3Response& received,
+                                           std::optional<ByteRange> range) const;
   [[nodiscard]] std::string decode_tag(const Request& request,
                                        const test::S3Response& received) const;
-  [[nodiscard]] Response decode(const Request& request, const test::S3Response& received) const;
+  [[nodiscard]] Response decode(const Request& request, const test::S3Response& received,
+                                std::optional<ByteRange> range = {}) const;
   [[nodiscard]] std::vector<ShownVersion> decode_listing(const Request& request,
                                                          const std::string& xml) const;
   [[nodiscard]] Duration now() const { return world_.mono_now().time_since_epoch(); }
@@ -75,6 +82,7 @@ class Client {
   std::map<std::string, std::string> contents_;  ///< of all puts, by unquoted ETag
   History history_;
   std::optional<std::uint64_t> hostile_seed_;
+  std::optional<Dice> ranges_;
   bool is_final_ = false;
   bool encrypts_ = false;
   std::size_t writes_ = 0;

@@ -92,6 +92,7 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"slow_witness", 15, kEtcd},
     {"slow_transfers", 7, kPrimary},
     {"refusals", 18, kPrimary},
+    {"bit_rot", 15},
     {"vendors", 25},
     {"distance", 50},
     {"short_timeouts", 30},

@@ -82,6 +82,7 @@ enum class Ingredient : std::uint8_t {
   slow_witness,    ///< each request takes up to two seconds
   slow_transfers,  ///< a large object takes `kSlowTransfer` to reach a target or a client
   refusals,        ///< one store refuses some objects; see `RefusalRule`
+  bit_rot,         ///< bits flip in the objects of one store, and clients read ranges; see `BitRot`
   vendors,         ///< each store has the limits of a hosted service
   distance,        ///< nodes are 100 ms apart
   short_timeouts,  ///< see `Cluster::short_timeouts`

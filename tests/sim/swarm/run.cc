@@ -10,6 +10,7 @@
 #include "replica/format/upload_state.h"
 #include "replica/state/archive.h"
 #include "sim/region.h"
+#include "sim/swarm/bit_rot.h"
 #include "sim/swarm/catalog_check.h"
 #include "sim/swarm/disaster.h"
 #include "sim/swarm/nemesis.h"
@@ -79,7 +80,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
 }
 
 /// Returns the first problem in a node's status, or "" if all is well.
-std::string problem_in(const GroupStatus& status, const std::string& primary,
+std::string problem_in(const GroupStatus& status, const std::string& primary, const BitRot& rot,
                        Exemptions& exemptions) {
   if (status.topology == Topology::primary_replica) {
     if (status.primary != primary) return "another primary";
@@ -105,8 +106,9 @@ std::string problem_in(const GroupStatus& status, const std::string& primary,
   if (status.in_doubt > holes) return "writes in doubt";
   if (status.in_doubt > 0) exemptions.excuse(Exemption::holes_in_status);
   for (const ScrubStatus& scrub : status.scrubs) {
-    // The simulated stores never damage an object.
-    if (scrub.damaged + scrub.repaired > 0) return "damage that did not happen: " + scrub.store;
+    if (scrub.damaged + scrub.repaired > 0 && !rot.has_struck(scrub.store))
+      return "damage that did not happen: " + scrub.store;
+    if (scrub.damaged > 0) return "damage: " + scrub.store;
   }
   if (status.background_failures.empty()) return "";
   const BackgroundFailure& failure = status.background_failures.front();
@@ -176,6 +178,7 @@ class Run {
   [[nodiscard]] Duration now() { return world_.mono_now().time_since_epoch(); }
 
   std::unique_ptr<Store> wrap(const std::string& name, std::unique_ptr<Store> store) {
+    store = rot_.wrap(name, std::move(store));
     if (plan_.has(Ingredient::refusals) && name == refusal_.store)
       store = with_refusals(std::move(store), world_, refusal_);
     const auto is_target = [this, name] { return cluster_.primary() != name; };
@@ -247,12 +250,13 @@ class Run {
   }
 
   [[nodiscard]] Expectations expectations() {
-    Expectations expected{.first_fault = std::min(nemesis_.first_fault(), disaster_time_),
-                          .are_final_copies_fresh = disaster_.permits_writes(),
-                          .lifecycle_day = kShortDay,
-                          .failovers = failovers(),
-                          .home_failovers = failovers(Cluster::kHomeGroup),
-                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
+    Expectations expected{
+        .first_fault = std::min({nemesis_.first_fault(), rot_.first_flip(), disaster_time_}),
+        .are_final_copies_fresh = disaster_.permits_writes(),
+        .lifecycle_day = kShortDay,
+        .failovers = failovers(),
+        .home_failovers = failovers(Cluster::kHomeGroup),
+        .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
     if (plan_.has(Ingredient::stale_reads)) expected.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expected.promise = Promise::last_write_wins;
     return expected;
@@ -301,6 +305,7 @@ class Run {
     actors.spawn(workload_.run());
     actors.spawn(nemesis_.run());
     actors.spawn(outsider_.run());
+    actors.spawn(rot_.run());
     if (plan_.has(Ingredient::slow_transfers) && !plan_.loses_store())
       actors.spawn(workload_.transfer_slowly(Plan::kStart));
     co_await actors.join();
@@ -497,10 +502,10 @@ class Run {
       Exemptions needed;
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
-        problem = problem_in(node.replicas().status(), cluster_.primary(), needed);
+        problem = problem_in(node.replicas().status(), cluster_.primary(), rot_, needed);
         if (problem.empty() && node.home.group) {
-          problem =
-              problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup), needed);
+          problem = problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup),
+                               rot_, needed);
           if (!problem.empty()) problem.insert(0, "in the home group ");
         }
         if (problem.empty() && has_undelivered_events(&node)) problem = "undelivered events";
@@ -573,6 +578,7 @@ class Run {
   Exemptions& exemptions_ = story_.exemptions();
   Subscriber subscriber_{story_};
   Cluster cluster_{world_, options_of(plan_, story_, subscriber_)};
+  BitRot rot_{world_, plan_, cluster_, story_};
   Client client_{world_, cluster_, story_};
   Workload workload_{world_, plan_, cluster_, client_};
   Nemesis nemesis_{world_, plan_, cluster_, story_, [this] { check_invariants(); }};

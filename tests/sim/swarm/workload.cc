@@ -86,6 +86,7 @@ Workload::Workload(World& world, const Plan& plan, sim::Cluster& cluster, Client
     : world_(world), plan_(plan), cluster_(cluster), client_(client) {
   if (plan.has(Ingredient::encryption)) client.use_encryption();
   if (plan.has(Ingredient::hostile_values)) client.use_hostile_values(plan.seed);
+  if (plan.has(Ingredient::bit_rot)) client.use_ranges(plan.seed);
   slots_ = {{kKey},
             {kKey},
             {kKey, Ingredient::lifecycle, kExpiringPrefix},
@@ -318,6 +319,9 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
       if (plan_.drawn.contains(Ingredient::hostile_values) &&
           sometimes(Ingredient::hostile_values, 10))
         request.value = with_hostile_size(subject, request.value, dice);
+      if (plan_.drawn.contains(Ingredient::bit_rot) && sometimes(Ingredient::bit_rot, 8) &&
+          !request.value.contains(kSized))
+        request.value += fmt::format("{}{}", kSized, Client::kTwoBlocks);
       if (sometimes(Ingredient::multipart, 30)) request.value += kInParts;
       if (sometimes(Ingredient::conditions, 40)) request.expected = subject.content;
       if (subject.kind == kLockableKey) request.lock = {dice.chance(15), dice.chance(10)};

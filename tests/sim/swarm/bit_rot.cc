@@ -1,0 +1,128 @@
+#include "sim/swarm/bit_rot.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/swarm/dice.h"
+#include "sim/swarm/operation.h"
+#include "store/layers/forwarding.h"
+#include "store/objects.h"
+
+namespace godwit::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+
+class RottingStore final : public ForwardingStore {
+ public:
+  RottingStore(std::unique_ptr<Store> inner, BitRot::Flips& flips)
+      : ForwardingStore(std::move(inner)), flips_(flips) {}
+
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
+    if (!flips_.contains(key)) co_return got;
+    const Bytes at = flips_[key] - (options.range ? options.range->offset : 0);
+    GODWIT_CO_TRY(std::string bytes, co_await read_all(*got.body, got.info.size));
+    if (at < bytes.size()) bytes[at] ^= 1;
+    got.body = std::make_unique<MemoryBody>(std::move(bytes));
+    co_return got;
+  }
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    return overwrite(key, inner().put(context, key, upload, options));
+  }
+  Task<PutResult> complete(const Context& context, const UploadId& upload,
+                           std::span<const PartInfo> parts, const PutOptions& options) override {
+    auto done =
+        co_await overwrite(upload.key, ForwardingStore::complete(context, upload, parts, options));
+    if (done && flips_.contains(upload.id)) flips_[upload.key] = flips_[upload.id];
+    co_return done;
+  }
+  /// As for `copy`, the new object inherits a flip that can end. Every upload has one part.
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
+                           const CopySource& source) override {
+    CopySource intact = source;
+    intact.store = &inner();
+    if (flips_.contains(source.key)) flips_[upload.id] = flips_[source.key];
+    co_return co_await ForwardingStore::copy_part(context, upload, position, intact);
+  }
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
+                       const PutOptions& options) override {
+    auto copied = co_await overwrite(key, inner().copy(context, key, source, options));
+    if (copied && flips_.contains(source.key)) flips_[key] = flips_[source.key];
+    co_return copied;
+  }
+
+ private:
+  Task<PutResult> overwrite(std::string key, Task<PutResult> write) {
+    Result<PutResult> written = co_await std::move(write);
+    if (written || written.error().outcome() != Outcome::not_applied) flips_.erase(key);
+    co_return written;
+  }
+
+  BitRot::Flips& flips_;
+};
+
+/// Returns true for the body of a client's write. Another program's object has no checksum until
+/// its store has heard of its first copy.
+bool may_rot(const ListEntry& object) {
+  const std::string& key = object.key;
+  const bool is_body =
+      !key.starts_with(kOwnKeys) || key.contains("/versions/") || key.contains("/parts/");
+  return is_body && object.size > 0 && !key.contains("/system/") && !key.contains(kExisting);
+}
+
+/// Prefers the first primary, which serves most reads.
+std::string draw_rotting_store(const Plan& plan) {
+  if (!plan.has(Ingredient::bit_rot)) return "";
+  return Dice(plan.seed, "rotting store").chance(70) ? "a" : "b";
+}
+
+}  // namespace
+
+BitRot::BitRot(World& world, const Plan& plan, sim::Cluster& cluster, Story& story)
+    : context_(world),
+      plan_(plan),
+      cluster_(cluster),
+      story_(story),
+      victim_(draw_rotting_store(plan)) {}
+
+std::unique_ptr<Store> BitRot::wrap(const std::string& name, std::unique_ptr<Store> store) {
+  if (name != victim_) return store;
+  return std::make_unique<RottingStore>(std::move(store), flips_);
+}
+
+asio::awaitable<void> BitRot::run() {
+  if (victim_.empty()) co_return;
+  constexpr std::size_t kRecentObjects = 8;  // clients soon move on to other keys
+  Dice dice{plan_.seed, "flips"};
+  for (Duration time = Plan::kStart + 2s; time < plan_.end; time += 250ms) {
+    (co_await context_.world().sleep_until(MonoTime(time), CancelToken())).value();
+    const auto listing = cluster_.store(victim_).list({.page_size = 1'000'000});
+    std::vector<ListEntry> objects = (co_await listing->next(context_)).value();
+    std::erase_if(objects, std::not_fn(may_rot));
+    if (objects.empty()) continue;
+    std::ranges::stable_sort(objects, std::greater(), &ListEntry::modified);
+    const ListEntry& object = objects[dice.below(std::min(objects.size(), kRecentObjects))];
+    if (flips_.contains(object.key) || !co_await has_good_copy(object)) continue;
+    flips_[object.key] = dice.below(object.size);
+    if (story_.tells_everything() || !has_struck(victim_))
+      story_.add(fmt::format("a bit of {:.60} flips at {}", object.key, victim_));
+    first_flip_ = std::min(first_flip_, time);
+  }
+  flips_.clear();
+}
+
+asio::awaitable<bool> BitRot::has_good_copy(const ListEntry& object) {
+  for (const std::string& name : cluster_.options().stores) {
+    if (name == victim_) continue;
+    const Result<ObjectInfo> copy = co_await cluster_.store(name).head(context_, object.key);
+    if (copy && copy->etag == object.etag) co_return true;
+  }
+  co_return false;
+}
+
+}  // namespace godwit::swarm
