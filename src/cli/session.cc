@@ -74,7 +74,6 @@ Result<Location> Session::locate_destination(const std::string& text, const std:
 
 Result<std::unique_ptr<Store>> Session::open(StoreSpec spec, Role role) {
   if (spec.on_disk() && role == Role::target) spec.options.try_emplace("missing", "empty");
-  if (spec.scheme == "file" && role == Role::target) spec.options.try_emplace("odd_names", "skip");
   GODWIT_TRY(const std::optional<coding::CodingSpec> coding, coding::take_coding(spec));
   GODWIT_TRY(std::unique_ptr<Store> store, registry_.open(world_, spec));
   LayerOptions layers;

@@ -30,7 +30,6 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   StoreSpec spec = member.spec;
   spec.keeps_reserve = true;
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
-  if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
   if (spec.scheme == "file") spec.options.try_emplace("metadata_copies", "yes");
   if (spec.scheme == "file" || spec.scheme == "s3" || spec.scheme == "azure") {
     spec.options.try_emplace("escape_keys", "yes");

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/admin.h"
+#include "store/file/file_name.h"
 #include "world/socket_watch.h"
 
 namespace godwit::daemon {
@@ -234,7 +235,7 @@ asio::awaitable<void> ChangeDetector::read_watch(const Context& context, Watch& 
     const auto seen = co_await run_blocking(context.world(), [&] { return directory.wait({}); });
     if (!seen) co_return;
     std::vector<Change> changes;
-    for (const std::string& path : seen->paths) changes.push_back({.key = path});
+    for (const std::string& path : seen->paths) changes.push_back({.key = file::key_of_name(path)});
     if (!queue_.offer(changes, config_.settle) || seen->rescan) request_scan();
     if (seen->gone) co_return;
   }

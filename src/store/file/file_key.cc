@@ -1,6 +1,7 @@
 #include "store/file/file_key.h"
 
 #include "store/escaping/escaped_name.h"
+#include "store/file/file_name.h"
 #include "store/shard.h"
 #include "store/store.h"
 
@@ -64,7 +65,10 @@ SpaceUse space_use_of_file(std::string_view key) {
 Result<void> check_key(std::string_view key) {
   GODWIT_CHECK(godwit::check_key(key));
   if (key.size() > kLongestKey) return refused("the path exceeds 1024 bytes");
-  for (std::string_view rest = key;;) {
+  const std::string path = name_of_key(key);
+  if (path != key && key_of_name(path) != key)
+    return refused("its characters from U+EF80 to U+EFFF spell the name of another key");
+  for (std::string_view rest = path;;) {
     const std::size_t slash = rest.find('/');
     const std::string_view element = rest.substr(0, slash);
     if (element.empty()) return refused("a path component is empty");

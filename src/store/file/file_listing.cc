@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/utf8.h"
 #include "store/file/file_key.h"
 
 namespace godwit::file {
@@ -20,8 +19,8 @@ constexpr std::size_t kMaxDepth = 512;
 /// The remaining entries of a directory, in reverse order. Directory names end in '/' so that they
 /// sort like the keys under them.
 struct Level {
-  std::string prefix;  // key prefix: "" or "a/b/"
-  std::vector<std::string> names;
+  std::string prefix;              // key prefix: "" or "a/b/"
+  std::vector<std::string> names;  // as they appear in keys
   std::uint64_t device = 0;
   std::uint64_t inode = 0;
   WallTime changed{};
@@ -168,7 +167,7 @@ class Walk {
     const std::size_t limit = std::min(kLargestBatch, options_.page_size - page.size());
     for (auto name = level.names.rbegin();
          name != level.names.rend() && names.size() < limit && !name->ends_with('/'); ++name) {
-      names.push_back(*name);
+      names.push_back(name_of_key(*name));
     }
     const std::string path = tree_->path_of(level.prefix);
     Result<Inspection> found = tree_->disk().inspect(path, names, kAttribute);
@@ -185,7 +184,7 @@ class Walk {
     if (!found) return fail(Error(found.error()));
     if (is_replaced(level, found->directory)) return replaced(path);
     for (std::size_t i = 0; i < names.size(); ++i) {
-      GODWIT_CHECK(take(level.prefix + names[i], found->entries[i], page));
+      GODWIT_CHECK(take(level.prefix + level.names.back(), found->entries[i], page));
       level.names.pop_back();
     }
     return {};
@@ -201,13 +200,6 @@ class Walk {
     }
     if (!facts) return fail(Error(facts.error()));
     if (facts->stat.type != FileType::regular) return {};
-    if (!is_utf8(key)) {
-      if (tree_->options().odd_names == OddNames::skip) return {};
-      record_skipped(Error(Code::invalid_argument,
-                           tree_->path_of(key) + ": the name is not UTF-8 and cannot be a key")
-                         .with_hint("rename the file, or set odd_names=skip in the URL"));
-      return {};
-    }
     ListEntry entry{.key = key, .size = facts->stat.size, .modified = facts->stat.modified};
     entry.changed = facts->stat.changed;
     // Unreadable metadata does not fail the listing. Reading the object reports the error.
@@ -249,12 +241,11 @@ class Walk {
     for (const DirectoryEntry& entry : entries) {
       if (prefix.empty() && entry.name == kOwnDirectory) continue;
       if (entry.name.starts_with(kStagingPrefix)) continue;
-      GODWIT_TRY(const FileType type, type_of(prefix, entry));
-      const std::string key = prefix + entry.name;
-      if (type == FileType::directory && may_hold(key + "/")) {
-        level.names.push_back(entry.name + "/");
-      }
-      if (type == FileType::regular && wanted(key)) level.names.push_back(entry.name);
+      const std::string name = key_of_name(entry.name);
+      const std::string key = prefix + name;
+      GODWIT_TRY(const FileType type, type_of(key, entry));
+      if (type == FileType::directory && may_hold(key + "/")) level.names.push_back(name + "/");
+      if (type == FileType::regular && wanted(key)) level.names.push_back(name);
       const bool is_reported = options_.left_out && (wanted(key) || may_hold(key + "/"));
       if (type == FileType::other && is_reported) left_out.push_back({key, name_of(entry.type)});
     }
@@ -270,9 +261,9 @@ class Walk {
 
   /// Returns the entry's type under the symlink policy. Sockets, devices and FIFOs are never
   /// opened.
-  Result<FileType> type_of(const std::string& prefix, const DirectoryEntry& entry) const {
+  Result<FileType> type_of(const std::string& key, const DirectoryEntry& entry) const {
     if (entry.type != FileType::symlink) return entry.type;
-    const std::string path = tree_->path_of(prefix + entry.name);
+    const std::string path = tree_->path_of(key);
     switch (tree_->options().symlinks) {
       case SymlinkPolicy::skip: return FileType::other;
       case SymlinkPolicy::error:

@@ -124,7 +124,7 @@ void OwnNames::after_removal(const std::string& name) const {
 void OwnNames::prune(std::string path) const {
   const TreeOptions& options = tree_.options();
   for (; path.size() > options.root.size(); path = folder_above(path)) {
-    const std::string key = path.substr(options.root.size() + 1) + "/";
+    const std::string key = key_of_name(path.substr(options.root.size() + 1)) + "/";
     const bool may_be_key = options.collisions == OnCollision::escape && is_folder_key(key);
     if (may_be_key && tree_.disk().stat(tree_.path_of(escaping::escaped_name(key)))) return;
     tree_.forget_durable_dirs(path);

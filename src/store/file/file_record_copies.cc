@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "base/crc.h"
 #include "store/file/file_key.h"
+#include "store/file/file_name.h"
 
 namespace godwit::file {
 namespace {
@@ -77,7 +78,7 @@ Result<std::optional<Record>> RecordCopies::read(const std::string& key,
   if (!is_same_time(record->modified, file.modified)) {
     const std::string recorded = text.substr(kCrcDigits, sizeof(Xxh128Digest));
     if (recorded == as_text(kNoFingerprint)) return std::nullopt;
-    GODWIT_TRY(const auto data, disk_.open(root_ + "/" + key, OpenMode::read));
+    GODWIT_TRY(const auto data, disk_.open(root_ + "/" + name_of_key(key), OpenMode::read));
     GODWIT_TRY(const Xxh128Digest found, fingerprint_of(*data, file.size, file.modified));
     if (recorded != as_text(found)) return std::nullopt;
     // The middle of the file is unchecked. The old mtime voids the record's ETag and checksums.

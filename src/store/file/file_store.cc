@@ -325,11 +325,6 @@ const std::vector<OptionInfo> kOptions = {
     {.name = "symlinks",
      .help = "how to handle symbolic links: `skip`, `follow`, or report an `error`",
      .choices = {"skip", "follow", "error"}},
-    {.name = "odd_names",
-     .help = "how to handle files whose names are not UTF-8 and cannot be keys: `skip` "
-             "or report an `error`",
-     .fallback = "error (skip for a target, and in a group)",
-     .choices = {"error", "skip"}},
     {.name = "missing",
      .help = "`empty` treats a missing directory as an empty store",
      .fallback = "error (empty for a target)",
@@ -353,14 +348,12 @@ Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
   if (spec.keeps_reserve) tree.reserve = std::make_shared<DiskReserve>(world, root);
   GODWIT_TRY(const std::string fsync, options.choice("fsync"));
   GODWIT_TRY(const std::string links, options.choice("symlinks"));
-  GODWIT_TRY(const std::string odd_names, options.choice("odd_names"));
   GODWIT_TRY(const std::string missing, options.choice("missing"));
   GODWIT_TRY(const std::string overload, options.choice("overload"));
   tree.fsync = fsync == "always" ? Fsync::always : fsync == "batch" ? Fsync::batch : Fsync::never;
   tree.symlinks = links == "skip"     ? SymlinkPolicy::skip
                   : links == "follow" ? SymlinkPolicy::follow
                                       : SymlinkPolicy::error;
-  tree.odd_names = odd_names == "skip" ? OddNames::skip : OddNames::error;
   tree.missing = missing == "empty" ? MissingRoot::empty : MissingRoot::error;
   GODWIT_TRY(const std::string copies, options.choice("metadata_copies"));
   tree.copies = copies == "yes" ? MetadataCopies::all : MetadataCopies::of_sidecars;

@@ -9,6 +9,7 @@
 #include "store/file/file_copy.h"
 #include "store/file/file_key.h"
 #include "store/file/file_metadata.h"
+#include "store/file/file_name.h"
 #include "store/file/file_store.h"
 #include "store/file/file_tree.h"
 #include "support/run_task.h"
@@ -166,13 +167,27 @@ TEST_F(FileStoreTest, special_files_are_not_objects_and_are_never_opened) {
   EXPECT_EQ(run(store->get(context_, key, {})).error().code(), Code::not_found);
 }
 
-TEST_F(FileStoreTest, a_non_utf8_name_is_an_error_unless_skipped) {
-  write("bad\xff", "1");
+TEST(FileName, every_name_has_a_valid_key_that_leads_back_to_the_name) {
+  std::vector<std::string> names{"a"};
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const std::string key = key_of_name(names[i]);
+    ASSERT_TRUE(check_key(key)) << key;
+    ASSERT_EQ(name_of_key(key), names[i]);
+    if (names[i].size() > 4) continue;
+    for (const char byte : std::string_view("a\x80\xbd\xbe\xbf\xc3\xed\xee\xf0\xff"))
+      names.push_back(names[i] + byte);
+  }
+  EXPECT_EQ(key_of_name("\xfc/\u00fc\uef7f\uf000\U0001f426"),
+            "\ueffc/\u00fc\uef7f\uf000\U0001f426");
+  EXPECT_FALSE(check_key("\uefc3\uefbc"));
+}
+
+TEST_F(FileStoreTest, names_that_are_not_utf8_are_listed_in_the_order_of_their_keys) {
+  for (const char* name : {"\x80", "\u00fc", "\xff/\xff", "\uf000"}) write(name, "1");
   const auto listed = list(*open());
-  ASSERT_FALSE(listed);
-  EXPECT_NE(listed.error().to_string().find("UTF-8"), std::string::npos);
-  write("z", "1");
-  EXPECT_EQ(list(*open("?odd_names=skip"))->size(), 1U);
+  std::string keys;
+  for (const ListEntry& entry : listed.value()) keys += entry.key + " ";
+  EXPECT_EQ(keys, "\u00fc \uef80 \uefff/\uefff \uf000 ");
 }
 
 /// Tests of unreadable directories. Root can read everything, so they switch users.
@@ -321,20 +336,6 @@ TEST_F(FileStoreTest, removing_the_last_file_removes_its_directories) {
   ASSERT_TRUE(run(store->remove(context_, keys)));
   EXPECT_FALSE(fs::exists(root_ + "/a"));
   EXPECT_TRUE(fs::exists(root_));
-}
-
-TEST_F(FileStoreTest, a_listing_reports_unreadable_entries_last) {
-  write("a", "1");
-  write("b\xff", "1");
-  write("c", "1");
-  const auto store = open();
-  const std::unique_ptr<Listing> listing = store->list(ListOptions{});
-  const auto page = run(listing->next(context_));
-  ASSERT_TRUE(page) << page.error().to_string();
-  ASSERT_EQ(page->size(), 2);
-  EXPECT_EQ(page->at(1).key, "c");
-  EXPECT_FALSE(run(listing->next(context_)));
-  EXPECT_FALSE(run(listing->next(context_)));
 }
 
 TEST_F(FileStoreTest, a_directory_that_goes_away_during_a_listing_is_left_out) {

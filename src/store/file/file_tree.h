@@ -9,6 +9,7 @@
 
 #include "store/disk_reserve.h"
 #include "store/file/file_metadata.h"
+#include "store/file/file_name.h"
 #include "store/file/file_own_names.h"
 #include "store/file/file_packs.h"
 #include "store/file/file_records.h"
@@ -32,9 +33,6 @@ enum class SymlinkPolicy : std::uint8_t { skip, follow, error };
 /// How a listing treats a root directory that does not exist.
 enum class MissingRoot : std::uint8_t { error, empty };
 
-/// How a listing treats file names that are not UTF-8 and therefore cannot be keys.
-enum class OddNames : std::uint8_t { error, skip };
-
 /// How a write treats a key whose path is taken: by a directory, by a file in place of a parent, or
 /// by a name that differs only in case.
 enum class OnCollision : std::uint8_t {
@@ -49,7 +47,6 @@ struct TreeOptions {
   MissingRoot missing = MissingRoot::error;
   Fsync fsync = Fsync::always;
   SymlinkPolicy symlinks = SymlinkPolicy::skip;
-  OddNames odd_names = OddNames::error;
   OnCollision collisions = OnCollision::fail;
   MetadataCopies copies = MetadataCopies::of_sidecars;
   std::shared_ptr<DiskReserve> reserve = std::make_shared<DiskReserve>();
@@ -121,7 +118,7 @@ class Tree {
   [[nodiscard]] Result<Trust> trust(const FileStat& file,
                                     const std::optional<Record>& record) const;
   [[nodiscard]] std::string path_of(const std::string& key) const {
-    return options_.root + "/" + key;
+    return options_.root + "/" + name_of_key(key);
   }
   /// Returns the path of `name` under `.godwit`.
   [[nodiscard]] std::string own_path(const std::string& name) const;
