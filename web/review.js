@@ -27,6 +27,7 @@ const kActions = {
     overwrite: {done: 'Repeated the write of', warning: 'The put or delete replaces a newer change. The replaced version is kept.'},
     drop: {done: 'Dropped the write of', warning: 'The write is discarded. The current version stays.'},
   },
+  no_copy: {},
 };
 
 /** Only a set-aside write has an `operation`. */
@@ -35,8 +36,8 @@ function actionsOf({kind, operation, superseded}) {
   return operation === 'other' ? ['drop'] : [superseded ? 'overwrite' : 'restore', 'drop'];
 }
 
-export function reviewCount({conflicts, set_aside: setAside, removals_held: removals, primary_holes: holes, targets}) {
-  return targets.reduce((sum, target) => sum + target.dead_letters, conflicts + setAside + removals + holes);
+export function reviewCount({conflicts, set_aside: setAside, removals_held: removals, primary_holes: holes, unreadable, targets}) {
+  return targets.reduce((sum, target) => sum + target.dead_letters, conflicts + setAside + removals + holes + unreadable);
 }
 
 /** Loads each kind separately, so that many items of one kind cannot hide another kind. */

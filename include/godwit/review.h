@@ -24,7 +24,10 @@ enum class ReviewKind : std::uint8_t {
   /// exceeded. The other stores still hold the object.
   removal,
   /// A failover has voided a write that may have been acknowledged. The item never expires.
-  set_aside
+  set_aside,
+  /// The last scan of a store could not read a folder or a file, or found a name that is no object,
+  /// such as a symbolic link. Only a query for this kind returns the latter. No action applies.
+  no_copy
 };
 
 /// The ways in which an operator can resolve a review item.

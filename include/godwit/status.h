@@ -209,6 +209,9 @@ struct GroupStatus {
   std::uint64_t set_aside = 0;  ///< writes that a failover has voided; up to 1000 per store
   std::uint64_t removals_held = 0;
   std::uint64_t primary_holes = 0;  ///< objects that the primary lists but lacks
+  // Names that the stores' last scans could not replicate. See ReviewKind::no_copy.
+  std::uint64_t left_out = 0;    ///< names that are no objects, such as symbolic links
+  std::uint64_t unreadable = 0;  ///< folders and files; a folder counts once
   /// Objects that another program is still writing to the primary. They are imported when they stop
   /// changing, or after `Detection::max_settle`.
   std::uint64_t being_written = 0;

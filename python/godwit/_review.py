@@ -25,6 +25,7 @@ class ReviewKind(Word):
     DEAD_LETTER = "dead_letter"  # a store keeps rejecting a write: "retry"
     REMOVAL = "removal"  # a mass external deletion is held: "restore", or "drop" everywhere
     SET_ASIDE = "set_aside"  # a failover undid a write: "restore", "overwrite" or "drop"
+    NO_COPY = "no_copy"  # an unreadable folder, a symbolic link or the like: no action
 
 
 @dataclass(frozen=True)

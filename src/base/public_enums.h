@@ -30,7 +30,7 @@ BOOST_DESCRIBE_ENUM(MoveKind, switchover, failover)
 BOOST_DESCRIBE_ENUM(ComparedBy, sync, verify, repair, scan)
 BOOST_DESCRIBE_ENUM(FindingKind, missing, extra, different, metadata_only, unreadable)
 BOOST_DESCRIBE_ENUM(JobState, pending, in_progress, completed, failed)
-BOOST_DESCRIBE_ENUM(ReviewKind, conflict, dead_letter, removal, set_aside)
+BOOST_DESCRIBE_ENUM(ReviewKind, conflict, dead_letter, removal, set_aside, no_copy)
 BOOST_DESCRIBE_ENUM(ReviewAction, retry, restore, drop, overwrite)
 BOOST_DESCRIBE_ENUM(EventType, target_healthy, target_degraded, target_unhealthy, lag_exceeded,
                     queue_exceeded, write_replicated, write_failed, insufficient_acks,

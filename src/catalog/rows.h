@@ -23,6 +23,7 @@
 ///   u SEGMENT/     the user objects whose keys have this first segment: Usage
 ///   u PREFIX       the overhead below one of the `overhead_prefixes`: Usage
 ///   c              the result of the store's last comparison: LastComparison
+///   l              the names that the last scan has left out: store/omissions.h
 ///   m              the numbers of the last marker, if several nodes share the catalog
 ///   n              the highest renounced put of each writer: replica/write/withdrawals.h
 ///   o              present while the catalog may lack commits that `data_dir` has seen
@@ -248,6 +249,7 @@ inline const std::string kSelfKey = "s";
 inline const std::string kComparisonKey = "c";
 inline const std::string kReplacedKey = "o";
 inline const std::string kMarkerNumbersKey = "m";
+inline const std::string kOmissionsKey = "l";
 inline const std::string kScrubKey = "p";
 inline const std::string kRenouncedKey = "n";
 [[nodiscard]] std::string record_key(std::string_view key);

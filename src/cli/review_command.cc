@@ -194,7 +194,8 @@ void add_review_command(CLI::App& app, ChosenCommand& chosen) {
   command.add_option("ITEMS", a->names, "item IDs as printed by list, or keys");
   command.add_flag("--all", a->all, "instead of ITEMS: all items to which the action applies");
   command
-      .add_option("--kind", a->kind, "only this kind: set_aside, conflict, dead_letter or removal")
+      .add_option("--kind", a->kind,
+                  "only this kind: set_aside, conflict, dead_letter, removal or no_copy")
       ->check(CLI::IsMember(enum_names<ReviewKind>()));
   command.add_option("--prefix", a->prefix, "only keys with this prefix, such as BUCKET/");
   command.add_flag("--deletes", a->deletes, "also repeat the deletes that were set aside");
@@ -213,6 +214,8 @@ conflict     A version lost a conflict. It is kept for `conflict_retention`, or 
 dead_letter  A store keeps rejecting a write. retry: try the write again now.
 removal      An external tool removed more than `max_deletes_per_hour` objects from one store. The
              other stores keep the object. restore: copy it back. drop: remove it from all stores.
+no_copy      The last scan could not read a folder or a file. With --kind, also lists symbolic
+             links and special files. Fix the cause, and run `godwit jobs sync`.
 
 With a daemon per region, any node lists and resolves the items of all reachable nodes.
 

@@ -20,8 +20,14 @@ constexpr const char* kDeadLetterRemedy =
 bool has_kind(const ServiceJson& item, ReviewKind kind) { return item["kind"] == to_string(kind); }
 
 bool supports(const ServiceJson& item, ReviewAction action) {
+  if (has_kind(item, ReviewKind::no_copy)) return false;
   if (action == ReviewAction::overwrite) return has_kind(item, ReviewKind::set_aside);
   return has_kind(item, ReviewKind::dead_letter) == (action == ReviewAction::retry);
+}
+
+const char* remedy_for(const ServiceJson& item) {
+  if (has_kind(item, ReviewKind::no_copy)) return "fix the cause, then run `godwit jobs sync`";
+  return has_kind(item, ReviewKind::dead_letter) ? kDeadLetterRemedy : "use restore or drop";
 }
 
 const char* actions_help(ReviewKind kind) {
@@ -30,6 +36,7 @@ const char* actions_help(ReviewKind kind) {
       return "conflict:     `review restore` makes this version current, `review drop` removes "
              "it\n";
     case ReviewKind::dead_letter: return "dead_letter:  fix the cause, then run `review retry`\n";
+    case ReviewKind::no_copy: return "no_copy:      fix the cause, then run `godwit jobs sync`\n";
     case ReviewKind::set_aside:
       return "set_aside:    with `--prefix`, `review` lists the writes, `review restore` repeats "
              "them, `review drop` discards them\n";
@@ -123,7 +130,7 @@ std::string review_view(const ServiceJson& items, const std::string& prefix) {
   std::string text = rows.size() > 1 ? table(rows) + "\n" : "";
   if (!folders.empty()) text += set_aside_table(folders) + "\n";
   for (const ReviewKind kind : {ReviewKind::conflict, ReviewKind::dead_letter, ReviewKind::removal,
-                                ReviewKind::set_aside}) {
+                                ReviewKind::set_aside, ReviewKind::no_copy}) {
     const auto matches = [kind](const ServiceJson& item) { return has_kind(item, kind); };
     if (std::ranges::any_of(items, matches)) text += actions_help(kind);
   }
@@ -140,9 +147,7 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
     const std::string id = item.value("id", "");
     const std::string key = item.value("key", "");
     if (wanted.contains(id) && !supports(item, action)) {
-      return usage_error(
-          fmt::format("'{}' does not apply to {}", verb, id),
-          has_kind(item, ReviewKind::dead_letter) ? kDeadLetterRemedy : "use restore or drop");
+      return usage_error(fmt::format("'{}' does not apply to {}", verb, id), remedy_for(item));
     }
     const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
     if (!is_named || !supports(item, action)) continue;

@@ -100,6 +100,13 @@ std::string scrubs_text(const ServiceJson& group) {
   return text;
 }
 
+std::string left_out_text(const ServiceJson& group) {
+  const std::uint64_t count = count_of(group, "left_out");
+  if (count == 0) return "";
+  return fmt::format("  no copy of {}, such as symbolic links: godwit review --kind no_copy\n",
+                     counted(count, "name"));
+}
+
 /// Lists the release of each node. Returns "" for a group with one node.
 std::string node_versions_text(const ServiceJson& group) {
   std::vector<std::string> nodes;
@@ -285,7 +292,8 @@ std::string group_view(const ServiceJson& group) {
   if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
   text += owners_text(group) + distances_text(group);
   text += failover_text(group) + failback_text(group) + last_cuts_text(group) +
-          failover_loss_text(group) + node_versions_text(group) + scrubs_text(group);
+          failover_loss_text(group) + node_versions_text(group) + scrubs_text(group) +
+          left_out_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
     text += fmt::format("  {} in-doubt writes are being resolved\n", in_doubt);
   }

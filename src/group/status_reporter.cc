@@ -154,6 +154,7 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
   for (const replica::Peer* const peer : replicas_.peers()) {
     if (!is_awaited(replicas_, *peer)) stores.insert(peer->name());
   }
+  const Omissions& omissions = (*found)->replica->status().omissions;
   return {.health = status.health,
           .last_error = status.last_error,
           .caught_up = status.caught_up,
@@ -171,7 +172,9 @@ replica::SelfReport StatusReporter::report_of(const std::string& store) const {
           .scrub = (*found)->replica->scrubber().status(),
           .holes = status.holes,
           .voided_cuts = status.voided_cuts,
-          .set_aside = count_set_aside((*found)->conflicts)};
+          .set_aside = count_set_aside((*found)->conflicts),
+          .left_out = omissions.left_out.count,
+          .unreadable = omissions.unreadable.count};
 }
 
 /// Returns the status of a remote replica, from its node's report and from how many local changes
@@ -236,6 +239,8 @@ GroupStatus StatusReporter::status() const {
     status.being_written += member->replica->status().external.being_written();
     if (const auto scrub = member->replica->scrubber().status()) status.scrubs.push_back(*scrub);
     status.removals_held += member->replica->self().held;
+    status.left_out += member->replica->status().omissions.left_out.count;
+    status.unreadable += member->replica->status().omissions.unreadable.count;
     conflicts.insert(member->conflicts.begin(), member->conflicts.end());
   }
   status.set_aside = count_set_aside(conflicts);
@@ -254,6 +259,8 @@ GroupStatus StatusReporter::status() const {
   for (const replica::RemoteReplica* const remote : options_.remote) {
     status.targets.push_back(status_of(*remote, status.at));
     if (remote->report().scrub) status.scrubs.push_back(*remote->report().scrub);
+    status.left_out += remote->report().left_out;
+    status.unreadable += remote->report().unreadable;
   }
   const auto primary =
       std::ranges::find(status.targets, replicas_.roles().primary, &TargetStatus::name);

@@ -114,7 +114,7 @@ void combine(GroupStatus& all, const GroupStatus& part) {
            kFirstText(&T::primary_error, &T::coordinator_error),
            kSum(&T::in_doubt, &T::conflicts, &T::set_aside, &T::removals_held, &T::primary_holes,
                 &T::being_written, &T::writes_degraded, &T::background_errors, &T::handler_errors,
-                &T::events_dropped),
+                &T::events_dropped, &T::left_out, &T::unreadable),
            if_any_has(kFirst)(&T::refusal, &T::failover_hold), if_any_has(kMax)(&T::last_failover),
            kAny(&T::failover_is_paused), if_all_have(kMin)(&T::copies_written),
            if_any_has(kNested)(&T::last_move, &T::failback, &T::primary_sync),

@@ -147,6 +147,8 @@ Shape shape_of(const GroupStatus& status) {
        {"in_doubt", status.in_doubt, "keys that a write without a response can still change"},
        {"conflicts", status.conflicts, "archived losers of conflicts that await review"},
        {"primary_holes", status.primary_holes, "objects that the primary lists but lacks"},
+       {"left_out", status.left_out, "names that are no objects, such as symbolic links"},
+       {"unreadable", status.unreadable, "folders and files that the last scans could not read"},
        {"set_aside", status.set_aside, "writes that a failover has voided, and that await review"},
        {"removals_held", status.removals_held,
         "external deletes beyond `max_deletes_per_hour`, awaiting review"},

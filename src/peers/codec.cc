@@ -21,7 +21,7 @@ GODWIT_MAP_PART(ObjectInfo, ObjectInfo,
 GODWIT_MAP_PART(ListEntry, ListEntry, (key, size, etag, modified, is_prefix, label),
                 /*not sent:*/ (changed));
 GODWIT_MAP_PART(ListOptions, ListOptions, (prefix, start_after, end_before, depth, page_size),
-                /*not sent:*/ (left_out));
+                /*not sent:*/ (left_out, unreadable));
 GODWIT_MAP(ByteRange, ByteRange, (offset, size));
 GODWIT_MAP_PART(GetOptions, GetOptions, (range, if_match), /*not sent:*/ (size_hint));
 GODWIT_MAP(catalog::Dot, Dot, (replica, counter));
@@ -61,7 +61,7 @@ GODWIT_MAP(ScrubStatus, ScrubStatus, (store, finished, objects, bytes, repaired,
 GODWIT_MAP(replica::SelfReport, SelfReport,
            (health, last_error, caught_up, tasks, lacks_since, in_doubt, dead_letters, replicated,
             bytes, counted_since, is_scanned, sync, last_comparison, stores, scrub, holes,
-            voided_cuts, set_aside));
+            voided_cuts, set_aside, left_out, unreadable));
 GODWIT_MAP(ReportRequest, ReportRequest, (tag));
 GODWIT_MAP(ReplicaReport, ReplicaReport,
            (tag, id, last, is_paused, is_complete, may_vote, has_synced, is_seed, objects, bytes,

@@ -61,6 +61,28 @@ Task<void> add_removals(const Context& context, const Member& member, const Revi
   co_return Result<void>();
 }
 
+/// Adds to `page` the names that the last scan of `member` could not replicate.
+void add_omissions(const Member& member, const ReviewQuery& query, ReviewPage& page) {
+  const auto after = resume_point(query, ReviewKind::no_copy, member.name());
+  if (!after) return;
+  const replica::ReplicaStatus status = member.replica->status();
+  const WallTime found = status.last_comparison.value_or(LastComparison()).when;
+  const auto add = [&](const Omissions::Names& names) {
+    auto name = names.reasons.upper_bound(*after);
+    for (std::size_t i = 0; i < query.most && name != names.reasons.end(); ++i, ++name) {
+      page.items.push_back({.id = id_of(ReviewKind::no_copy, member.name() + "/" + name->first),
+                            .kind = ReviewKind::no_copy,
+                            .key = name->first,
+                            .store = member.name(),
+                            .reason = name->second,
+                            .since = found});
+    }
+  };
+  add(status.omissions.unreadable);
+  // A symbolic link needs no decision, and would keep the list from ever being empty.
+  if (query.kind) add(status.omissions.left_out);
+}
+
 /// Returns true if another program wrote the object to a target, shown by a timestamp of 0 or 1.
 bool is_unmanaged(const replica::Archived& archived) { return archived.version.time.value <= 1; }
 
@@ -392,6 +414,7 @@ Task<ReviewPage> unfiltered_page(const Context& context, const Group& stores,
     GODWIT_CO_CHECK(co_await add_set_aside(context, stores.replicas(), *member, query, page));
     GODWIT_CO_CHECK(co_await add_removals(context, *member, query, page));
     GODWIT_CO_CHECK(co_await add_holes(context, *member, query, page));
+    add_omissions(*member, query, page);
     if (query.kind.value_or(ReviewKind::dead_letter) != ReviewKind::dead_letter) continue;
     for (ReviewItem& item : dead_letters(context.world(), stores.replicas(), *member)) {
       if (item.id > query.start_after) page.items.push_back(std::move(item));
@@ -434,6 +457,10 @@ Task<void> resolve(const Context& context, group::GroupInterface& group, Group& 
   const std::size_t second = id.find('/', first + 1);
   const auto kind = parse_review_kind(id.substr(0, first));
   if (!kind || second == std::string::npos) co_return not_listed(id);
+  if (*kind == ReviewKind::no_copy) {
+    co_return fail(Error(Code::invalid_argument, "no action applies to a name without a copy")
+                       .with_hint("fix the cause, and sync the group"));
+  }
   const bool is_retried = *kind == ReviewKind::dead_letter;
   if (is_retried != (action == ReviewAction::retry) ||
       (action == ReviewAction::overwrite && *kind != ReviewKind::set_aside)) {

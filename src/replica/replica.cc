@@ -100,6 +100,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const NodeResources& 
   if (loaded) loaded = co_await replica->intents_.load();
   if (loaded) loaded = co_await replica->applier_.withdrawals().load();
   if (loaded) loaded = co_await replica->scrubber_.load();
+  if (loaded) loaded = co_await replica->scanner_.load();
   if (loaded) loaded = co_await replica->core_.policies.refresh(Context(world));
   if (!loaded) {
     replica->core_.report("close the replica", co_await replica->close());
@@ -173,7 +174,8 @@ ReplicaStatus Replica::status() const {
           .external = importer_.throttle(),
           .lost = core_.lost,
           .refusal = trust_.refusal(),
-          .last_comparison = trust_.last_comparison()};
+          .last_comparison = trust_.last_comparison(),
+          .omissions = scanner_.omissions()};
 }
 
 Readiness Replica::readiness() const {

@@ -95,6 +95,10 @@ struct ListOptions {
   /// name does not look deleted. `what` describes the entry ("a symbolic link"). The call comes
   /// before any key that sorts after the name's subtree. A name may be reported more than once.
   std::function<void(const std::string& key, std::string_view what)> left_out;
+  /// Like `left_out`, for a file or a folder (which ends in '/') whose objects cannot be listed.
+  /// Without this function, such a listing fails at its end, so that the objects never look
+  /// deleted.
+  std::function<void(const std::string& key, std::string_view why)> unreadable;
 };
 
 /// Iterates over keys in bytewise order.

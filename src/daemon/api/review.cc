@@ -110,7 +110,7 @@ std::vector<Route> review_routes() {
                   "set-aside writes",
        .response = "ReviewPage",
        .query = {{.name = "kind",
-                  .help = "conflict, dead_letter, removal or set_aside (default: all)"},
+                  .help = "conflict, dead_letter, removal, set_aside or no_copy (default: all)"},
                  {.name = "prefix", .help = "only keys with this prefix, such as BUCKET/"},
                  {.name = "store", .help = "only this store (default: all stores)"},
                  {.name = "start_after", .help = "the last id of the previous page"},

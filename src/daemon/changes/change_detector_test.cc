@@ -39,11 +39,13 @@ class ChangeDetectorTest : public ServiceTest {
     return test::eventually(world_, [&] { return contents(name) == text; });
   }
   void remove(const std::string& name) const { std::filesystem::remove_all(path(name)); }
-  /// Makes scans of the store "a" fail, by nesting "a/d" deeper than a listing allows.
-  void break_scans() const {
-    std::string too_deep = "a";
-    for (int i = 0; i < 600; ++i) too_deep += "/d";
-    std::filesystem::create_directories(path(too_deep));
+  /// Opens the service, and makes the scans of the store "a" fail while the link "a/d" exists.
+  void open_with_failing_scans() {
+    std::string text = base_config();
+    text.insert(text.find(path("a") + '"') + path("a").size(), "?symlinks=error");
+    ASSERT_TRUE(try_open(config::parse_config(home_, text, "t.toml").value()));
+    ASSERT_TRUE(settled());
+    std::filesystem::create_symlink("nowhere", path("a/d"));
   }
   bool logged(const std::string& line, std::size_t times) {
     return test::eventually(world_, [&] { return lines_->count(line) >= times; });
@@ -149,9 +151,7 @@ TEST_F(ChangeDetectorTest, a_file_name_that_is_not_a_valid_key_blocks_nothing) {
 
 TEST_F(ChangeDetectorTest, scan_failures_are_reported_until_a_scan_succeeds) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
-  open();
-  ASSERT_TRUE(settled());
-  break_scans();
+  open_with_failing_scans();
   const auto attention = [this] { return ask("GET", "/api/v1/groups/g").json()["attention"]; };
   EXPECT_TRUE(test::eventually(world_, [&] { return !attention().empty(); }));
   EXPECT_EQ(attention()[0]["kind"], "scan") << attention();
@@ -161,9 +161,7 @@ TEST_F(ChangeDetectorTest, scan_failures_are_reported_until_a_scan_succeeds) {
 }
 
 TEST_F(ChangeDetectorTest, only_a_repeated_scan_failure_is_a_warning) {
-  open();
-  ASSERT_TRUE(settled());
-  break_scans();
+  open_with_failing_scans();
   start_detector();
   const std::string line = "scan may have missed external changes";
   EXPECT_TRUE(logged("warning: " + line, 1));
@@ -175,14 +173,13 @@ TEST_F(ChangeDetectorTest, only_a_repeated_scan_failure_is_a_warning) {
 TEST_F(ChangeDetectorTest, scan_failures_are_reported_in_a_multi_primary_group) {
   topology = "multi_primary";
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
-  open();
-  break_scans();
+  open_with_failing_scans();
   std::string got;
   EXPECT_TRUE(test::eventually(world_, [&] {
     got = ask("GET", "/api/v1/groups/g").json()["attention"].dump();
     return got.find("\"kind\":\"scan\"") != std::string::npos;
   })) << got;
-  EXPECT_NE(got.find("deeper than 512 directories"), std::string::npos) << got;
+  EXPECT_NE(got.find("is a symbolic link"), std::string::npos) << got;
   remove("a/d");
 }
 

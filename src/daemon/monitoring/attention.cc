@@ -468,6 +468,11 @@ std::vector<Attention> review_problems(const GroupStatus& status, const GroupCon
                                 fmt::format("the primary {} has {}", status.primary,
                                             count_of(status.primary_holes, "hole", "holes"))));
   }
+  if (status.unreadable > 0) {
+    problems.push_back(describe(
+        Problem::unreadable, {config.name},
+        count_of(status.unreadable, "folder or file", "folders or files") + " cannot be read"));
+  }
   if (status.removals_held > 0) {
     problems.push_back(describe(
         Problem::removals_held, {config.name},

@@ -12,9 +12,9 @@ namespace godwit::daemon {
 BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primary_away,
                               writes_refused, no_quorum, failover_paused, coordinator, etcd_member,
                               one_copy, one_copy_written, primary_moved, scan, conflicts, set_aside,
-                              removals_held, holes, damaged, background, failed, paused, away, full,
-                              torn, cuts_voided, dead_letters, syncing, differs, extra, lag, queue,
-                              leaving, joining, behind, warning, certificate_expiring,
+                              removals_held, holes, unreadable, damaged, background, failed, paused,
+                              away, full, torn, cuts_voided, dead_letters, syncing, differs, extra,
+                              lag, queue, leaving, joining, behind, warning, certificate_expiring,
                               certificate_expired, secret_of_records, secret_of_node, low_space,
                               access_log, importing, not_imported, shard_away, shards_split,
                               node_away)

@@ -40,7 +40,9 @@ struct SelfReport {
   std::optional<ScrubStatus> scrub = {};
   std::uint64_t holes = 0;
   std::uint32_t voided_cuts = 0;
-  std::uint64_t set_aside = 0;  ///< see GroupStatus
+  std::uint64_t set_aside = 0;   ///< see GroupStatus
+  std::uint64_t left_out = 0;    ///< likewise
+  std::uint64_t unreadable = 0;  ///< likewise
 
   bool operator==(const SelfReport&) const = default;
 };

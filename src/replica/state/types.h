@@ -14,6 +14,7 @@
 #include "replica/state/external_changes.h"
 #include "replica/state/push.h"
 #include "replica/state/write_params.h"
+#include "store/omissions.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
 #include "world/failure_log.h"
@@ -188,6 +189,7 @@ struct ReplicaStatus {
   const catalog::VersionVector& lost;   ///< see ReplicaCore::lost
   const std::optional<Error>& refusal;  ///< see StoreTrust
   const std::optional<LastComparison>& last_comparison;
+  const Omissions& omissions;  ///< see Scanner
 };
 
 }  // namespace godwit::replica

@@ -15,6 +15,31 @@ bool is_same(const ListEntry& listed, const catalog::CatalogRow& row) {
 
 }  // namespace
 
+Differences::Differences(Store& store, catalog::Catalog& catalog, Options options)
+    : catalog_(catalog), options_(std::move(options)), last_row_key_(options_.start_after) {
+  ListOptions range{.prefix = options_.prefix, .start_after = options_.start_after};
+  // An unreadable record or version may be a protection, and must fail the listing.
+  if (catalog::kind_of(range.prefix).is_user_data) {
+    range.left_out = [this](const std::string& key, std::string_view what) {
+      if (options_.omissions != nullptr) options_.omissions->left_out.add(key, what);
+    };
+    range.unreadable = [this](const std::string& key, std::string_view why) {
+      unreadable_.insert(key);
+      if (options_.omissions != nullptr) options_.omissions->unreadable.add(key, why);
+    };
+  }
+  listing_ = store.list(range);
+}
+
+/// Returns true if the listing has skipped `key` or its folder. REQUIRES: the keys ascend.
+bool Differences::is_unreadable(const std::string& key) {
+  for (auto name = unreadable_.begin(); name != unreadable_.end() && *name <= key;) {
+    if (*name == key || (name->ends_with('/') && key.starts_with(*name))) return true;
+    name = unreadable_.erase(name);
+  }
+  return false;
+}
+
 Task<void> Differences::fill(const Context& context) {
   const auto is_excluded = [this](const auto& item) {
     return &catalog::kind_of(item.key) != &catalog::kind_of(options_.prefix);
@@ -44,12 +69,13 @@ Task<std::vector<Mismatch>> Differences::next(const Context& context) {
     const bool is_listed =
         !listed_.empty() && (rows_.empty() || listed_.front().key <= rows_.front().key);
     const bool has_row = !rows_.empty() && (!is_listed || listed_.front().key == rows_.front().key);
-    const bool is_expected = has_row && !rows_.front().entry.record.versions.empty() &&
+    last_key_ = is_listed ? listed_.front().key : rows_.front().key;
+    const bool is_expected = !is_unreadable(last_key_) && has_row &&
+                             !rows_.front().entry.record.versions.empty() &&
                              rows_.front().entry.stored.gap != catalog::Gap::skipped &&
                              (options_.wants_removed || !rows_.front().entry.stored.is_removed());
     const bool matches =
         is_listed ? has_row && is_same(listed_.front(), rows_.front()) : !is_expected;
-    last_key_ = is_listed ? listed_.front().key : rows_.front().key;
     const catalog::FeedPosition position = has_row ? rows_.front().entry.position : 0;
     const bool is_recent = is_listed && position > options_.changed_after;
     const Bytes size = has_row ? rows_.front().entry.stored.size : 0;

@@ -2,11 +2,13 @@
 
 #include <deque>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "catalog/catalog.h"
+#include "store/omissions.h"
 #include "store/store.h"
 
 namespace godwit::replica {
@@ -19,7 +21,8 @@ struct Mismatch {
   Bytes size = 0;                      ///< of the object that the catalog expects
 };
 
-/// Merges a store's listing with its catalog to find the keys on which they differ.
+/// Merges a store's listing with its catalog to find the keys on which they differ. Skips the user
+/// keys that the store cannot list, because their state is unknown.
 /// Cost: one LIST per page, and no other requests if the listing includes ETags.
 /// Thread safety: engine executor only, one call at a time.
 class Differences {
@@ -31,13 +34,11 @@ class Differences {
     bool wants_removed = false;
     /// Also report matching objects whose key changed after this change feed position.
     catalog::FeedPosition changed_after = catalog::kEndOfFeed;
+    Omissions* omissions = nullptr;  ///< receives the names that the listing of user keys skips
   };
   /// `store` and `catalog` must outlive this object.
-  Differences(Store& store, catalog::Catalog& catalog, Options options)
-      : catalog_(catalog),
-        options_(std::move(options)),
-        listing_(store.list({.prefix = options_.prefix, .start_after = options_.start_after})),
-        last_row_key_(options_.start_after) {}
+  Differences(Store& store, catalog::Catalog& catalog, Options options);
+  Differences(Differences&&) = delete;
 
   /// Compares about 1000 more keys and returns any mismatches. Errors: listing and catalog errors.
   [[nodiscard]] Task<std::vector<Mismatch>> next(const Context& context);
@@ -48,12 +49,14 @@ class Differences {
 
  private:
   [[nodiscard]] Task<void> fill(const Context& context);
+  [[nodiscard]] bool is_unreadable(const std::string& key);
 
   catalog::Catalog& catalog_;
   Options options_;
   std::unique_ptr<Listing> listing_;
   std::deque<ListEntry> listed_;
   std::deque<catalog::CatalogRow> rows_;
+  std::set<std::string> unreadable_;  ///< files and folders that the merge has not passed yet
   std::string last_row_key_;
   std::string last_key_;
   std::uint64_t total_ = 0;

@@ -2,7 +2,12 @@
 
 #include <utility>
 
+#include "base/described.h"
 #include "world/signal.h"
+
+namespace godwit {
+BOOST_DESCRIBE_STRUCT(Omissions::Names, (), (count, reasons))
+}
 
 namespace godwit::replica {
 namespace {
@@ -20,7 +25,27 @@ struct Scanner::Scan {
   /// Keys that were deleted externally. The deletes are propagated at the end of the scan, all or
   /// none, so that emptying the store by mistake loses no data.
   std::vector<std::string> removed = {};
+  Omissions omissions = {};
 };
+
+Task<void> Scanner::load() {
+  const Context context(core_.world);
+  GODWIT_CO_TRY(const auto row, co_await core_.catalog.raw_row(context, catalog::kOmissionsKey));
+  if (!row || unpack(*row, omissions_.left_out, omissions_.unreadable)) co_return Result<void>();
+  co_return fail(Code::corrupted, "the catalog contains a corrupt row");
+}
+
+Task<void> Scanner::save(Omissions found) {
+  if (found == omissions_) co_return Result<void>();
+  auto step = [row = pack(found.left_out, found.unreadable)](catalog::CatalogTables& /*tables*/,
+                                                             catalog::RowBatch& changes) {
+    changes.put(catalog::kOmissionsKey, row);
+    return Result<void>();
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  omissions_ = std::move(found);
+  co_return Result<void>();
+}
 
 Task<ScanReport> Scanner::scan(const Context& context, ComparedBy by, const ScanWatch* watch) {
   GODWIT_CO_CHECK(co_await trust_.until_open(context));
@@ -60,6 +85,7 @@ Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
   GODWIT_CO_CHECK(co_await scan_system_records(context, scan));
   const std::string user_keys;
   GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
+  GODWIT_CO_CHECK(co_await save(scan.omissions));
   if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
   for (const std::string& key : scan.removed)
     GODWIT_CO_CHECK(co_await scan_and_count(context, key, scan));
@@ -145,8 +171,9 @@ Task<void> Scanner::scan_system_records(const Context& context, Scan& scan) {
 Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {
   ScanReport& report = scan.result.report;
   const bool wants_removed = !core_.is_source() || trust_.copy().has_value();
-  Differences differences(core_.store, core_.catalog,
-                          {.prefix = prefix, .wants_removed = wants_removed});
+  Differences differences(
+      core_.store, core_.catalog,
+      {.prefix = prefix, .wants_removed = wants_removed, .omissions = &scan.omissions});
   Result<std::vector<Mismatch>> next = co_await differences.next(context);
   for (bool is_last = false; !is_last;) {
     GODWIT_CO_TRY(const std::vector<Mismatch> batch, std::exchange(next, {}));
@@ -190,7 +217,13 @@ Task<void> Scanner::scan_and_count(const Context& context, const std::string& ke
   // One unreadable file does not abort the scan. Only reads of that key fail.
   ++report.failed;
   core_.report("scan an object", change);
-  if (affects_only_one_key(change.error().code())) co_return Result<void>();
+  if (affects_only_one_key(change.error().code())) {
+    // With a primary, an object that the store refuses to describe is counted as a hole.
+    if (core_.roles.has_primary) co_return Result<void>();
+    const auto head = co_await head_if_exists(context, core_.store, key);
+    if (!head) scan.omissions.unreadable.add(key, head.error().message());
+    co_return Result<void>();
+  }
   // The key may still hold an unmanaged object, so the new primary must scan again.
   if (importer_.awaits_import()) importer_.skip_unmanaged();
   // Find out whether the local store or a peer failed. Only a local failure aborts the scan.

@@ -22,6 +22,11 @@ class Scanner {
         reconciler_(reconciler),
         reader_(reader) {}
 
+  /// Reads `omissions` from the catalog. Errors: those of the catalog; corrupted.
+  [[nodiscard]] Task<void> load();
+  /// Returns the names that the last complete scan could not replicate.
+  [[nodiscard]] const Omissions& omissions() const { return omissions_; }
+
   /// Scans the entire store, and imports or repairs external writes and deletes.
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr);
@@ -45,6 +50,7 @@ class Scanner {
   struct Scan;
   class ClientListing;
 
+  [[nodiscard]] Task<void> save(Omissions found);
   [[nodiscard]] Task<void> scan_store(const Context& context, Scan& scan);
   [[nodiscard]] Task<void> scan_system_records(const Context& context, Scan& scan);
   [[nodiscard]] Task<void> scan_prefix(const Context& context, const std::string& prefix,
@@ -65,6 +71,7 @@ class Scanner {
   Reader& reader_;
   Window window_{core_.world};  ///< shared by all scans of the store
   catalog::ReplicaId records_scanned_by_ = 0;
+  Omissions omissions_;
 };
 
 }  // namespace godwit::replica

@@ -13,9 +13,6 @@
 namespace godwit::file {
 namespace {
 
-/// Maximum directory depth. A key of 1024 bytes cannot be deeper.
-constexpr std::size_t kMaxDepth = 512;
-
 /// The remaining entries of a directory, in reverse order. Directory names end in '/' so that they
 /// sort like the keys under them.
 struct Level {
@@ -46,14 +43,16 @@ class Walk {
 
   struct LeftOut {
     std::string key;
-    std::string_view what;
+    std::string what;
   };
   /// Returns the non-object entries (links, devices) found since the last call.
   std::vector<LeftOut> take_left_out() { return std::exchange(left_out_, {}); }
+  /// Likewise, for the entries that could not be read.
+  std::vector<LeftOut> take_unreadable() { return std::exchange(unreadable_, {}); }
 
   /// Returns the next page. A failed step can be retried. If a step fails mid-page, returns the
-  /// entries found so far, and the next call hits the failure again. Unreadable entries and invalid
-  /// names do not stop the walk, but fail the listing at its end, so that they never look deleted.
+  /// entries found so far, and the next call hits the failure again. Unreadable entries do not
+  /// stop the walk (see ListOptions::unreadable).
   Result<std::vector<ListEntry>> next_page() {
     if (!started_) GODWIT_CHECK(begin());
     started_ = true;
@@ -100,10 +99,12 @@ class Walk {
     const std::string name = std::move(level.names.back());
     level.names.pop_back();
     const std::string key = level.prefix + name;
+    if (skip_if_too_long(key)) return {};
     const Result<void> stepped = take_directory(key, page);
     if (stepped) return {};
     if (stepped.error().code() == Code::permission_denied) {
-      if (name != kLostAndFound || !is_root_or_mount_point(level)) record_skipped(stepped.error());
+      if (name != kLostAndFound || !is_root_or_mount_point(level))
+        record_skipped(key, stepped.error());
       return {};
     }
     const bool is_deleted = stepped.error().code() == Code::not_found;
@@ -177,8 +178,9 @@ class Walk {
       return {};
     }
     if (!found && found.error().code() == Code::permission_denied) {
-      record_skipped(found.error());
-      level.names.resize(level.names.size() - names.size());
+      if (level.prefix.empty()) return fail(Error(found.error()));
+      record_skipped(level.prefix, found.error());
+      level.names.clear();
       return {};
     }
     if (!found) return fail(Error(found.error()));
@@ -195,11 +197,11 @@ class Walk {
     // The file was removed after the directory was read.
     if (!facts && facts.error().code() == Code::not_found) return {};
     if (!facts && facts.error().code() == Code::permission_denied) {
-      record_skipped(facts.error());
+      record_skipped(key, facts.error());
       return {};
     }
     if (!facts) return fail(Error(facts.error()));
-    if (facts->stat.type != FileType::regular) return {};
+    if (facts->stat.type != FileType::regular || skip_if_too_long(key)) return {};
     ListEntry entry{.key = key, .size = facts->stat.size, .modified = facts->stat.modified};
     entry.changed = facts->stat.changed;
     // Unreadable metadata does not fail the listing. Reading the object reports the error.
@@ -211,8 +213,20 @@ class Walk {
     return {};
   }
 
-  void record_skipped(const Error& why) {
-    if (!first_skip_error_) first_skip_error_ = why;
+  void record_skipped(const std::string& key, const Error& why) {
+    if (options_.unreadable) {
+      unreadable_.push_back({key, key_of_name(why.message())});  // the message has a path
+    } else if (!first_skip_error_) {
+      first_skip_error_ = why;
+    }
+  }
+
+  /// Skips a file or a directory if its path is too long for a key. Returns true in that case.
+  bool skip_if_too_long(const std::string& key) {
+    if (key.size() <= kLongestKey) return false;
+    record_skipped(key, Error(Code::invalid_argument,
+                              "the key would exceed 1024 bytes: " + tree_->path_of(key)));
+    return true;
   }
 
   Result<void> take_directory(const std::string& key, std::vector<ListEntry>& page) {
@@ -226,9 +240,6 @@ class Walk {
 
   Result<void> enter(const std::string& prefix) {
     const std::string path = tree_->path_of(prefix);
-    if (levels_.size() >= kMaxDepth) {
-      return fail(Code::limit_exceeded, path + ": deeper than 512 directories");
-    }
     GODWIT_TRY(const FileStat stat, tree_->disk().stat(path));
     Level level{.prefix = prefix, .device = stat.device, .inode = stat.inode};
     level.changed = stat.changed;
@@ -255,7 +266,7 @@ class Walk {
     return {};
   }
 
-  static std::string_view name_of(FileType type) {
+  static std::string name_of(FileType type) {
     return type == FileType::symlink ? "a symbolic link" : "a device, a socket or a pipe";
   }
 
@@ -282,6 +293,7 @@ class Walk {
   bool started_ = false;
   std::vector<Level> levels_;
   std::vector<LeftOut> left_out_;
+  std::vector<LeftOut> unreadable_;
   std::optional<Error> first_skip_error_;  // first error for a skipped entry
 };
 
@@ -291,6 +303,7 @@ class FileListing final : public Listing {
               Where where)
       : threads_(std::move(threads)),
         left_out_(options.left_out),
+        unreadable_(options.unreadable),
         walk_(std::make_shared<Walk>(std::move(tree), options)),
         where_(std::move(where)) {}
 
@@ -306,6 +319,7 @@ class FileListing final : public Listing {
     if (!done) co_return fail(std::move(done).error().at(where_));
     Page page = *std::exchange(*next_page_, std::nullopt);
     for (const auto& [key, what] : walk_->take_left_out()) left_out_(key, what);
+    for (const auto& [key, why] : walk_->take_unreadable()) unreadable_(key, why);
     if (!page) co_return fail(std::move(page).error().at(where_));
     co_return page;
   }
@@ -317,6 +331,7 @@ class FileListing final : public Listing {
   /// Keeps the result of an abandoned job for the next call, so that no page is skipped.
   std::shared_ptr<std::optional<Page>> next_page_ = std::make_shared<std::optional<Page>>();
   std::function<void(const std::string& key, std::string_view what)> left_out_;
+  std::function<void(const std::string& key, std::string_view why)> unreadable_;
   std::shared_ptr<Walk> walk_;
   Where where_;
 };

@@ -53,8 +53,9 @@ class ShardListing final : public Listing {
       : whole_(whole), names_(names), options_(std::move(options)) {
     for (std::string* const bound : {&options_.prefix, &options_.start_after, &options_.end_before})
       *bound = names_.name_of(*bound);
-    if (options_.left_out) {
-      options_.left_out = [&names, report = options_.left_out](const std::string& name, auto what) {
+    for (auto* const callback : {&options_.left_out, &options_.unreadable}) {
+      if (!*callback) continue;
+      *callback = [&names, report = *callback](const std::string& name, auto what) {
         if (names.shows(name)) report(names.key_of(name), what);
       };
     }

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::uint32_t kWanted = IN_CREATE | IN_CLOSE_WRITE | IN_MOVED_FROM | IN_MOVED_TO |
                                   IN_DELETE | IN_DELETE_SELF | IN_ONLYDIR | IN_DONT_FOLLOW |
-                                  IN_EXCL_UNLINK;
+                                  IN_EXCL_UNLINK | IN_ATTRIB;
 
 std::string joined(const std::string& directory, const std::string& name) {
   return directory.empty() ? name : directory + "/" + name;
@@ -151,6 +151,10 @@ void DirectoryWatch::take(const inotify_event& event, const std::string& name, C
   }
   const std::string path = joined(found->second, name);
   if (name.empty() || is_ignored(path)) return;
+  if ((event.mask & IN_ATTRIB) != 0) {
+    if ((event.mask & IN_ISDIR) != 0) recheck_access(path, changes);
+    return;
+  }
   if ((event.mask & IN_ISDIR) != 0) {
     if ((event.mask & (IN_CREATE | IN_MOVED_TO)) != 0) add_tree(path, Files::added, changes);
     if ((event.mask & IN_MOVED_FROM) != 0) {
@@ -162,6 +166,18 @@ void DirectoryWatch::take(const inotify_event& event, const std::string& name, C
   // Report a new file later, when its writer closes it. A new hard link gets no close event.
   const bool begun = (event.mask & IN_CREATE) != 0 && !was_linked(path);
   if (!begun) changes.paths.push_back(path);
+}
+
+/// Requests a scan if the directory `path` has become readable or unreadable.
+void DirectoryWatch::recheck_access(const std::string& path, Changes& changes) {
+  if (watches_.contains(path)) {
+    if (::eaccess(full(path).c_str(), R_OK) == 0 || errno != EACCES) return;
+    forget_tree(path);
+  } else {
+    if (!add(path)) return;
+    add_tree(path, Files::known, changes);
+  }
+  changes.rescan = true;
 }
 
 bool DirectoryWatch::was_linked(const std::string& path) const {

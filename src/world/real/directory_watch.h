@@ -16,7 +16,8 @@ namespace godwit {
 ///
 /// A written file is reported when the writer closes it, and a hard link immediately. For a new
 /// directory, every file is reported, including files created before the watch was added. A
-/// directory that is moved away only sets `rescan`, because its former contents are unknown.
+/// directory that is moved away only sets `rescan`, because its former contents are unknown. So
+/// does a directory that becomes readable or unreadable.
 /// Symbolic links are not followed. Not thread-safe. Uses one inotify watch and one stored path per
 /// directory.
 class DirectoryWatch {
@@ -48,6 +49,7 @@ class DirectoryWatch {
   void add_tree(const std::string& path, Files files, Changes& changes);
   [[nodiscard]] bool add(const std::string& path);
   void forget_tree(const std::string& path);
+  void recheck_access(const std::string& path, Changes& changes);
   void read_directory(const std::string& path, Files files, std::vector<std::string>& directories,
                       Changes& changes) const;
   void take(const struct ::inotify_event& event, const std::string& name, Changes& changes);
