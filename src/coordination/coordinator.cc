@@ -54,6 +54,7 @@ void GroupState::promote(const std::string& store, MoveKind kind) {
   primary = store;
   lease = 0;
   successor.clear();
+  veto = {};
 }
 
 void GroupState::cancel_failback() {

@@ -28,6 +28,15 @@ struct FailbackCount {
   bool operator==(const FailbackCount&) const = default;
 };
 
+/// A stopping primary's objection to automatic failovers; see primary/failover/planned_stop.h. Only
+/// the primary's node changes the veto, and needs no coordinator to do so: within an epoch, every
+/// node keeps the greatest value that it has seen.
+struct FailoverVeto {
+  std::uint64_t changes = 0;
+  bool is_set = false;
+  auto operator<=>(const FailoverVeto&) const = default;
+};
+
 /// The ID of a lease; 0 means none.
 using LeaseId = std::int64_t;
 
@@ -72,6 +81,7 @@ struct GroupState {
   /// acknowledged. Afterwards, a tentative write that only a former primary holds has failed.
   bool may_lack_commits = false;
   FailbackCount failbacks = {};
+  FailoverVeto veto = {};
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.

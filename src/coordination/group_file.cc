@@ -15,7 +15,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr TextKind kKind{.name = "godwit-group", .format = 7};
+constexpr TextKind kKind{.name = "godwit-group", .format = 8};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
@@ -40,7 +40,7 @@ Json to_json(const GroupState& state) {
           {"failover_is_paused", state.failover_is_paused},
           {"lease", state.lease},
           {"changes", state.changes},
-
+          {"veto", {{"changes", state.veto.changes}, {"is_set", state.veto.is_set}}},
           {"successor", state.successor},
           {"inherits_commits", state.inherits_commits},
           {"forced_epoch", state.forced_epoch},
@@ -71,7 +71,8 @@ GroupState to_state(const Json& json) {
   json.at("failover_is_paused").get_to(state.failover_is_paused);
   json.at("lease").get_to(state.lease);
   json.at("changes").get_to(state.changes);
-
+  json.at("veto").at("changes").get_to(state.veto.changes);
+  json.at("veto").at("is_set").get_to(state.veto.is_set);
   json.at("successor").get_to(state.successor);
   json.at("inherits_commits").get_to(state.inherits_commits);
   json.at("forced_epoch").get_to(state.forced_epoch);

@@ -26,7 +26,8 @@ GroupRecord full_record() {
       .inherits_commits = true,
       .forced_epoch = 3,
       .may_lack_commits = true,
-      .failbacks = {.last = WallTime(456ns), .relapses = 2}};
+      .failbacks = {.last = WallTime(456ns), .relapses = 2},
+      .veto = {.changes = 3, .is_set = true}};
   return record;
 }
 
@@ -55,7 +56,7 @@ TEST(GroupFile, another_format_is_reported_before_the_checksum_is_checked) {
   const auto newer = decode_group("godwit-group 99 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);
-  EXPECT_NE(newer.error().message().find("format 7"), std::string::npos);
+  EXPECT_NE(newer.error().message().find("format 8"), std::string::npos);
   EXPECT_EQ(decode_group("godwit-group 2 00000000\n").error().code(), Code::unsupported);
 }
 

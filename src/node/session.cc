@@ -215,9 +215,8 @@ Task<CloseReport> Session::close(Duration drain_for) {
   // The region's other nodes may have begun to stop too, so ask for a successor again.
   if (with_primary_ != nullptr && !hosting_.has_successor()) {
     const Context last = Context(world()).with_timeout(kHoldFailoverTimeout);
-    stores_->replicas().failures().report(
-        {"record the lagging targets as behind", ""},
-        co_await with_primary_->planned_stop().hold_failover(last));
+    stores_->replicas().failures().report({"record a planned stop", ""},
+                                          co_await with_primary_->planned_stop().finish(last));
   }
   const Context cancelled = context(drain_for);  // only the report is needed
   const Callers none;

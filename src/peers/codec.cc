@@ -70,11 +70,12 @@ GODWIT_MAP(ReplicaReport, ReplicaReport,
 
 GODWIT_MAP(FailoverCount, FailoverCount, (last, day, that_day));
 GODWIT_MAP(FailbackCount, FailbackCount, (last, relapses));
+GODWIT_MAP(FailoverVeto, FailoverVeto, (changes, is_set));
 GODWIT_MAP(MemberState, MemberState,
            (name, standing, is_leaving, is_paused, is_former, is_unmerged, is_displaced));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks));
+            is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks, veto));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(FeedAck, FeedAck, (reader, position, sent));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,

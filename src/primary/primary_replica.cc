@@ -117,7 +117,7 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, outbox_, monitor_,
-              markers_, journal_),
+              markers_, journal_, planned_stop_),
       reads_(node_, *lease_, locator_, takeover_, gate_, inherited_, members_, local_reads_,
              options_.read_preference),
       tasks_(world.executor()) {
@@ -174,6 +174,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
   opened->tasks_.spawn(opened->failback_.run(background));
+  opened->tasks_.spawn(opened->planned_stop_.run(background));
   opened->tasks_.spawn(opened->local_reads_.run(
       background, std::bind_front(&ReadRouter::progress, &opened->reads_)));
   if (opened->group_->options().remembers_state)

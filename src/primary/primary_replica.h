@@ -167,8 +167,8 @@ class PrimaryReplica final : public group::GroupInterface {
   AutoFailback failback_{node_, *lease_, monitor_, mover_, options_.first};
   PrimaryLocator locator_;
   DeleteJournal journal_{node_};
+  PlannedStop planned_stop_{node_, *lease_, mover_, members_};
   WriteRouter writes_;
-  PlannedStop planned_stop_{node_, *lease_, mover_, members_, writes_.weak_writes()};
   LocalReads local_reads_{node_, *lease_, members_, options_.max_staleness};
   ReadRouter reads_;
   RequestForwarder requests_{node_, *lease_, reads_};

@@ -531,7 +531,7 @@ asio::awaitable<void> Cluster::stop(Node& node) {
     co_await runner.server->drain(context);
     // As in a daemon, the stop continues if the coordinator is unreachable.
     const Context last = context.with_timeout(12s);
-    if (runner.group) (void)co_await runner.group->planned_stop().hold_failover(last);
+    if (runner.group) (void)co_await runner.group->planned_stop().finish(last);
   }
   // Let responses in flight arrive, as a real socket would after the close.
   (void)co_await context_.sleep(50ms + options_.round_trip);

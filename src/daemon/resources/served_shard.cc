@@ -35,6 +35,11 @@ void log_closing(LineLog& log, const GroupClosing& closing) {
            closing.name, {{"writes", report.in_doubt}});
 }
 
+Result<void> begin_stop(node::Session& session) {
+  if (const auto group = session.with_primary()) (*group)->planned_stop().begin();
+  return {};
+}
+
 asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSource& stopped) {
   if (server != nullptr) co_await server->stop(grace);
   stopped.cancel();
@@ -201,9 +206,15 @@ asio::awaitable<void> ServedShard::close_all(std::vector<std::shared_ptr<ServedS
 asio::awaitable<void> ServedShard::close(Duration drain, CancelToken api_stopped) {
   closing_.cancel();
   const node::Hosting& hosting = groups_.hosting();
-  // All calls of a former owner fail, which is no news.
-  if (hosting.tenure && !hosting.tenure->is_valid())
+  if (hosting.tenure && !hosting.tenure->is_valid()) {
+    // All calls of a former owner fail, which is no news.
     own_log_->configure({.level = LogLevel::error, .format = config_.log.format});
+  } else {
+    for (const auto& [name, group] : groups_.all()) {
+      // The call fails only if the group is overloaded. Closing the group then begins the stop.
+      if (group.host) std::ignore = co_await group.host->call(begin_stop);
+    }
+  }
   const MonoTime begun = world_.mono_now();
   const Duration grace = std::max(drain, kGrace);
   if (s3_) co_await s3_->close(grace);

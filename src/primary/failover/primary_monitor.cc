@@ -266,6 +266,11 @@ std::optional<PrimaryMonitor::Obstacle> PrimaryMonitor::check_failover_policy() 
                     std::move(error).with_hint("run `godwit failover` to fail over manually")};
   };
   const GroupState& state = role_.state();
+  if (state.veto.is_set) {
+    return Obstacle{
+        stopped, vetoed().with_hint(
+                     "start the primary's daemon, or give up those writes with `godwit failover`")};
+  }
   if (!node_.failover.automatic)
     return forbid(disabled, failover_forbidden("automatic failover is off"));
   if (state.failover_is_paused)

@@ -41,6 +41,7 @@ class PrimaryMonitor {
     enum class Kind : std::uint8_t {
       disabled,
       paused,
+      stopped,
       impossible,
       daily_limit,
       cooldown,

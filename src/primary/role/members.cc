@@ -224,24 +224,15 @@ Task<void> Members::drop_all(const Context& context) {
   co_return co_await drop(context, targets);
 }
 
-Task<void> Members::drop_lagging(const Context& context,
-                                 const std::function<bool(const replica::Peer&)>& lacks_writes) {
-  GODWIT_CO_TRY(const KeyLocks::Held held, co_await changing_.acquire(context, ""));
-  if (local_primary() == nullptr) co_return Result<void>();
-  // A store that is catching up must not enter the set with a goal that omits the last writes.
-  progress_.catching_up.clear();
-  StoreNames lagging;
-  for (const MemberState& member : state_.members) {
-    const replica::Peer* const peer = replicas_.peer(member.name);
-    if (votes(member.name) && (peer == nullptr || lacks_writes(*peer))) lagging.insert(member.name);
-  }
-  if (lagging.empty()) co_return Result<void>();
-  const auto next = [&] {
-    GroupState state = state_;
-    remove(state, lagging);
-    return state;
-  };
-  co_return co_await record(context, next);
+bool Members::would_failover_find(
+    const std::function<bool(const replica::Peer&)>& has_writes) const {
+  const StoreNames targets = in_sync(state_);
+  const auto holders = std::ranges::count_if(targets, [&](const std::string& store) {
+    const replica::Peer* const peer = replicas_.peer(store);
+    return peer != nullptr && has_writes(*peer);
+  });
+  // An empty set proves nothing, because a store can enter it with a goal that omits the writes.
+  return holders > 0 && std::cmp_greater_equal(holders, std::min(wanted(), targets.size()));
 }
 
 /// Replaces the state by `next()`, which is evaluated again if the state changes concurrently.

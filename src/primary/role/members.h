@@ -52,12 +52,10 @@ class Members final : public group::Roster::Keeper {
   [[nodiscard]] Task<void> drop(const Context& context, const StoreNames& targets) override;
   /// Drops all targets, after which the primary commits alone.
   [[nodiscard]] Task<void> drop_all(const Context& context);
-  /// Records the targets for which `lacks_writes` is true as behind, unless a failover would find
-  /// the writes at the other in-sync targets. Errors: coordinator errors.
-  /// REQUIRES: the primary acknowledges no further write.
-  [[nodiscard]] Task<void> drop_lagging(
-      const Context& context, const std::function<bool(const replica::Peer&)>& lacks_writes);
 
+  /// Returns true if every automatic failover would consult a target that satisfies `has_writes`.
+  [[nodiscard]] bool would_failover_find(
+      const std::function<bool(const replica::Peer&)>& has_writes) const;
   /// Returns true if every commit requires the acknowledgement of `store` in `state`.
   [[nodiscard]] bool is_required(const GroupState& state, const std::string& store) const;
   /// Promises to require `store` for kReadLeasePeriod, or returns false.

@@ -596,7 +596,7 @@ class MultiNodeLease final : public PrimaryLease {
   Task<void> consider_offer(const Context& context) {
     const GroupState from = role_.state();
     const bool is_eligible = find(from.successor) != nullptr && !from.failover_is_paused &&
-                             !from.member(from.successor).is_paused &&
+                             !from.veto.is_set && !from.member(from.successor).is_paused &&
                              from.member(from.successor).is_in_sync();
     const bool is_cut_off = !could_commit(from.primary) || is_unreachable_for_most();
     if (is_eligible && is_cut_off && !role_.is_reconfiguring()) {

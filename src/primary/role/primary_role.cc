@@ -93,6 +93,7 @@ Result<void> PrimaryRole::check_writer(std::uint32_t epoch) const {
 }
 
 Result<void> PrimaryRole::learn(const GroupState& state) {
+  if (state.epoch == state_.epoch) learn_veto(state.veto);
   if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
   if (state.epoch > kMaxEpoch || !has_ordered_members(state))
     return fail(Code::corrupted, "the group's state has an invalid epoch or list of members");
@@ -102,6 +103,7 @@ Result<void> PrimaryRole::learn(const GroupState& state) {
                     .with_hint("add the store; switch over before you remove a primary"));
   }
   const GroupState before = std::exchange(state_, state);
+  if (state_.epoch == before.epoch) state_.veto = before.veto;
   // Two nodes without etcd promoted different stores. Start a new epoch for the winner.
   if (state_.epoch == before.epoch && state_.primary != before.primary) ++state_.epoch;
   if (state_.epoch != before.epoch || state_.lease != before.lease) since_ = world_.mono_now();
@@ -110,6 +112,21 @@ Result<void> PrimaryRole::learn(const GroupState& state) {
   changed_.notify_all();
   availability_.notify_all();
   return {};
+}
+
+void PrimaryRole::set_veto() {
+  if (!state_.veto.is_set) learn_veto({.changes = state_.veto.changes + 1, .is_set = true});
+}
+
+void PrimaryRole::lift_veto() {
+  if (state_.veto.is_set) learn_veto({.changes = state_.veto.changes + 1, .is_set = false});
+}
+
+void PrimaryRole::learn_veto(FailoverVeto veto) {
+  if (veto <= state_.veto) return;
+  state_.veto = veto;
+  changed_.notify_all();
+  availability_.notify_all();
 }
 
 Task<void> PrimaryRole::sync(const Context& context) {
@@ -166,6 +183,7 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
       return fail(Code::precondition_failed, fmt::format("'{}' is paused", to));
     }
     if (options.automatic && state.members != from.members) return members_changed();
+    if (options.automatic && state.veto.is_set) return fail(vetoed());
     // The other nodes disconnect from a store that has left, and could not follow that store.
     if (options_.is_shared && from.has(to) && !state.has(to)) return members_changed();
     const bool is_failback = options.automatic && options.kind == MoveKind::switchover;
@@ -257,6 +275,11 @@ Task<void> PrimaryRole::block_writes(const Context& context) {
 std::unexpected<Error> members_changed() {
   return fail(Error(Code::precondition_failed, "the in-sync stores have changed in the meantime")
                   .with(Retry::later));
+}
+
+Error vetoed() {
+  return {Code::precondition_failed,
+          "the primary was stopped, and the targets may lack acknowledged writes"};
 }
 
 std::unexpected<Error> already_promoted(const std::string& winner) {

@@ -61,6 +61,9 @@ class PrimaryRole {
   /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config;
   /// corrupted if `state` is malformed.
   Result<void> learn(const GroupState& state);
+  /// Change the veto at once. Heartbeats and `sync` spread it. REQUIRES: the primary is local.
+  void set_veto();
+  void lift_veto();
   /// Compares this node's group state with the coordinator's, and updates whichever is older.
   [[nodiscard]] Task<void> sync(const Context& context);
   using Edit = std::function<Result<void>(GroupState&)>;
@@ -70,8 +73,8 @@ class PrimaryRole {
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
   /// Makes `to` the primary in the next epoch.
   /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`,
-  /// if `to` is paused, for an automatic move if the members have changed, or for an automatic
-  /// failback that an operator has paused or cancelled.
+  /// if `to` is paused, for an automatic move if the members have changed or the primary has a
+  /// veto, or for an automatic failback that an operator has paused or cancelled.
   [[nodiscard]] Task<void> move(const Context& context, GroupState from, const std::string& to,
                                 const MoveOptions& options);
 
@@ -129,6 +132,8 @@ class PrimaryRole {
   void abandon_primary() { std::exchange(abandoned_, CancelSource()).cancel(); }
 
  private:
+  void learn_veto(FailoverVeto veto);
+
   World& world_;
   Coordinator& coordinator_;
   Options options_;
@@ -152,6 +157,8 @@ class PrimaryRole {
 
 /// Returns the error for an automatic failover whose checks are outdated.
 [[nodiscard]] std::unexpected<Error> members_changed();
+/// Returns the error for an automatic failover that a FailoverVeto forbids.
+[[nodiscard]] Error vetoed();
 /// Returns the error for a change of the primary that lost a race in which `winner` was promoted.
 [[nodiscard]] std::unexpected<Error> already_promoted(const std::string& winner);
 

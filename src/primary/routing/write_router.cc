@@ -222,6 +222,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
     GODWIT_CO_CHECK(claimed);
   }
   GODWIT_CO_CHECK(co_await takeover_.ensure_write(context, primary, write));
+  stop_.record_inherited_writes(primary);
   const bool is_watched = !write.is_large();
   if (is_watched) node_.detector.client_writes().begin();
   auto executing = write.options.subscriptions.empty() ? executor_.execute(context, primary, write)
@@ -229,7 +230,7 @@ Task<Receipt> WriteRouter::commit(const Context& context, Member& primary,
   auto written = co_await std::move(executing);
   if (is_watched) node_.detector.client_writes().end(written);
   node_.detector.record_write(primary, written);
-  if (written && mode > node_.group.options().mode) weak_writes_.join(begun_writes(primary));
+  if (written && mode > node_.group.options().mode) stop_.record_weak_write(primary);
   // A store that refuses parts may still have room for other writes.
   if (write.body() != nullptr && !catalog::kind_of(write.key).has_draft)
     monitor_.record_put(primary, written);

@@ -5,6 +5,7 @@
 #include "primary/commit/delete_journal.h"
 #include "primary/commit/executor.h"
 #include "primary/commit/inherited_versions.h"
+#include "primary/failover/planned_stop.h"
 #include "primary/outbox/primary_outbox.h"
 #include "primary/role/marker_keeper.h"
 #include "primary/role/takeover.h"
@@ -20,7 +21,7 @@ class WriteRouter {
   WriteRouter(const LocalNode& node, PrimaryLease& lease, PrimaryLocator& locator,
               Takeover& takeover, CommitGate& gate, InheritedVersions& inherited,
               Executor& executor, PrimaryOutbox& outbox, PrimaryMonitor& monitor,
-              MarkerKeeper& markers, DeleteJournal& journal)
+              MarkerKeeper& markers, DeleteJournal& journal, PlannedStop& stop)
       : node_(node),
         role_(node.role),
         lease_(lease),
@@ -32,7 +33,8 @@ class WriteRouter {
         outbox_(outbox),
         monitor_(monitor),
         markers_(markers),
-        journal_(journal) {}
+        journal_(journal),
+        stop_(stop) {}
 
   /// Writes to the primary. If the primary fails during the call, retries at the next primary.
   [[nodiscard]] Task<Receipt> write(const Context& context, group::ClientWrite& write);
@@ -41,9 +43,6 @@ class WriteRouter {
                                                               group::ClientWrite& write,
                                                               std::uint32_t epoch,
                                                               ClockReading deadline);
-  /// Returns a version vector that covers the writes which the local primary has acknowledged in a
-  /// weaker mode than the group's. The in-sync targets may lack these writes.
-  [[nodiscard]] const catalog::VersionVector& weak_writes() const { return weak_writes_; }
 
  private:
   [[nodiscard]] Task<PrimaryLocation> until_writable(const Context& context,
@@ -69,7 +68,7 @@ class WriteRouter {
   PrimaryMonitor& monitor_;
   MarkerKeeper& markers_;
   DeleteJournal& journal_;
-  catalog::VersionVector weak_writes_;
+  PlannedStop& stop_;
 };
 
 }  // namespace godwit::primary

@@ -85,6 +85,48 @@ TEST_P(PlannedStop, targets_that_were_down_do_not_take_over_when_they_start_firs
   EXPECT_EQ(read(), "acknowledged");
 }
 
+TEST_P(PlannedStop, a_kill_during_the_drain_loses_nothing) {
+  node("a").group->planned_stop().begin();
+  delay_copies();
+  put("acknowledged");
+  wait(1s);
+  run(cluster_.kill(node("a"), Crash::process));
+  resume_copies();
+  expect_no_failover();
+  EXPECT_EQ(read(), "acknowledged");
+}
+
+TEST_P(PlannedStop, the_targets_record_the_stop_if_the_coordinator_was_unreachable) {
+  for (auto& each : cluster_.nodes()) each.reaches_etcd = false;
+  delay_copies();
+  put("acknowledged");
+  stop("a");
+  resume_copies();
+  for (auto& each : cluster_.nodes()) each.reaches_etcd = true;
+  wait(20s);
+  for (auto& each : cluster_.nodes()) {
+    if (each.is_up) run(cluster_.kill(each, Crash::process));
+  }
+  restart("b");
+  if (GetParam().stores > 2) restart("c");
+  expect_no_failover();
+  EXPECT_EQ(read(), "acknowledged");
+}
+
+TEST_P(PlannedStop, a_daemon_that_returns_before_its_store_is_not_replaced) {
+  delay_copies();
+  put("acknowledged");
+  stop("a");
+  restart("a");
+  cluster_.set_away("a", true);
+  wait(30s);
+  EXPECT_EQ(cluster_.primary(), "a");
+  cluster_.set_away("a", false);
+  resume_copies();
+  settle();
+  EXPECT_EQ(read(), "acknowledged");
+}
+
 TEST_P(PlannedStop, a_target_that_lacks_nothing_still_takes_over) {
   stop("b");
   if (GetParam().stores > 2) stop("c");
@@ -108,10 +150,12 @@ TEST_P(PlannedStop, an_operator_can_promote_a_lagging_target) {
 
 class PlannedStopWithCommits : public PlannedStopTest {};
 INSTANTIATE_TEST_SUITE_P(, PlannedStopWithCommits,
-                         Values(Variant(), Variant{.mode = Mode::sync,
-                                                   .stores = 2,
-                                                   .degrades = true,
-                                                   .coordination = Coordination::witness}),
+                         Values(Variant(), Variant{.mode = Mode::sync},
+                                Variant{.mode = Mode::sync, .stores = 2},
+                                Variant{.mode = Mode::sync,
+                                        .stores = 2,
+                                        .degrades = true,
+                                        .coordination = Coordination::witness}),
                          PrintToStringParamName());
 
 TEST_P(PlannedStopWithCommits, keeps_a_write_that_has_asked_for_a_weaker_mode) {
@@ -121,6 +165,41 @@ TEST_P(PlannedStopWithCommits, keeps_a_write_that_has_asked_for_a_weaker_mode) {
   resume_copies();
   expect_no_failover();
   EXPECT_TRUE(holds("b", "docs/new", "acknowledged"));
+}
+
+TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_of_an_earlier_process) {
+  delay_copies();
+  put_without_waiting("acknowledged");
+  run(cluster_.kill(node("a"), Crash::process));
+  restart("a");
+  wait(5s);
+  ASSERT_EQ(cluster_.primary(), "a");
+  stop("a");
+  resume_copies();
+  expect_no_failover();
+  EXPECT_TRUE(holds("b", "docs/new", "acknowledged"));
+}
+
+TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_that_arrives_during_a_drain_that_is_killed) {
+  node("a").group->planned_stop().begin();
+  delay_copies();
+  put_without_waiting("acknowledged");
+  wait(1s);
+  run(cluster_.kill(node("a"), Crash::process));
+  resume_copies();
+  expect_no_failover();
+  EXPECT_TRUE(holds("b", "docs/new", "acknowledged"));
+
+  run(cluster_.kill(node("a"), Crash::process));
+  expect_failover();
+}
+
+TEST_P(PlannedStopWithCommits, a_kill_during_the_drain_leaves_the_targets_ready_to_take_over) {
+  node("a").group->planned_stop().begin();
+  put("committed");
+  wait(1s);
+  run(cluster_.kill(node("a"), Crash::process));
+  expect_failover();
 }
 
 class PlannedStopAfterFailedWrite : public PlannedStopTest {};
