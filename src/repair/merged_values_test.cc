@@ -199,6 +199,25 @@ TEST_P(MergedValues, a_version_that_a_plain_write_has_replaced_stays_for_review)
   EXPECT_EQ(bodies("text"), everywhere("newest"));
 }
 
+TEST_P(MergedValues, a_merging_write_leaves_the_versions_that_it_omits_for_review) {
+  diverge("rejected", {"no JSON", R"({"valid":1})", R"({"latest":1})"}, {});
+  diverge("overwritten", {R"({"older":1})", R"({"latest":1})"}, {});
+  write_at("sgp1", "overwritten", "{}", {});
+  count("merged");
+  for (const std::string key : {"rejected", "overwritten", "merged"})
+    write_at("sgp1", key, R"({"new":1})", {.merge = true});
+  wait(1s);
+  replace_disk();
+  const auto bare = store_of("sgp1");
+  std::set<std::string> kept;
+  const auto entries = run(replica::list_archive(context_, *bare, "", 10)).value();
+  for (const replica::Archived& entry : entries) {
+    const auto version = run(replica::open_archived(context_, *bare, entry.name)).value();
+    kept.insert(run(read_all(*version.object.body, kMiB)).value());
+  }
+  EXPECT_EQ(kept, (std::set<std::string>{"no JSON", R"({"valid":1})", R"({"older":1})"}));
+}
+
 TEST_P(MergedValues, review_lists_and_drops_only_versions_that_no_read_merges) {
   count("visits");
   diverge("text", {"no JSON", "no JSON either"}, {});

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "crdt/merge.h"
+#include "replica/copy/version_merger.h"
 #include "replica/format/stored_attributes.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
@@ -38,12 +38,13 @@ catalog::Record row_of_archived(const ObjectInfo& object, const Stamp& stamp) {
   return row;
 }
 
-/// Removes the entry of a replaced input. Unless the key's value is a merge, the version's data is
+/// Removes the entry of a replaced input. Unless the key's value includes the version, its data is
 /// nowhere else, so the version stays for review under a name that no rebuild imports.
-Task<void> retire(const Context& context, Store& store, const ArchivedLoser& loser) {
+Task<void> retire(const Context& context, const ReplicaCore& core, const ArchivedLoser& loser) {
+  Store& store = core.store;
   const std::string entry = archive_key(loser.dot, loser.key);
-  GODWIT_CO_TRY(const auto value, co_await head_if_exists(context, store, loser.key));
-  if (!value || !value->metadata.user.contains(kMergedMetadata)) {
+  GODWIT_CO_TRY(const bool is_included, co_await is_merged_into(context, core, entry, loser.key));
+  if (!is_included) {
     const GetOptions whole;
     auto got = co_await store.get(context, entry, whole);
     if (is_not_found(got)) co_return Result<void>();
@@ -128,7 +129,7 @@ Task<void> MergeInputs::sweep(const Context& context, Pass pass) {
         co_return std::unexpected(may_drop.error());
       core_.report("scan a version in the conflict archive", may_drop);
       if (may_drop.value_or(false) && (is_urgent || entry.modified <= cutoff))
-        GODWIT_CO_CHECK(co_await retire(context, core_.store, **loser));
+        GODWIT_CO_CHECK(co_await retire(context, core_, **loser));
     }
   }
 }

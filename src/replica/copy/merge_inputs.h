@@ -14,8 +14,8 @@ namespace godwit::replica {
 /// 2. The entry stays for as long as the catalog lists the input (`key_of_input`).
 /// 3. A lost catalog learns the inputs from the archive, and an emptied store from its peers.
 /// 4. The entry of a replaced input is deleted, because a lost catalog cannot always tell that the
-///    input was replaced: the stamp of the current object has room for only a few write IDs. If a
-///    plain write or a delete replaced the input, a renamed copy stays for review.
+///    input was replaced: the stamp of the current object has room for only a few write IDs. If the
+///    key's value does not include the input, a renamed copy stays for review.
 ///
 /// All functions do nothing in a group without a merger.
 /// Errors: store and catalog errors. Thread safety: engine executor only.

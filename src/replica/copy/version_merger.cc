@@ -22,6 +22,19 @@ Task<MergeSide> side_of(ReadResult& got) {
   co_return side;
 }
 
+/// Opens `name`, which holds a version of `key`. Returns nullopt if it is missing or too large to
+/// merge.
+Task<std::optional<ReadResult>> open_mergeable(const Context& context, const ReplicaCore& core,
+                                               const std::string& name, const std::string& key) {
+  const GetOptions whole;
+  auto found = co_await core.store.get(context, name, whole);
+  if (is_not_found(found) || (found && found->info.size > kLargestMergeBody))
+    co_return std::nullopt;
+  if (!found) co_return std::unexpected(std::move(found).error());
+  const auto stamp = core.stamp(found->info, key);
+  co_return ReadResult{.object = *std::move(found), .version = stamp ? stamp->version : Version()};
+}
+
 Task<ReadResult> range_of(const GetOptions& options, ReadResult complete, std::string body) {
   complete.object.info.size = body.size();
   GODWIT_CO_TRY(const ByteRange range, resolve_range(options, body.size()));
@@ -105,6 +118,20 @@ Task<void> VersionMerger::merge_into(ReadResult stored, transfer::PrefetchedBody
   body.begun = std::move(merged.body);
   body.rest.size = body.begun.size();
   co_return Result<void>();
+}
+
+Task<bool> is_merged_into(const Context& context, const ReplicaCore& core, const std::string& entry,
+                          const std::string& key) {
+  GODWIT_CO_TRY(auto value, co_await open_mergeable(context, core, key, key));
+  if (!value || !value->object.info.metadata.user.contains(kMergedMetadata)) co_return false;
+  MergeInput input{.content_type = value->object.info.metadata.content_type};
+  GODWIT_CO_TRY(input.ours, co_await side_of(*value));
+  value.reset();
+  GODWIT_CO_TRY(auto archived, co_await open_mergeable(context, core, entry, key));
+  if (!archived) co_return false;
+  GODWIT_CO_TRY(input.theirs, co_await side_of(*archived));
+  const Result<MergeSide> merged = core.options.merger(input);
+  co_return merged && merged->body == input.ours.body;
 }
 
 bool is_merged_on_read(const ObjectInfo& object) {

@@ -42,6 +42,10 @@ class VersionMerger {
   Fetcher& fetcher_;
 };
 
+/// Returns true if the object `key` is the result of a merge, and merging the archived version
+/// `entry` into that object would change nothing. Errors: store errors.
+[[nodiscard]] Task<bool> is_merged_into(const Context& context, const ReplicaCore& core,
+                                        const std::string& entry, const std::string& key);
 /// Returns true if `VersionMerger::read_merged` has merged several versions into `object`.
 [[nodiscard]] bool is_merged_on_read(const ObjectInfo& object);
 
