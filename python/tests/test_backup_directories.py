@@ -57,6 +57,23 @@ def test_an_invalid_variable_is_named(monkeypatch, name, value):
         ReplicationManager()
 
 
+@pytest.mark.parametrize("regions", [("sgp1", "nyc3"), ("same", "same")], ids=["two_regions", "one_region"])
+async def test_the_stores_keep_their_names_if_the_variables_are_swapped(home, monkeypatch, regions):
+    places = list(zip(("sgp1", "nyc3"), regions))
+    for key, order in (("before", places), ("after", places[::-1])):
+        for role, (bucket, region) in zip(("PRIMARY", "SECONDARY"), order):
+            monkeypatch.setenv(f"{role}_BUCKET", bucket)
+            monkeypatch.setenv(f"{role}_REGION", region)
+        manager = ReplicationManager()
+        try:
+            if key == "after":
+                await manager.failback()
+            await manager.replicate_backup(await manager.primary_client.upload(b"1", key))
+        finally:
+            await manager.stop()
+        assert await manager.secondary_client.download(key) == b"1"
+
+
 @pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 @pytest.mark.parametrize("fails_over", [False, True])
 async def test_reverse_sync_keeps_the_roles_in_an_outage_and_works_right_after_it(manager, home, fails_over):

@@ -82,6 +82,8 @@ struct GroupState {
   bool may_lack_commits = false;
   FailbackCount failbacks = {};
   FailoverVeto veto = {};
+  /// Tells apart the deployments whose markers have the same names. 0 if the markers hold no state.
+  WallTime created{};
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.

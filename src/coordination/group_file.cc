@@ -38,6 +38,7 @@ Json to_json(const GroupState& state) {
           {"failbacks",
            {{"last_ns", to_json(state.failbacks.last)}, {"relapses", state.failbacks.relapses}}},
           {"failover_is_paused", state.failover_is_paused},
+          {"created_ns", to_json(state.created)},
           {"lease", state.lease},
           {"changes", state.changes},
           {"veto", {{"changes", state.veto.changes}, {"is_set", state.veto.is_set}}},
@@ -69,6 +70,7 @@ GroupState to_state(const Json& json) {
   state.failbacks = {.last = to_time(failbacks.at("last_ns")),
                      .relapses = failbacks.at("relapses").get<std::uint32_t>()};
   json.at("failover_is_paused").get_to(state.failover_is_paused);
+  state.created = to_time(json.at("created_ns"));
   json.at("lease").get_to(state.lease);
   json.at("changes").get_to(state.changes);
   json.at("veto").at("changes").get_to(state.veto.changes);

@@ -27,7 +27,8 @@ GroupRecord full_record() {
       .forced_epoch = 3,
       .may_lack_commits = true,
       .failbacks = {.last = WallTime(456ns), .relapses = 2},
-      .veto = {.changes = 3, .is_set = true}};
+      .veto = {.changes = 3, .is_set = true},
+      .created = WallTime(789ns)};
   return record;
 }
 

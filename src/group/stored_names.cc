@@ -65,7 +65,10 @@ StoredNames names_in(const FoundMarkers& found, const GroupOptions& options,
     if (names.group.empty()) names.group = marker->names.group;
     if (names.group != marker->names.group || !taken.insert(marker->names.store).second) return {};
     names.assign(store, marker->names.store);
-    if (marker->note && marker->note->state.epoch > newest.epoch) newest = marker->note->state;
+    if (!marker->note) continue;
+    const GroupState& state = marker->note->state;
+    if (newest.epoch > 0 && state.created != newest.created) return {};
+    if (state.epoch > newest.epoch) newest = state;
   }
   // Without the primary's marker, a target with a wrong URL must not pass for the whole group.
   const bool is_whole = found.contains(options.configured_primary) ||

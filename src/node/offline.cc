@@ -9,6 +9,7 @@
 
 #include "coordination/local_coordinator.h"
 #include "coordination/witness.h"
+#include "group/group_options.h"
 #include "http/client.h"
 #include "node/store_opener.h"
 #include "node/vault.h"
@@ -158,10 +159,24 @@ Task<void> write_first_state(const Context& context, const Lineup& lineup, std::
   GODWIT_CO_TRY(const auto coordinator, co_await LocalCoordinator::open(context, directory));
   GroupSnapshot first;
   first.state.epoch = epoch;
+  first.state.created = context.world().wall_now();
   first.state.primary = lineup.successor;
   first.state.edit(lineup.successor).standing = Standing::in_sync;
   GODWIT_CO_CHECK(co_await coordinator->compare_and_swap(context, lineup.group, first));
   co_return co_await coordinator->close();
+}
+
+/// Appends the creation time of the group that the `data_dir` of `config` has served, if any.
+Task<void> add_saved_creation(const Context& context, const GroupConfig& config,
+                              std::vector<WallTime>& creations) {
+  const std::string directory = config.data_dir + "/coordinator";
+  if (!context.world().disk().stat(directory)) co_return Result<void>();
+  GODWIT_CO_TRY(const auto coordinator, co_await LocalCoordinator::open(context, directory));
+  const Result<GroupSnapshot> saved = co_await coordinator->read(context, config.name);
+  GODWIT_CO_CHECK(co_await coordinator->close());
+  GODWIT_CO_CHECK(saved);
+  if (saved->revision > 0) creations.push_back(saved->state.created);
+  co_return Result<void>();
 }
 
 asio::awaitable<void> keep_result(Task<void> task, Result<void>& into) {
@@ -195,6 +210,40 @@ std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
     found.push_back(read ? FoundMarker(names[i]) : FoundMarker(std::unexpected(read.error())));
   }
   return found;
+}
+
+bool are_names_swapped(const GroupConfig& config, const std::vector<StoreSpec>& stores,
+                       Duration timeout) {
+  GODWIT_ASSERT(config.stores.size() == 2 && stores.size() == 2);
+  RealWorld world;
+  const group::GroupOptions options{.group = config.name, .data_dir = config.data_dir};
+  CancelSource refuted;
+  std::vector<WallTime> creations;
+  std::vector<Visit> visits;
+  for (std::size_t i = 0; i < stores.size(); ++i) {
+    // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
+    const auto read = [&, i](const Context& context, Store& store) -> Task<void> {
+      GODWIT_CO_TRY(const group::StoredNames names, co_await group::load_names(world, options));
+      GODWIT_CO_TRY(const auto marker, co_await replica::read_marker(context, store));
+      if (marker && marker->note &&
+          marker->names.group == (names.group.empty() ? config.name : names.group) &&
+          marker->names.store == names.stored(config.stores[1 - i].name)) {
+        creations.push_back(marker->note->state.created);
+      } else {
+        refuted.cancel();
+      }
+      co_return Result<void>();
+    };
+    visits.push_back({.spec = stores[i], .read = read});
+  }
+  const Context context = Context(world).with_cancel(refuted.token()).with_timeout(timeout);
+  world.run(visit_all(context, config.ca_file, visits));  // opening the group reports any error
+  if (refuted.token().cancelled()) return false;
+  const Context unlimited(world);
+  Result<void> saved;
+  world.run(keep_result(add_saved_creation(unlimited, config, creations), saved));
+  return saved && creations.size() >= 2 &&
+         std::ranges::min(creations) == std::ranges::max(creations);
 }
 
 Result<bool> has_foreign_objects(const StoreSpec& store, const std::string& ca_file,

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "node/group_config.h"
 #include "objects/tasks/inventory.h"
 #include "replica/format/marker.h"
 #include "store/spec.h"
@@ -17,6 +18,13 @@ using FoundMarker = Result<std::optional<replica::MarkerNames>>;
 /// Reads the markers of `stores` concurrently, within `timeout`. Creates no store.
 [[nodiscard]] std::vector<FoundMarker> read_markers(const std::vector<StoreSpec>& stores,
                                                     const std::string& ca_file, Duration timeout);
+
+/// Returns true if the markers show that each of the two stores of `config` has the name of the
+/// other store. `stores` are their locations, in the same order. Of the two markers and the
+/// `data_dir`, at least two must belong to the same deployment, and none may contradict the swap.
+/// A store that does not respond within `timeout` has no say. Changes no store.
+[[nodiscard]] bool are_names_swapped(const GroupConfig& config,
+                                     const std::vector<StoreSpec>& stores, Duration timeout);
 
 /// Returns true if another program wrote any of the first few objects of `store`. Writes nothing.
 /// Errors: store errors, except for a store that does not exist; timed_out after `timeout`.

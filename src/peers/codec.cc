@@ -75,7 +75,7 @@ GODWIT_MAP(MemberState, MemberState,
            (name, standing, is_leaving, is_paused, is_former, is_unmerged, is_displaced));
 GODWIT_MAP(GroupState, GroupState,
            (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks, veto));
+            is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks, veto, created));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(FeedAck, FeedAck, (reader, position, sent));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,

@@ -89,6 +89,7 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const Re
                             .is_shared = options.has_shared_coordinator,
                             .may_hide_changes = commits_alone && !options.nodes.empty() &&
                                                 !options.has_shared_coordinator,
+                            .records_creation = group.remembers_state,
                             .on_change = std::move(on_change),
                             .promote = std::bind_front(record_promotion, std::cref(replicas))};
   for (const replica::Peer* const peer : replicas.peers()) role.stores.insert(peer->name());

@@ -71,9 +71,8 @@ class ReplicationManager:
             replication_lag_threshold_seconds = _environment.number("REPLICATION_LAG_THRESHOLD", 300.0)
         self.replication_queue = ReplicationQueue(self)
         name = name or _name_of(primary_client, secondary_client)
-        same_region = primary_client.region == secondary_client.region
-        self._primary = primary_client.region
-        self._secondary = secondary_client.region + ("-2" if same_region else "")
+        self._primary = _store_name(primary_client, secondary_client)
+        self._secondary = _store_name(secondary_client, primary_client)
         secondary = secondary_client.spec(self._secondary)
         secondary["workers"] = max_concurrent_replications
         self._config: GroupSpec = {
@@ -433,6 +432,11 @@ def _data_dir_of(name: str, *clients: S3Client) -> str:
     """Returns the default data_dir. Buckets at different endpoints can have the same names."""
     urls = " ".join(sorted(client.url for client in clients))
     return state_dir(f"{name}-{hashlib.sha256(urls.encode()).hexdigest()[:12]}")
+
+
+def _store_name(client: S3Client, other: S3Client) -> str:
+    """Returns a name that does not depend on the store's role, so that the clients can be swapped."""
+    return client.region + ("-2" if client.region == other.region and client.url > other.url else "")
 
 
 def _name_of(*clients: S3Client) -> str:

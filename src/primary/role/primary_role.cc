@@ -81,6 +81,7 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
       options_(std::move(options)),
       state_{.primary = options_.initial_primary},
       since_(world.mono_now()) {
+  if (options_.records_creation) state_.created = world.wall_now();
   // The stores of a new group hold every committed write.
   for (const std::string& store : options_.stores) state_.edit(store).standing = Standing::in_sync;
 }

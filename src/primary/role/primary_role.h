@@ -28,6 +28,7 @@ class PrimaryRole {
     bool is_shared = false;             ///< other nodes use the same coordinator
     /// The primary's node can record a target as behind without the other nodes learning of it.
     bool may_hide_changes = false;
+    bool records_creation = false;  ///< a new group sets GroupState::created
     std::function<void(const GroupState&)> on_change = {};  ///< runs before waiters are woken
     /// Edits the state for `move`.
     std::function<void(GroupState&, const std::string&, MoveKind)> promote = &GroupState::promote;
