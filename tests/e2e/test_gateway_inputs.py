@@ -1,5 +1,6 @@
 """Every input that the S3 endpoint accepts has an effect."""
 import pytest
+import urllib3
 
 from support.gateway import client_of, raises_s3_error
 
@@ -51,3 +52,63 @@ def test_create_bucket_refuses_what_it_cannot_apply(gateway):
     with raises_s3_error(403, "AccessDenied"):
         limited.create_bucket(Bucket="state")
     assert s3.list_buckets()["Buckets"] == []
+
+
+def test_a_write_refuses_the_headers_that_it_cannot_apply(gateway):
+    gateway.start().put("k", b"old")
+    upload = gateway.create_upload("k")["UploadId"]
+    past = "Sat, 01 Jan 2000 00:00:00 GMT"
+    for request, headers in [
+            ("PUT /bucket/k", {"If-Unmodified-Since": past}),
+            ("PUT /bucket/k", {"Content-Range": "bytes 1-1/3"}),
+            ("PUT /bucket/k", {"x-amz-if-match-size": "7"}),
+            ("PUT /bucket/copy", {"x-amz-copy-source": "bucket/k", "x-amz-copy-source-range": "bytes=0-0"}),
+            ("PUT /bucket", {"x-amz-bucket-namespace": "account-regional"}),
+            ("POST /bucket/k?uploads=", {"If-None-Match": "*"}),
+            (f"DELETE /bucket/k?uploadId={upload}", {"If-Match": "other"}),
+            ("DELETE /bucket/k?tagging=", {"If-Match": "other"}),
+            ("DELETE /bucket/k", {"If-None-Match": "*"}),
+            ("DELETE /bucket/k", {"If-Unmodified-Since": past}),
+            ("DELETE /bucket/k", {"x-amz-mfa": "device 123456"}),
+            ("DELETE /bucket/k", {"x-minio-force-delete": "true"})]:
+        assert gateway.send_signed(*request.split(), b"", headers) == (501, "NotImplemented"), (request, headers)
+    assert gateway.get("k") == b"old"
+
+    of_clients = {"x-amz-user-agent": "js", "x-amz-te": "append-md5", "x-amz-api-version": "2006-03-01",
+                  "x-amz-request-payer": "requester"}
+    assert gateway.send_signed("PUT", "/bucket/k", b"new", of_clients)[0] == 200
+
+
+def test_the_expected_owner_is_checked(gateway):
+    s3 = gateway.start().s3
+    gateway.put("k", ExpectedBucketOwner=s3.list_buckets()["Owner"]["ID"])
+    for call in (gateway.put, gateway.get):
+        with raises_s3_error(403, "AccessDenied", "owner"):
+            call("k", ExpectedBucketOwner="123456789012")
+    with raises_s3_error(403, "AccessDenied", "owner"):
+        s3.copy_object(Bucket="bucket", Key="copy", CopySource="bucket/k", ExpectedSourceBucketOwner="1")
+
+
+def test_a_read_applies_or_refuses_its_parameters(gateway):
+    checksum = gateway.start().put("k", ChecksumAlgorithm="CRC32")["ChecksumCRC32"]
+    for query in ("list-type=3", "list-type=2&marker=k", "start-after=k", "encoding-type=hex&uploads="):
+        assert gateway.send_signed("GET", f"/bucket?{query}") == (400, "InvalidArgument"), query
+    assert b"<Owner>" in gateway.send_signed("GET", "/bucket?fetch-owner=True&list-type=2&marker=")[1]
+    assert gateway.s3.head_object(Bucket="bucket", Key="k", ChecksumMode="enabled")["ChecksumCRC32"] == checksum
+
+
+def test_a_form_refuses_what_it_cannot_apply(gateway):
+    def post(fields, headers):
+        conditions = [{name: value} for name, value in fields.items()]
+        form = gateway.s3.generate_presigned_post("bucket", "k", fields, conditions)
+        body, content_type = urllib3.encode_multipart_formdata({**form["fields"], "file": ("name", b"new")})
+        return gateway.send("POST", "/bucket", body, {"Content-Type": content_type, **headers})
+
+    gateway.start().put("k", b"old")
+    assert post({"If-None-Match": "*"}, {}) == (501, "NotImplemented")
+    assert post({"acl": "private", "x-amz-acl": "public-read"}, {}) == (400, "InvalidArgument")
+    for headers in ({"If-None-Match": "*"}, {"x-amz-server-side-encryption": "AES256"},
+                    {"x-amz-object-lock-legal-hold": "ON"}):
+        assert post({}, headers) == (400, "InvalidArgument"), headers
+    assert gateway.get("k") == b"old"
+    assert post({"acl": "private", "x-amz-acl": "private", "csrf": "token"}, {})[0] == 204

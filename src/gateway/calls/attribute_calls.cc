@@ -134,7 +134,8 @@ Task<group::ReadResult> open_part(const Context& context, const Object& object,
 
 void add_attribute_headers(const ObjectInfo& object, const Request& request, std::uint32_t number,
                            http::Headers& response) {
-  const bool wants_checksum = request.headers.find("x-amz-checksum-mode") == "ENABLED";
+  const bool wants_checksum =
+      equals_ignoring_case(request.headers.find("x-amz-checksum-mode").value_or(""), "ENABLED");
   if (number == 0 && !wants_checksum) return;
   const Attributes whole = Attributes::decode(object.attributes);
   const bool is_part = number > 0 && !whole.parts.empty();

@@ -16,6 +16,15 @@ constexpr Bytes kMaxBucketsPerPage = 10'000;
 
 bool is_list_v2(const Request& request) { return request.parameter("list-type") == "2"; }
 
+/// Rejects a position of the other version of ListObjects, which would repeat the first page.
+S3Result<void> check_list_type(const Request& request) {
+  if (!is_list_v2(request) && request.parameter("list-type").value_or("1") != "1")
+    return refuse(kInvalidArgument, "list-type must be 1 or 2");
+  if (request.parameter(is_list_v2(request) ? "marker" : "start-after").value_or("").empty())
+    return {};
+  return refuse(kInvalidArgument, "use start-after with list-type=2, and marker without it");
+}
+
 /// Adds the pagination fields for the current page and the next page.
 void add_markers(XmlWriter& xml, const Request& request, const ListPage& page) {
   const std::string last = page.entries.empty() ? "" : page.entries.back().key;
@@ -35,7 +44,9 @@ void add_markers(XmlWriter& xml, const Request& request, const ListPage& page) {
 }
 
 void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
-  const bool has_owner = !is_list_v2(request) || request.parameter("fetch-owner") == "true";
+  const bool has_owner =
+      !is_list_v2(request) ||
+      equals_ignoring_case(request.parameter("fetch-owner").value_or(""), "true");
   for (const ListEntry& entry : page.entries) {
     if (entry.is_prefix) continue;
     xml.open("Contents").add("Key", encode_listed_name(request, entry.key));
@@ -231,6 +242,7 @@ Reply get_location(const Call& call) {
 Reply list_objects(const Call& call) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
+  GODWIT_CO_CHECK(check_list_type(request));
   GODWIT_CO_TRY(const PageQuery query,
                 page_query_of(request, is_list_v2(request) ? "start-after" : "marker"));
   GODWIT_CO_TRY(const ListPage page, co_await bucket.list(query));

@@ -112,7 +112,6 @@ Reply delete_object(const Call& call) {
   const auto header = [&call](std::string_view name) {
     return std::optional<std::string>(call.request.headers.find(name));
   };
-  if (header("if-none-match")) co_return refuse(kNotImplemented, "deletes have no If-None-Match");
   GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   const Deletion deletion{.key = call.request.key,
                           .version_id = object.version_id,

@@ -136,18 +136,29 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"DeleteObject", "DELETE", Level::object, "", iam("DeleteObject"), delete_object, "versionId"},
 });
 
-/// The prefix of a header that requests an unsupported feature.
-struct UnsupportedHeader {
+/// The prefix of a header that a write must not ignore, and the uses that godwit applies. Other
+/// uses are refused. The lists are separated by spaces.
+struct RestrictedHeader {
   std::string_view prefix;
-  std::string_view allowed_values = {};  ///< values to accept anyway, separated by spaces
+  std::string_view operations = {};
+  std::string_view values = {};  ///< accepted by every operation
 };
-constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
-    {"x-amz-bucket-object-lock-enabled", "false False true True"},
+constexpr std::array kRestrictedHeaders = std::to_array<RestrictedHeader>({
+    {"content-range"},  // RFC 9110 §14.5: the fragment would replace the whole object
+    {"if-match", "PutObject CompleteMultipartUpload DeleteObject"},
+    {"if-none-match", "PutObject CompleteMultipartUpload"},
+    {"if-unmodified-since"},
+    {"x-amz-bucket-namespace", "", "global"},
+    {"x-amz-bucket-object-lock-enabled", "", "false False true True"},
+    {"x-amz-copy-source-range", "UploadPart"},
     {"x-amz-grant-"},
+    {"x-amz-if-match-", "DeleteObject"},
     {"x-amz-if-match-initiated-time"},
+    {"x-amz-mfa"},
     {"x-amz-rename-"},
     {"x-amz-website-redirect-location"},
     {"x-amz-write-offset-bytes"},
+    {"x-minio-force-delete", "DeleteBucket", "false"},  // a bucket with objects is refused anyway
 });
 
 bool contains_word(std::string_view words, std::string_view word) {
@@ -186,10 +197,15 @@ S3Result<void> check_supported(const Request& request, const Route& route) {
     return refuse(kNotImplemented, fmt::format("godwit does not support '?{}' here", name));
   }
   for (const auto& [name, value] : request.headers.fields()) {
-    const auto is_violated = [&](const UnsupportedHeader& rule) {
-      return name.starts_with(rule.prefix) && !contains_word(rule.allowed_values, value);
+    const bool names_owner =
+        name == "x-amz-expected-bucket-owner" || name == "x-amz-source-expected-bucket-owner";
+    if (names_owner && !value.empty() && value != "godwit")
+      return refuse(kAccessDenied, name + " does not match: the owner of every bucket is 'godwit'");
+    const auto is_violated = [&](const RestrictedHeader& rule) {
+      return name.starts_with(rule.prefix) && !contains_word(rule.operations, route.name) &&
+             !contains_word(rule.values, value);
     };
-    if (std::ranges::any_of(kUnsupportedHeaders, is_violated)) {
+    if (!request.is_read() && std::ranges::any_of(kRestrictedHeaders, is_violated)) {
       return refuse(kNotImplemented,
                     fmt::format("godwit does not support this use of the header '{}'", name));
     }

@@ -243,10 +243,8 @@ Reply list_uploads(const Call& call) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
   GODWIT_CO_TRY(const Bytes max_entries, integer_parameter(request, "max-uploads", kMaxPageSize));
-  const PageQuery query{.prefix = std::string(request.parameter("prefix").value_or("")),
-                        .delimiter = std::string(request.parameter("delimiter").value_or("")),
-                        .after = std::string(request.parameter("key-marker").value_or("")),
-                        .max_entries = std::min<std::size_t>(max_entries, kMaxPageSize)};
+  GODWIT_CO_TRY(PageQuery query, page_query_of(request, "key-marker"));
+  query.max_entries = std::min<std::size_t>(max_entries, kMaxPageSize);
   GODWIT_CO_TRY(auto all, co_await Uploads::list(bucket, bucket.prefix + query.prefix));
   XmlWriter xml("ListMultipartUploadsResult");
   xml.add("Bucket", request.bucket).add("Prefix", encode_listed_name(request, query.prefix));

@@ -6,6 +6,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <utility>
 
 #include "base/checksum.h"
 #include "base/integer.h"
@@ -149,6 +150,12 @@ S3Result<std::string> tagging_header(std::string_view xml) {
   return header;
 }
 
+/// Returns true for a header on which the safety of an object depends.
+bool is_safeguard(std::string_view name) {
+  return name == "if-match" || name == "if-none-match" || name == "if-unmodified-since" ||
+         name.starts_with("x-amz-object-lock-") || name.starts_with("x-amz-server-side-encryption");
+}
+
 }  // namespace
 
 bool is_form_upload(const Request& request) {
@@ -221,13 +228,15 @@ S3Result<Request> Form::to_put(Request post) const {
   post.method = "PUT";
   post.key = field("key");
   // The policy covers neither the headers nor the query of the POST.
-  post.headers = {};
+  const http::Headers dropped = std::exchange(post.headers, {});
   post.query = {};
   for (const auto& [name, value] : fields) {
     if (name == "tagging" && !value.empty()) {
       GODWIT_TRY(std::string tags, tagging_header(value));
       post.headers.add("x-amz-tagging", std::move(tags));
     }
+    if (name.starts_with("if-") && is_safeguard(name))
+      return refuse(kNotImplemented, fmt::format("a form cannot have the condition '{}'", name));
     if (name != "acl" && !name.starts_with("x-amz-") &&
         std::ranges::count(kHeaderFields, name) == 0)
       continue;
@@ -236,6 +245,15 @@ S3Result<Request> Form::to_put(Request post) const {
       return refuse(kInvalidArgument, fmt::format("the form's field '{}' is invalid", name));
     }
     post.headers.add(name == "acl" ? "x-amz-acl" : name, value);
+  }
+  for (const auto& [name, value] : post.headers.fields()) {
+    if (post.headers.find(name) != value)
+      return refuse(kInvalidArgument, fmt::format("the form has two values for '{}'", name));
+  }
+  for (const auto& [name, value] : dropped.fields()) {
+    if (is_safeguard(name) && post.headers.find(name) != value)
+      return refuse(kInvalidArgument,
+                    fmt::format("a form applies only its fields, not the header '{}'", name));
   }
   return post;
 }
