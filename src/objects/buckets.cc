@@ -49,10 +49,28 @@ S3Task<void> check_deletable(const Bucket& bucket, replica::DeleteBucket request
                    "the bucket is not empty: it has objects, versions or delete markers");
 }
 
+/// Returns the first object in the bucket's folder, or else its directory as a common prefix.
 Task<std::vector<ListEntry>> first_entry(const Bucket& bucket, const ReadOptions& reads) {
   const Context context = bucket.operation_context();
-  const auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1}, reads);
+  auto listing = bucket.group->list({.prefix = bucket.prefix, .page_size = 1}, reads);
+  GODWIT_CO_TRY(std::vector<ListEntry> first, co_await listing->next(context));
+  if (!first.empty()) co_return first;
+  listing = bucket.group->list({.prefix = bucket.prefix, .depth = Depth::directories}, reads);
   co_return co_await listing->next(context);
+}
+
+/// Adds the top-level folders with valid bucket names to `names`.
+Task<void> add_folders(const Bucket& whole_group, Depth depth, std::set<std::string>& names) {
+  const auto listing = whole_group.group->list({.depth = depth}, whole_group.reads);
+  while (true) {
+    const Context context = whole_group.operation_context();
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+    if (page.empty()) co_return Result<void>();
+    for (const ListEntry& entry : page) {
+      const std::string name = entry.key.substr(0, entry.key.size() - 1);
+      if (entry.is_prefix && check_bucket_name(name)) names.insert(name);
+    }
+  }
 }
 
 RecordFolder::Edit field_edit(Buckets::Edit change) {
@@ -183,7 +201,7 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
   }
   const std::shared_ptr<BucketState> state = state_of(name);
   state->exists_until = world_.mono_now() + kFolderCacheTtl;
-  state->is_implicit = first->front().key != bucket.prefix;
+  state->is_implicit = first->front().is_prefix || first->front().key != bucket.prefix;
   co_return S3Result<void>();
 }
 
@@ -243,16 +261,8 @@ S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {
     whole_group.reads = groups_.at(home).latest_reads();
     GODWIT_CO_CHECK(co_await records_.at(home).refresh());
     for (const auto& [name, record] : records_.at(home).values()) names.insert(name);
-    PageQuery query{.delimiter = "/"};
-    for (bool has_more = true; has_more;) {
-      GODWIT_CO_TRY(const ListPage page, co_await whole_group.list(query));
-      for (const ListEntry& entry : page.entries) {
-        const std::string name = entry.key.substr(0, entry.key.size() - 1);
-        if (entry.is_prefix && check_bucket_name(name)) names.insert(name);
-        query.after = entry.key;
-      }
-      has_more = page.is_truncated;
-    }
+    GODWIT_CO_CHECK(co_await add_folders(whole_group, Depth::level, names));
+    GODWIT_CO_CHECK(co_await add_folders(whole_group, Depth::directories, names));
   }
   std::vector<BucketInfo> buckets;
   for (const std::string& name : names) {
@@ -388,7 +398,14 @@ S3Task<void> Buckets::remove_from_group(const std::string& name, const std::stri
     GODWIT_CO_CHECK(map_error(std::move(deleted), Code::precondition_failed, kBucketNotEmpty));
     records.set(name, std::nullopt);
   } else {
+    // The other stores remove their directories only together with a marker.
+    if (bucket.state->is_implicit) GODWIT_CO_CHECK(co_await bucket.put_marker());
     GODWIT_CO_CHECK(co_await bucket.group->remove(context, bucket.prefix, {}));
+    GODWIT_CO_TRY(const auto rest, co_await first_entry(bucket, bucket.reads));
+    if (!rest.empty() && rest.front().is_prefix) {
+      bucket.state->is_implicit = true;
+      co_return refuse(kBucketNotEmpty, replica::kDirectoryRemains);
+    }
     const auto erase = [](std::optional<std::string>& record) {
       record.reset();
       return Result<void>();

@@ -22,11 +22,12 @@ struct BucketInfo {
 
 /// The set of buckets: those in the config, and the top-level folders of `new_buckets_in`.
 ///
-/// A folder is a bucket while it has any object, so existing data needs no import. The empty object
-/// `NAME/`, the marker, keeps an empty bucket in existence. A bucket's settings are a system record
-/// in the bucket's own group. A primary creates and deletes buckets atomically, and rejects writes
-/// to a deleted bucket (primary/commit/bucket_guard.h). In other groups, a write that races with
-/// the deletion makes the bucket exist again, and so is never hidden.
+/// A folder is a bucket while it has any object or is a directory of the store that accepts writes,
+/// so existing data needs no import. The empty object `NAME/`, the marker, keeps an empty bucket in
+/// existence. A bucket's settings are a system record in the bucket's own group. A primary creates
+/// and deletes buckets atomically, and rejects writes to a deleted bucket
+/// (primary/commit/bucket_guard.h). In other groups, a write that races with the deletion makes the
+/// bucket exist again, and so is never hidden.
 ///
 /// A bucket with a location is such a folder in another group. Its record in `new_buckets_in`, the
 /// pointer, reserves the name. The pointer is written last and deleted last (decision 73).

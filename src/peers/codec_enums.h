@@ -59,6 +59,7 @@ constexpr int wire_number(Depth value) {
   switch (value) {
     case Depth::all: return wire::DEPTH_ALL;
     case Depth::level: return wire::DEPTH_LEVEL;
+    case Depth::directories: return wire::DEPTH_DIRECTORIES;
   }
   return kNoNumber;
 }

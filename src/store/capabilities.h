@@ -33,6 +33,7 @@ struct Capabilities {
   bool keeps_modified = false;  ///< `put` natively preserves the source's modification time
   /// `copy_part` may refer to an object below `.godwit/parts/` instead of copying its data.
   bool shares_parts = false;
+  bool has_directories = false;  ///< a folder can exist without any object; see Depth
 
   Bytes max_put_size = std::numeric_limits<Bytes>::max();
   Bytes min_part_size = 1;  ///< does not apply to the last part

@@ -80,8 +80,11 @@ struct PutResult {
 };
 
 enum class Depth : std::uint8_t {
-  all,   ///< every key under the prefix
-  level  ///< keys up to the next '/', and each common prefix once
+  all,    ///< every key under the prefix
+  level,  ///< keys up to the next '/', and each common prefix once
+  /// The top-level directories as common prefixes, even if empty. The prefix is "" or "NAME/".
+  /// A store must have `has_directories`. A group lists none if its writable store has none.
+  directories
 };
 
 struct ListOptions {

@@ -2,7 +2,9 @@
 import pytest
 import urllib3
 
-from support.gateway import client_of, raises_s3_error
+from support.gateway import KEY_SECTION, client_of, raises_s3_error
+from support.ports import reserve_port
+from support.regions import Regions
 
 OPTIONS = {"s3": 'new_buckets_in = "g"\n'}
 BILLING = [{"Key": "team", "Value": "billing"}]
@@ -112,3 +114,60 @@ def test_a_form_refuses_what_it_cannot_apply(gateway):
         assert post({}, headers) == (400, "InvalidArgument"), headers
     assert gateway.get("k") == b"old"
     assert post({"acl": "private", "x-amz-acl": "private", "csrf": "token"}, {})[0] == 204
+
+
+def buckets_of(s3):
+    return [each["Name"] for each in s3.list_buckets()["Buckets"]]
+
+
+@pytest.mark.quick
+@pytest.mark.sharded
+def test_an_empty_folder_of_the_primary_is_a_bucket_while_it_exists(gateway):
+    for path in ("dir/traces", "dir/nested/x", "dir/temporary", "dir/no bucket", "dir2/in-a-target"):
+        (gateway.home / path).mkdir(parents=True)
+    (gateway.home / "dir/link").symlink_to("traces")
+    s3 = gateway.start(**OPTIONS).s3
+    assert buckets_of(s3) == ["nested", "temporary", "traces"]
+    s3.put_object(Bucket="traces", Key="events/1.json", Body=b"{}")
+    assert (gateway.home / "dir2/traces/events/1.json").read_bytes() == b"{}"
+    s3.head_bucket(Bucket="temporary")
+    (gateway.home / "dir/temporary").rmdir()
+    assert buckets_of(s3) == ["nested", "traces"]
+    for name in ("temporary", "in-a-target", "link"):
+        with raises_s3_error(404, "NoSuchBucket"):
+            s3.put_object(Bucket=name, Key="k")
+
+
+@pytest.mark.parametrize("topology", [None, "multi_primary"])
+def test_deleting_a_bucket_removes_only_an_empty_folder(gateway, topology):
+    del gateway.stores["rocks"]
+    s3 = gateway.start(topology=topology, **OPTIONS).s3
+    theirs = [gateway.home / store / "project/theirs" for store in gateway.stores]
+    for folder in theirs:
+        folder.mkdir(parents=True)
+    with raises_s3_error(409, "BucketNotEmpty", "empty folders"):
+        s3.delete_bucket(Bucket="project")
+    for folder in theirs:
+        folder.rmdir()
+    s3.delete_bucket(Bucket="project")
+    assert buckets_of(s3) == []
+
+
+def test_a_long_folder_key_leaves_no_directory_that_keeps_its_bucket(gateway):
+    s3 = gateway.start(**OPTIONS).s3
+    s3.create_bucket(Bucket="table")
+    for call in (s3.put_object, s3.delete_object):
+        for key in ("x" * 200 + "/part", "x" * 200 + "/"):
+            call(Bucket="table", Key=key)
+    s3.delete_bucket(Bucket="table")
+    assert not (gateway.home / "dir/table").exists()
+
+
+def test_another_node_finds_a_new_empty_folder_of_the_primary(make_daemon):
+    regions, port = Regions(make_daemon), reserve_port()
+    regions.extra["nyc3"] = f'[s3]\nlisten = "127.0.0.1:{port}"\nnew_buckets_in = "documents"\n{KEY_SECTION}'
+    regions.start()
+    (regions["sgp1"].home / "sgp1-documents/traces").mkdir()
+    s3 = client_of(f"http://127.0.0.1:{port}")
+    assert buckets_of(s3) == ["traces"]
+    s3.put_object(Bucket="traces", Key="k")

@@ -36,6 +36,12 @@ Task<bool> has_objects(const Context& context, const Member& primary, const std:
   co_return !own.record.versions.empty();
 }
 
+Task<bool> is_directory(const Context& context, const Member& primary, const std::string& folder) {
+  const auto listing = primary.replica->list({.prefix = folder, .depth = Depth::directories});
+  GODWIT_CO_TRY(const std::vector<ListEntry> found, co_await listing->next(context));
+  co_return !found.empty();
+}
+
 /// Returns the first row below `prefix` that clients see as an object, a version or a delete marker
 /// in `folder`, or "".
 Task<std::string> first_entry(const Context& context, const Member& primary,
@@ -125,6 +131,9 @@ Task<void> BucketGuard::check(const Context& context, const Member& primary,
   if (!exists) {
     const std::string folder = options.bucket + '/';
     GODWIT_CO_TRY(exists, co_await has_objects(context, primary, folder));
+    if (!exists) {
+      GODWIT_CO_TRY(exists, co_await is_directory(context, primary, folder));
+    }
   }
   if (exists && record.incarnation == options.incarnation) co_return Result<void>();
   node_.world.mark("the primary rejects a write to a deleted bucket");
@@ -253,6 +262,8 @@ Task<Receipt> BucketGuard::remove(const Context& context, Member& primary,
   }
   if (!hidden && record.exists) co_return with_outcome(std::move(hidden), Outcome::not_applied);
   GODWIT_CO_CHECK(hidden);
+  GODWIT_CO_TRY(const bool remains, co_await is_directory(context, primary, write.key));
+  if (remains) co_return fail(Code::precondition_failed, replica::kDirectoryRemains);
   Result<Receipt> deleted = co_await step(context, primary, write, key, std::nullopt);
   if (!deleted && !record.exists) co_return with_outcome(std::move(deleted), Outcome::unknown);
   if (!deleted || !policy.exists) co_return deleted;

@@ -14,8 +14,8 @@ namespace godwit::primary {
 /// bucket takes the lock exclusively.
 ///
 /// A bucket exists while it has a record (replica/format/bucket_record.h), or its folder has an
-/// object. The record is the commit point of both operations, and each step is committed before the
-/// next:
+/// object or is a directory of the store. The record is the commit point of both operations, and
+/// each step is committed before the next:
 ///
 ///   create  write or delete the versioning policy; WRITE THE RECORD; write the object "NAME/"
 ///   delete  delete the object "NAME/"; DELETE THE RECORD; delete the versioning policy

@@ -119,6 +119,12 @@ class Scanner::ClientListing final : public Listing {
       : scanner_(scanner), range_(std::move(range)) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
+    if (range_.depth == Depth::directories) {
+      if (core_.is_target() || !core_.store.capabilities().has_directories)
+        co_return std::vector<ListEntry>();
+      if (!pages_) pages_ = core_.store.list(range_);
+      co_return co_await pages_->next(context);
+    }
     const bool has_all_rows = has_complete_catalog();
     const bool lists_records = kind_of(range_.prefix).has_value_in_catalog;
     if (!has_all_rows && lists_records && !scanner_.has_scanned_system_records()) {

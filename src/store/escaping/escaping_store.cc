@@ -114,6 +114,7 @@ class EscapingStore final : public ForwardingStore {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
+    if (options.depth == Depth::directories) return backend_.list(options);
     return list_merged(backend_, mapper_, options);
   }
 

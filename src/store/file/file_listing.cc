@@ -76,6 +76,7 @@ class Walk {
       GODWIT_CHECK(check_key(folder));
       GODWIT_TRY(const bool exact, tree_->has_exactly(folder));
       if (!exact) return {};
+      if (options_.depth == Depth::directories) return find_directory(folder);
     }
     const Result<void> entered = enter(root_);
     if (entered || entered.error().code() != Code::not_found) return entered;
@@ -86,6 +87,15 @@ class Walk {
     return fail(
         Error(root.error())
             .with_hint("check the path, or set missing=empty to treat the directory as empty"));
+  }
+
+  /// Makes `folder` the only entry, if that directory exists. Reads no directory.
+  Result<void> find_directory(const std::string& folder) {
+    const Result<FileStat> found = tree_->disk().stat(tree_->path_of(folder));
+    if (!found && found.error().code() == Code::not_found) return {};
+    GODWIT_CHECK(found);
+    if (found->type == FileType::directory) levels_.push_back({.names = {root_}});
+    return {};
   }
 
   /// Processes the next entries of the deepest directory.
@@ -123,6 +133,7 @@ class Walk {
   }
 
   [[nodiscard]] bool wanted(std::string_view key) const {
+    if (options_.depth == Depth::directories) return false;
     if (!options_.end_before.empty() && key >= options_.end_before) return false;
     return key > options_.start_after && key.starts_with(options_.prefix);
   }
@@ -232,7 +243,7 @@ class Walk {
   Result<void> take_directory(const std::string& key, std::vector<ListEntry>& page) {
     const bool is_common_prefix = options_.depth == Depth::level && key.size() > root_.size() &&
                                   key.starts_with(options_.prefix);
-    if (!is_common_prefix) return enter(key);
+    if (!is_common_prefix && options_.depth != Depth::directories) return enter(key);
     if (key <= options_.start_after) return {};
     page.push_back({.key = key, .is_prefix = true});
     return {};

@@ -99,12 +99,20 @@ void OwnNames::place_all(const Lock& lock, const std::string& folder, std::size_
   place(lock, names);
 }
 
-void OwnNames::after_removal(const std::string& name) const {
-  std::string key = name;
+std::string OwnNames::key_in(const std::string& name) const {
+  if (!escaping::is_escaped_name(name)) return name;
+  if (std::string key = key_spelled_by(name); !key.empty()) return key;
+  const Result<ObjectInfo> object = tree_.info(name);
+  return object ? escaping::key_of_truncated(*object).value_or("") : "";
+}
+
+void OwnNames::after_removal(const std::string& name, std::string key) const {
   if (escaping::is_escaped_name(name)) {
-    key = key_spelled_by(name);
     if (!is_folder_key(key) || !tree_.has_exactly(folder_above(key)).value_or(false)) return;
     prune(tree_.path_of(folder_above(key)));
+    // A top-level directory is a bucket, which a power loss must not bring back.
+    if (!folder_above(key).contains('/') && tree_.options().fsync == Fsync::always)
+      std::ignore = tree_.disk().sync_directory(folder_above(tree_.path_of("")));
   }
   const Lock held = lock();
   if (key == name && key.size() < escaping::kMaxSpelledBytes) {

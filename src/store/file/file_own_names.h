@@ -31,8 +31,11 @@ class OwnNames {
 
   /// Gives the objects with the escaped `names`, which share a directory, their own paths.
   void place(const Lock& lock, std::span<const std::string> names) const;
-  /// Places the objects whose paths the removed file `name` has blocked.
-  void after_removal(const std::string& name) const;
+  /// Places the objects whose paths the removed file `name` has blocked. `key` is the
+  /// result of `key_in` before the removal.
+  void after_removal(const std::string& name, std::string key) const;
+  /// Returns the key of the object in the file `name`, or "" if that key is unknown.
+  [[nodiscard]] std::string key_in(const std::string& name) const;
   /// Removes the directory `path` and its parents, up to the first that is not empty or is a key.
   void prune(std::string path) const;
 

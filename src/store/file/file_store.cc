@@ -89,6 +89,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.server_side_copy = true;
     capabilities_.multipart = capabilities_.s3_uploads = capabilities_.shares_parts = true;
     capabilities_.keeps_modified = true;
+    capabilities_.has_directories = true;
     capabilities_.no_late_writes = true;
     capabilities_.check_path = &file::check_key;
   }

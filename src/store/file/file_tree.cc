@@ -718,8 +718,9 @@ Result<void> Tree::remove(const std::string& key) const {
     // file exists, an earlier delete of the escaped file may not be durable yet.
     if (is_escaped || !is_ordinary) GODWIT_CHECK(remove_path(name));
   }
+  const std::string object = own_names_.key_in(key);
   GODWIT_CHECK(remove_path(key));
-  if (options_.collisions == OnCollision::escape) own_names_.after_removal(key);
+  if (options_.collisions == OnCollision::escape) own_names_.after_removal(key, object);
   Result<void> released = packs_.release(Packs::name_for(key));
   if (!released) return fail(std::move(released).error().with(Outcome::applied));
   return {};

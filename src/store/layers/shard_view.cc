@@ -76,7 +76,7 @@ class ShardListing final : public Listing {
   void skip_bucket_of(const std::string& key) {
     constexpr const char* kLastCharacter = "\U0010FFFF";
     const std::size_t slash = key.find('/');
-    if (slash == std::string::npos || options_.depth == Depth::level) return;
+    if (slash == std::string::npos || options_.depth != Depth::all) return;
     std::string end = key.substr(0, slash + 1) + kLastCharacter;
     if (end <= key) return;
     options_.start_after = std::move(end);
