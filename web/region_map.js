@@ -30,9 +30,9 @@ export function RegionMap({group, history}) {
 }
 
 function flowTo(target, group, history) {
-  const isSourceDown = group.primary && group.primary_health === 'unhealthy';
-  if (isSourceDown || target.health === 'unhealthy' || target.state === 'failed') {
-    return {tone: 'bad', text: 'interrupted'};
+  const isSourceUnhealthy = group.primary && group.primary_health === 'unhealthy';
+  if (isSourceUnhealthy || target.health === 'unhealthy' || target.state === 'failed') {
+    return {tone: 'bad', text: target.state === 'failed' ? 'failed' : 'unhealthy'};
   }
   if (target.state === 'paused') return {tone: 'warn', text: 'paused'};
   if (target.tasks === null) return {tone: 'warn', text: 'unknown'};
@@ -45,7 +45,7 @@ const Store = ({name, region, health, badges, action, children}) => html`
   <article class="store" data-store=${name} data-health=${health}>
     <header class="row">
       <h2>${name}</h2>${region !== name && html`<span class="quiet">${region}</span>`}
-      ${badges}<${Badge} tone=${kHealthTones[health]}>${health === 'unhealthy' ? 'down' : health}<//>
+      ${badges}<${Badge} tone=${kHealthTones[health]}>${health}<//>
       ${action}
     </header>
     ${children}
@@ -104,7 +104,7 @@ function Target({group, target}) {
       <${Facts} layout="inline" rows=${[
         ['Lag', duration(target.lag_ms)],
         ['Queue', target.tasks === null ? 'unknown' : count(target.tasks)],
-        target.last_cut && ['Last cut', clock(target.last_cut)],
+        target.last_cut && ['Recovery point', clock(target.last_cut)],
         target.round_trip_ms > 0 && target.health !== 'unhealthy' && ['Round trip', duration(target.round_trip_ms)],
         target.reads_locally && ['Reads', 'local'],
         target.dead_letters > 0 && ['Dead letters', count(target.dead_letters)],

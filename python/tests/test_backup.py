@@ -256,10 +256,10 @@ async def test_loss_of_the_primary_is_reported(manager, sgp1, caplog):
     assert manager.get_replication_status()["primary_health"] == "healthy"
     sgp1.link.hang()
     warnings = eventually(lambda: logged(caplog, "godwit.backup"))
-    assert "the primary sgp1 is unreachable" in warnings[0]
+    assert "the primary sgp1 is unhealthy" in warnings[0]
     status = manager.get_replication_status()
     assert status["primary_health"] == "unhealthy"
-    assert "the primary sgp1 is unreachable" in status["last_error"]
+    assert "the primary sgp1 is unhealthy" in status["last_error"]
 
 
 async def test_failover_and_failback(manager, primary, secondary, sgp1, nyc3):

@@ -79,7 +79,7 @@ std::string last_cuts_text(const ServiceJson& group) {
   std::string text;
   for (const ServiceJson& target : targets_of(group)) {
     if (!target.contains("last_cut")) continue;
-    text += fmt::format("  last complete cut at {}: {}\n", text_of(target, "name"),
+    text += fmt::format("  recovery point of {}: {}\n", text_of(target, "name"),
                         text_of(target, "last_cut"));
   }
   return text;
@@ -236,7 +236,7 @@ std::string recovery_point_text(const ServiceJson& report) {
         text_of(report, "to"));
   }
   if (!report.contains("last_cut")) return "";
-  return fmt::format("  Recovery point: {}, the last complete cut.\n", text_of(report, "last_cut"));
+  return fmt::format("  Recovery point: {}.\n", text_of(report, "last_cut"));
 }
 
 /// Describes what a failover undoes if the writes cannot be listed.

@@ -150,12 +150,14 @@ TEST(StatusView, unreachable_daemon_is_not_reported_as_well) {
 TEST(StatusView, lists_problems_and_remedies_first) {
   ServiceJson unreachable = target("nyc3");
   unreachable["health"] = "unhealthy";
-  unreachable["note"] = "is unreachable; 1234 writes pending";
+  unreachable["note"] = "is unhealthy; 1234 writes pending";
   unreachable["lag_ms"] = 723'000;
   ServiceJson groups = group({unreachable, target("lon1")});
   groups[0]["attention"] = {
-      {{"kind", "primary_away"}, {"message", "primary sgp1 is unreachable"}},
-      {{"kind", "away"}, {"target", "nyc3"}, {"message", "is unreachable; 1234 writes pending"}},
+      {{"kind", "primary_unhealthy"}, {"message", "primary sgp1 is unhealthy"}},
+      {{"kind", "target_unhealthy"},
+       {"target", "nyc3"},
+       {"message", "is unhealthy; 1234 writes pending"}},
       {{"kind", "differs"},
        {"target", "lon1"},
        {"message", "differs from the primary in 202 objects"},
@@ -163,8 +165,8 @@ TEST(StatusView, lists_problems_and_remedies_first) {
         ServiceJson::parse(R"([{"command": "godwit jobs repair lon1 --group backups"}])")}}};
   const StatusView view = status_view(groups);
   EXPECT_TRUE(
-      view.text.starts_with("ATTENTION  backups: primary sgp1 is unreachable\n"
-                            "ATTENTION  backups: nyc3 is unreachable; 1234 writes pending\n"
+      view.text.starts_with("ATTENTION  backups: primary sgp1 is unhealthy\n"
+                            "ATTENTION  backups: nyc3 is unhealthy; 1234 writes pending\n"
                             "ATTENTION  backups: lon1 differs from the primary in 202 objects\n"
                             "           do: godwit jobs repair lon1 --group backups\n\n"
                             "backups: primary sgp1"))
@@ -238,7 +240,7 @@ TEST(StatusView, shows_the_last_cut_of_the_targets_that_have_one) {
   ServiceJson groups = group({target("nyc3"), target("fra1")});
   groups[0]["targets"][1]["last_cut"] = "2026-11-21T05:00:00Z";
   EXPECT_TRUE(status_view(groups).text.contains(
-      "epoch 3\n  last complete cut at fra1: 2026-11-21T05:00:00Z\n  TARGET"));
+      "epoch 3\n  recovery point of fra1: 2026-11-21T05:00:00Z\n  TARGET"));
 }
 
 TEST(MoveView, shows_the_recovery_point_unless_the_successor_is_torn) {

@@ -529,7 +529,7 @@ Keys<StoreConfig> target_keys() {
               "dead letter; the delay then doubles from a minute up to a day"),
           key("retry_delay", GODWIT_FIELD(retry_delay),
               "delay before the first retry of a failed copy; doubles with each attempt, up to the "
-              "maximum of a minute; does not apply while the whole store is down"),
+              "maximum of a minute; does not apply while the whole store is unhealthy"),
           key("workers", GODWIT_FIELD(workers),
               "limit for the adaptive number of concurrent copies, 1 to 768"),
           key("bandwidth", GODWIT_FIELD(bandwidth),

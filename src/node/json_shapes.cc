@@ -173,7 +173,7 @@ Shape shape_of(const GroupStatus& status) {
        {"events_dropped", status.events_dropped},
        {"refusal", status.refusal, "why writes are rejected; present until a put succeeds"},
        {"failover_hold", status.failover_hold,
-        "why no failover happens although the primary is down"},
+        "why no failover happens although the primary is unhealthy"},
        {"failback", status.failback, "present while an automatic failback is pending"},
        {"last_failover", status.last_failover,
         "time of the last failover; absent: there was no failover"},

@@ -40,7 +40,7 @@ def test_a_lost_etcd_member_is_reported_while_etcd_still_works(make_daemon, etcd
         member.cut()
         eventually(lambda: "etcd_member" in attention_kinds(regions.status("nyc3")))
         for command in ("status", "doctor"):
-            assert f"etcd member {member.endpoint} fails" in regions.cli("nyc3", command)
+            assert f"etcd member {member.endpoint} is unhealthy" in regions.cli("nyc3", command)
         metrics = regions["nyc3"].request("GET", "/metrics")[1]
         assert b'godwit_problem{kind="etcd_member"' in metrics
         assert "cannot use an etcd member" in regions["nyc3"].log()

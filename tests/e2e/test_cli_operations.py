@@ -172,7 +172,7 @@ def test_status_fits_100_columns_and_states_a_lost_target_once(daemon, tmp_path)
     daemon.put("k")
     eventually(lambda: daemon.status()["targets"][0]["health"] == "unhealthy")
     status = cli("status", expect=1).stdout
-    assert unwrapped(status).count("fails: ") == 1
+    assert unwrapped(status).count("is unhealthy: ") == 1
     views = status + "".join(cli("status", view).stdout for view in ("--lag", "--queue", "--events"))
     assert max(map(len, views.splitlines())) <= 100
     command = re.search(r"(?m)^ +godwit (.*\\\n)*.*", status)[0]

@@ -211,7 +211,7 @@ def test_failover_of_a_store_is_announced_and_marked_on_the_charts(page, daemon)
     page.visit()
     page.wait_text("All is well.")
     break_store(daemon.home / "a")
-    new = eventually(lambda: re.match("a is down. (b|c) took over at ", page.text("#banners")))[1]
+    new = eventually(lambda: re.match("a is unhealthy. (b|c) took over at ", page.text("#banners")))[1]
     page.wait_text("Writes continue; none at risk.", "#banners")
     page.wait_text(f"{new} primary healthy", ".map")
     page.click("Pause automatic failover")
@@ -235,7 +235,7 @@ def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, e
     page.visit()
     page.wait_text(f"{old} primary healthy", ".map")
     regions[old].kill()
-    banner = rf"{old} is down\. (\w+) took over at .*\. Writes continue; no semi_sync write is at risk"
+    banner = rf"{old} is unhealthy\. (\w+) took over at .*\. Writes continue; no semi_sync write is at risk"
 
     def announced_primary():
         return eventually(lambda: re.match(banner, page.text("#banners")))[1]

@@ -69,7 +69,7 @@ def test_an_async_failover_keeps_the_last_complete_backup(daemon, target):
     last_cut = daemon.status()["targets"][0]["last_cut"]
     write_second_backup(daemon)
     wait_for_the_later_key(target)
-    assert f"last complete cut at b: {last_cut}" in unwrapped(daemon.cli("status", expect=None).stdout)
+    assert f"recovery point of b: {last_cut}" in unwrapped(daemon.cli("status", expect=None).stdout)
     assert b'godwit_last_cut_timestamp_seconds{group="g",target="b"' in daemon.request("GET", "/metrics")[1]
     assert f"Recovery point: {last_cut}" in daemon.cli("failover", "b").stdout
 

@@ -142,7 +142,7 @@ def test_while_etcd_is_down_the_primary_keeps_serving_and_is_not_replaced(region
     etcd.kill()
     time.sleep(LEASE_SECONDS + 1)  # Outlast the lease. No API reports its expiry.
     eventually(lambda: regions.put("nyc3", "k") == 200)
-    eventually(lambda: "etcd fails" in regions.cli("sgp1", "status"))
+    eventually(lambda: "etcd is unhealthy" in regions.cli("sgp1", "status"))
     metric = b'godwit_problem{kind="coordinator"'
     eventually(lambda: metric in regions["sgp1"].request("GET", "/metrics")[1])
     regions["sgp1"].kill()

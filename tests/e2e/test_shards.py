@@ -317,8 +317,8 @@ class TestSeveralNodes:
             else:
                 assert victim.wait_exit() in (0, -signal.SIGKILL)
                 eventually(lambda: "fra-1 cannot take shards" in survivor.run("status", expect=None))
-                eventually(lambda: b'{kind="node_away"' in survivor.request("GET", "/metrics")[1])
-                eventually(lambda: "[node_away]" in survivor.run("doctor", "--no-probe", expect=None))
+                eventually(lambda: b'{kind="node_unhealthy"' in survivor.request("GET", "/metrics")[1])
+                eventually(lambda: "[node_unhealthy]" in survivor.run("doctor", "--no-probe", expect=None))
                 shutil.rmtree(victim.data_dir)
                 victim.start()
             for bucket in BUCKETS:
@@ -403,7 +403,7 @@ class TestSeveralNodes:
         (other,) = set(group.fra) - {owner}
         eventually(lambda: "problem_began group=g problem=one_copy" in other.log())
         group.etcd.kill()
-        eventually(lambda: "problem=shard_away" in other.log().partition("problem=one_copy")[2])
+        eventually(lambda: "problem=shard_unhealthy" in other.log().partition("problem=one_copy")[2])
         assert "problem_ended group=g problem=one_copy" not in other.log()
 
     def test_a_write_that_is_delayed_in_a_broken_tunnel_never_overtakes(self, make_group):

@@ -77,7 +77,7 @@ def test_status_names_the_node_of_an_unreachable_vault(sites, minio):
 
     office.kill()
     [problem] = eventually(lambda: [repr(each) for each in home.status(MAIN)["attention"]
-                                    if (each["kind"], each.get("target")) == ("away", "vault")])
+                                    if (each["kind"], each.get("target")) == ("target_unhealthy", "vault")])
     assert "the daemon of node office is running" in problem and "set aside" not in problem
 
 

@@ -62,7 +62,7 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
     assert_serves(a, "first", "without-a")
 
     minio.kill()
-    eventually(lambda: "because the witness fails" in cli(a, "status", expect=None))
+    eventually(lambda: "because the witness is unhealthy" in cli(a, "status", expect=None))
 
 
 def test_a_lost_primary_does_not_lack_its_own_unreplicated_writes(sites, minio):

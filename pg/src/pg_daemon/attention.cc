@@ -32,7 +32,7 @@ const daemon::ProblemTable<Problem> kClusterProblems{
      Severity::warning,
      "if the leader is lost, writes fail until an operator intervenes",
      {{.command = "godwit-pg resume {group}"}}},
-    {Problem::away,
+    {Problem::server_unhealthy,
      Severity::problem,
      "the cluster is less able to survive a failure",
      {{.command = "godwit-pg status {group}"}}},
@@ -92,7 +92,7 @@ std::vector<daemon::Attention> attention_of(const std::string& name,
     if (server.health == Health::healthy || server.health == Health::unknown) continue;
     // Keep only the first line; libpq appends troubleshooting hints.
     const std::string why = server.why.substr(0, server.why.find('\n'));
-    problems.push_back(describe(Problem::away, {name, server.name}, why));
+    problems.push_back(describe(Problem::server_unhealthy, {name, server.name}, why));
   }
   return problems;
 }

@@ -16,7 +16,7 @@ namespace godwit::pg {
 
 /// The kinds of problem. Each has a row in attention.cc.
 BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, no_leader, etcd, alarm,
-                              failover_paused, away, access_log)
+                              failover_paused, server_unhealthy, access_log)
 
 /// Returns an occurrence of `kind`, with the table's severity, consequence and remedy.
 [[nodiscard]] daemon::Attention describe(Problem kind, const daemon::ProblemSubject& subject,

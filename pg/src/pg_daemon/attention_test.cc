@@ -28,10 +28,10 @@ TEST(PostgresAttention, reports_current_and_imminent_problems) {
   status.state->is_paused = true;
   EXPECT_EQ(kinds(status), "failover_paused ");
   status.servers.servers[1].health = Health::unhealthy;
-  EXPECT_EQ(kinds(status), "failover_paused away ");
+  EXPECT_EQ(kinds(status), "failover_paused server_unhealthy ");
   status.leader.clear();
   status.last_error = "etcd does not answer";
-  EXPECT_EQ(kinds(status), "no_leader etcd failover_paused away ");
+  EXPECT_EQ(kinds(status), "no_leader etcd failover_paused server_unhealthy ");
 }
 
 TEST(PostgresAttention,

@@ -355,7 +355,7 @@ def _warn(line: str) -> None:
 def _lost(event: dict[str, Any]) -> str:
     """Formats a `primary_unhealthy` event as a message."""
     why = event.get("message", "")
-    return f"the primary {event['target']} is unreachable: {why} (failover() replaces it)"
+    return f"the primary {event['target']} is unhealthy: {why} (failover() replaces it)"
 
 
 def _set_workers(store: ReplicatedStore, config: GroupSpec) -> None:

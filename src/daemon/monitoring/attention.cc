@@ -101,16 +101,16 @@ RemedyStep check_daemon_step(const std::string& owner) {
 
 // The problems of a target. `at` names the target and its group.
 
-Attention unreachable_target(const ProblemSubject& at, const TargetStatus& target,
-                             const GroupStatus& status) {
+Attention unhealthy_target(const ProblemSubject& at, const TargetStatus& target,
+                           const GroupStatus& status) {
   const std::string cause =
-      target.last_error.empty() ? "is unreachable" : "fails: " + target.last_error;
+      target.last_error.empty() ? "is unhealthy" : "is unhealthy: " + target.last_error;
   // The queue of a former primary also counts the changes that its return will undo.
   const bool must_rejoin = target.is_known && target.name == fenced_store(status);
   const std::string queue =
       must_rejoin ? count_of(target.tasks, "change", "changes") + " to reconcile when it returns"
                   : pending_writes(target);
-  Attention problem = describe(Problem::away, at, cause + "; " + queue);
+  Attention problem = describe(Problem::target_unhealthy, at, cause + "; " + queue);
   if (target.is_remote) problem.remedy = {check_daemon_step(target.name)};
   return problem;
 }
@@ -122,7 +122,7 @@ std::optional<Attention> delivery_problem(const ProblemSubject& at, const Target
     return describe(Problem::failed, at, "failed: " + target.why_failed);
   if (target.state == State::paused)
     return describe(Problem::paused, at, "paused by an operator; " + pending_writes(target));
-  if (target.health == Health::unhealthy) return unreachable_target(at, target, status);
+  if (target.health == Health::unhealthy) return unhealthy_target(at, target, status);
   if (target.is_full)
     return describe(Problem::full, at, "is out of space; " + pending_writes(target));
   if (target.dead_letters == 0) return std::nullopt;
@@ -231,7 +231,7 @@ std::vector<Attention> target_problems(const TargetStatus& target, const GroupSt
                                        const GroupConfig& config) {
   const ProblemSubject at{config.name, target.name};
   auto found = delivery_problem(at, target, status);
-  if (found && found->is(Problem::away) && !status.primary.empty()) {
+  if (found && found->is(Problem::target_unhealthy) && !status.primary.empty()) {
     if (may_hold_set_aside(target, status, config)) {
       found->remedy.push_back(
           {"it may hold the only copy of writes that a failover has set aside"});
@@ -322,10 +322,10 @@ std::optional<Remedy> remedy_for_pending_failover(const GroupStatus& status,
 
 // The problems of a group.
 
-Attention unreachable_primary(const GroupStatus& status, const GroupConfig& config) {
+Attention unhealthy_primary(const GroupStatus& status, const GroupConfig& config) {
   const std::string cause =
-      status.primary_error.empty() ? "is unreachable" : "fails: " + status.primary_error;
-  Attention problem = describe(Problem::primary_away, {config.name},
+      status.primary_error.empty() ? "is unhealthy" : "is unhealthy: " + status.primary_error;
+  Attention problem = describe(Problem::primary_unhealthy, {config.name},
                                fmt::format("primary {} {}", status.primary, cause));
   auto remedy = remedy_for_first_start(status, config);
   if (!remedy) remedy = remedy_for_database(status, config);
@@ -369,9 +369,10 @@ Attention incomplete_primary(const SyncProgress& sync, const GroupStatus& status
 
 Attention failing_coordinator(const GroupStatus& status, const GroupConfig& config) {
   const std::string name = coordinator_name(config);
-  Attention problem = describe(Problem::coordinator, {.group = config.name, .resource = name},
-                               fmt::format("automatic failover is unavailable because {} fails: {}",
-                                           name, status.coordinator_error));
+  Attention problem =
+      describe(Problem::coordinator, {.group = config.name, .resource = name},
+               fmt::format("automatic failover is unavailable because {} is unhealthy: {}", name,
+                           status.coordinator_error));
   problem.remedy = remedy_for_first_start(status, config).value_or(problem.remedy);
   return problem;
 }
@@ -398,7 +399,7 @@ std::vector<Attention> group_problems(const GroupStatus& status, const GroupConf
     problems.push_back(describe(kind, {config.name}, std::move(message)));
   };
   if (status.primary_health == Health::unhealthy) {
-    problems.push_back(unreachable_primary(status, config));
+    problems.push_back(unhealthy_primary(status, config));
   } else if (status.refusal) {
     problems.push_back(refused_writes(*status.refusal, status, config));
   }
@@ -495,7 +496,7 @@ std::vector<Attention> latent_problems(const GroupStatus& status, const GroupCon
   for (const EtcdMember& member : status.etcd_members) {
     if (member.error.empty() || !status.coordinator_error.empty()) continue;
     add(Problem::etcd_member, member.endpoint,
-        fmt::format("etcd member {} fails: {}", member.endpoint, member.error));
+        fmt::format("etcd member {} is unhealthy: {}", member.endpoint, member.error));
   }
   for (const ScrubStatus& scrub : status.scrubs) {
     if (scrub.damaged == 0) continue;
@@ -536,7 +537,7 @@ void name_nodes_in(std::vector<Attention>& problems, const GroupConfig& config,
                    const std::map<std::string, std::string>& settings) {
   for (Attention& problem : problems) {
     const StoreConfig* const store = config.find_store(problem.subject.target);
-    if (!problem.is(Problem::away) || store == nullptr || store->node.empty()) continue;
+    if (!problem.is(Problem::target_unhealthy) || store == nullptr || store->node.empty()) continue;
     const auto node = settings.find(fmt::format("stores.{}.node", store->name));
     if (node != settings.end() && !problem.remedy.empty())
       problem.remedy.front() = check_daemon_step("node " + node->second);
@@ -567,12 +568,12 @@ std::string_view readiness_of(const GroupStatus& status, const GroupConfig& conf
 std::string role_of(const GroupStatus& status, const std::string& store) {
   if (store.empty()) return "";
   if (store == status.primary) {
-    return status.primary_health == Health::unhealthy ? "away" : "primary";
+    return status.primary_health == Health::unhealthy ? "unhealthy" : "primary";
   }
   const auto found = std::ranges::find(status.targets, store, &TargetStatus::name);
   if (found == status.targets.end()) return "";
   if (!status.primary.empty()) return "target";
-  return found->health == Health::unhealthy ? "away" : "primary";
+  return found->health == Health::unhealthy ? "unhealthy" : "primary";
 }
 
 std::string summary_of(const TargetStatus& target, const GroupStatus& status) {

@@ -27,7 +27,7 @@ void name_nodes_in(std::vector<Attention>& problems, const GroupConfig& config,
 /// "no_store", "no_primary" or "no_quorum", or "starting" before the primary's first response.
 [[nodiscard]] std::string_view readiness_of(const GroupStatus& status, const GroupConfig& config);
 
-/// Returns "primary" if `store` accepts writes, "away" if it should but is unreachable, "target" if
+/// Returns "primary" if `store` accepts writes, "unhealthy" if it should but cannot, "target" if
 /// it follows a primary, and "" if it is not in the group.
 [[nodiscard]] std::string role_of(const GroupStatus& status, const std::string& store);
 

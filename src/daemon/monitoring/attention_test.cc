@@ -81,10 +81,9 @@ TEST(Attention, names_a_failing_witness) {
   status.coordinator_error = "refused";
   GroupConfig config = group_config();
   config.coordinator.url = "s3://witness";
-  EXPECT_EQ(
-      lines_of(status, config),
-      std::vector<std::string>{
-          "coordinator||automatic failover is unavailable because the witness fails: refused"});
+  EXPECT_EQ(lines_of(status, config),
+            std::vector<std::string>{"coordinator||automatic failover is unavailable because the "
+                                     "witness is unhealthy: refused"});
 }
 
 TEST(Attention, reports_a_single_written_copy_and_targets_outside_the_in_sync_set) {
@@ -195,7 +194,7 @@ TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
   EXPECT_TRUE(own.message.starts_with("the primary's catalog has refused writes"));
   EXPECT_EQ(own.todo().find("switchover"), std::string::npos) << "a switchover would not help";
   status.primary_health = Health::unhealthy;
-  EXPECT_EQ(attention_of(status, group_config())[0].kind, "primary_away");
+  EXPECT_EQ(attention_of(status, group_config())[0].kind, "primary_unhealthy");
   EXPECT_EQ(attention_of(status, group_config()).size(), 1U);
 }
 
@@ -214,8 +213,9 @@ TEST(Attention, omits_the_background_failures_that_an_outage_explains) {
                                 "background||cannot refresh buckets, for 5.0s now: refused"}));
   status.primary_health = Health::unhealthy;
   status.primary_error = "refused";
-  EXPECT_EQ(lines_of(status),
-            (std::vector<std::string>{"primary_away||primary a fails: refused", unrelated}));
+  EXPECT_EQ(
+      lines_of(status),
+      (std::vector<std::string>{"primary_unhealthy||primary a is unhealthy: refused", unrelated}));
 }
 
 TEST(Attention, reports_a_single_copy) {
@@ -254,14 +254,15 @@ TEST(Attention, explains_a_blocked_failover_and_the_manual_override) {
 
 TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   GroupStatus status{.write_quorum = 1, .read_quorum = 1};
-  TargetStatus away = target("nyc3");
-  away.is_remote = true;
-  away.health = Health::unhealthy;
-  away.last_error = "connection refused";
-  away.tasks = 100;
-  status.targets = {target("sgp1"), away};
+  TargetStatus unhealthy = target("nyc3");
+  unhealthy.is_remote = true;
+  unhealthy.health = Health::unhealthy;
+  unhealthy.last_error = "connection refused";
+  unhealthy.tasks = 100;
+  status.targets = {target("sgp1"), unhealthy};
   EXPECT_EQ(lines_of(status),
-            (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes pending"}));
+            (std::vector<std::string>{
+                "target_unhealthy|nyc3|is unhealthy: connection refused; 100 writes pending"}));
   EXPECT_TRUE(attention_of(status, group_config())[0].todo().starts_with(
       "check that the daemon of nyc3 is"));
   status.targets.back().state = State::paused;
@@ -277,8 +278,9 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   moved_twice.targets.back().standing = Standing::behind;
   EXPECT_EQ(summary_of(status.targets[0], moved_twice),
             "has every known write; later writes to nyc3 are unknown");
-  away.is_known = false;
-  EXPECT_EQ(summary_of(away), "fails: connection refused; the number of pending writes is unknown");
+  unhealthy.is_known = false;
+  EXPECT_EQ(summary_of(unhealthy),
+            "is unhealthy: connection refused; the number of pending writes is unknown");
   EXPECT_EQ(readiness_of(status, {}), "open");
   status.read_quorum = 2;
   EXPECT_EQ(readiness_of(status, {}), "no_quorum");
@@ -307,7 +309,7 @@ TEST(Attention, reports_store_roles_for_load_balancers) {
   EXPECT_EQ(role_of(status, "b"), "target");
   EXPECT_EQ(role_of(status, "c"), "");
   status.primary_health = Health::unhealthy;
-  EXPECT_EQ(role_of(status, "a"), "away");
+  EXPECT_EQ(role_of(status, "a"), "unhealthy");
   status.primary = "";
   EXPECT_EQ(role_of(status, "b"), "primary") << "all stores accept writes";
 }
@@ -321,25 +323,25 @@ TEST(Attention, lists_the_primary_first_then_the_worst_problem_of_each_target) {
   TargetStatus paused = target("c");
   paused.state = State::paused;
   paused.tasks = 1;
-  TargetStatus away = target("d");
-  away.health = Health::unhealthy;
-  away.tasks = 1234;
+  TargetStatus unhealthy = target("d");
+  unhealthy.health = Health::unhealthy;
+  unhealthy.tasks = 1234;
   TargetStatus full = target("f");
   full.is_full = true;
   full.tasks = 2;
   TargetStatus dead = target("e");
   dead.dead_letters = 2;
-  status.targets = {failed, paused, away, full, dead};
+  status.targets = {failed, paused, unhealthy, full, dead};
   EXPECT_EQ(
       lines_of(status),
       (std::vector<std::string>{
-          "primary_away||primary a is unreachable", "failed|b|failed: its bucket is another one",
+          "primary_unhealthy||primary a is unhealthy", "failed|b|failed: its bucket is another one",
           "paused|c|paused by an operator; 1 write pending",
-          "away|d|is unreachable; 1234 writes pending", "full|f|is out of space; 2 writes pending",
-          "dead_letters|e|has 2 dead letters"}));
-  EXPECT_EQ(summary_of(away), "is unreachable; 1234 writes pending");
-  away.last_error = "AccessDenied";
-  EXPECT_EQ(summary_of(away), "fails: AccessDenied; 1234 writes pending");
+          "target_unhealthy|d|is unhealthy; 1234 writes pending",
+          "full|f|is out of space; 2 writes pending", "dead_letters|e|has 2 dead letters"}));
+  EXPECT_EQ(summary_of(unhealthy), "is unhealthy; 1234 writes pending");
+  unhealthy.last_error = "AccessDenied";
+  EXPECT_EQ(summary_of(unhealthy), "is unhealthy: AccessDenied; 1234 writes pending");
 }
 
 TEST(Attention, reports_warnings_of_a_working_group) {

@@ -173,7 +173,7 @@ void check_witness(const Result<void>& probed, CheckList& checks) {
   checks.flag(
       {.id = "witness",
        .severity = Severity::problem,
-       .what = "the witness fails: " + probed.error().to_string(),
+       .what = "the witness is unhealthy: " + probed.error().to_string(),
        .why = "without the witness, writes stop when any daemon is lost",
        .todo = "check that the bucket exists, and that this node may get and put its objects"});
 }

@@ -61,7 +61,7 @@ void add_sharding_problems(const std::string& name, GroupView& view) {
   if (!away.empty()) {
     std::string message = "not served: " + view.shards[away.front()].error().message();
     if (view.shards.size() > 1) message += fmt::format(" (shard {})", fmt::join(away, ", "));
-    view.problems.push_back(describe(Problem::shard_away, {name}, message));
+    view.problems.push_back(describe(Problem::shard_unhealthy, {name}, message));
   }
   if (primaries.size() < 2) return;
   view.problems.push_back(
@@ -95,7 +95,8 @@ GroupView view_of(const GroupConfig& config, std::vector<Result<Observation>> sh
   }
   add_sharding_problems(config.name, view);
   for (const std::string& node : absent_nodes) {
-    view.problems.push_back(describe(Problem::node_away, {.group = config.name, .resource = node},
+    view.problems.push_back(describe(Problem::node_unhealthy,
+                                     {.group = config.name, .resource = node},
                                      fmt::format("the node {} cannot take shards", node)));
   }
   std::ranges::stable_sort(view.problems, std::greater(), &Attention::severity);

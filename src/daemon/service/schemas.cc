@@ -59,7 +59,7 @@ std::vector<Schema> system_schemas() {
         {"server_errors", "integer", "responses with a status of 500 or higher"},
         {"received_bytes", "integer"},
         {"sent_bytes", "integer"}}},
-      {"StoreRole", {{"role", "primary|target|away", "away: the primary is unreachable"}}},
+      {"StoreRole", {{"role", "primary|target|unhealthy", "unhealthy: the primary does not work"}}},
       {"Diagnosis",
        {{"severity", "ok|advice|warning|problem", "the highest severity of all checks"},
         {"checks", "[Check]", "most severe first"},
