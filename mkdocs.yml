@@ -10,17 +10,23 @@ hooks: [scripts/api_reference.py, scripts/docs_site.py] # The last hook checks a
 
 theme:
   name: material
+  logo: web/icon.svg
+  favicon: web/icon.svg
   font: false # The default fonts come from a third party.
   features: [navigation.tabs, navigation.sections, search.highlight]
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
-      primary: blue grey
+      primary: custom
+      accent: custom
       toggle: { icon: material/weather-night, name: Switch to dark mode }
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
-      primary: blue grey
+      primary: custom
+      accent: custom
       toggle: { icon: material/weather-sunny, name: Switch to light mode }
+
+extra_css: [docs/site.css]
 
 plugins:
   - search

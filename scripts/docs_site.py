@@ -15,7 +15,7 @@ from markdown.treeprocessors import Treeprocessor
 from mkdocs.structure.files import File, Files
 
 ROOT = Path(__file__).resolve().parents[1]
-PUBLISHED = ["*.md", "docs/**/*.*", "pg/README.md", "pg/docs/**/*.*"]
+PUBLISHED = ["*.md", "docs/**/*.*", "pg/README.md", "pg/docs/**/*.*", "web/icon.svg"]
 CONTENTS = "docs/README.md"
 log = logging.getLogger("mkdocs.hooks")  # A warning of this logger fails a strict build.
 
