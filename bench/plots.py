@@ -11,6 +11,7 @@ from s3_lab import markdown
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 COLORS = ["#0b6e99", "#a0a7ad", "#d5d9dc"]  # godwit first, then its peers
+TARGETS = "internals/targets.md"
 EARLIER = "internals/earlier-benchmarks.md"
 # The README's chart is transparent, so these colors must contrast with both white and black.
 ACCENT, GRAY = "#1f83c4", "#757d87"
@@ -54,7 +55,7 @@ def draw(name, title, table, rows, columns, unit):
 
 def draw_peers():
     """Writes benchmark-peers.png, with one panel per workload."""
-    table = read_table("benchmarks.md", CPU_TABLE)
+    table = read_table(TARGETS, CPU_TABLE)
     figure = Figure(figsize=(10.5, 3.8), layout="constrained")
     figure.suptitle("CPU time of all nodes per request (lower is better)", color=GRAY)
     panels = figure.subplots(2, len(PANELS) // 2, sharey="row").flat
@@ -70,18 +71,33 @@ def draw_peers():
     figure.savefig(DOCS / "images/benchmark-peers.png", dpi=200, transparent=True)
 
 
-def publish(head, rows):
-    """Replaces or adds `rows` in the table of benchmarks.md that has the header `head`."""
-    cells = {name: row.values() for name, row in read_table("benchmarks.md", head[0]).items()}
+def update_table(path, head, rows):
+    """Replaces or adds `rows` in the page's table that has the header `head`."""
+    header = " | ".join(head)
+    cells = {name: row.values() for name, row in read_table(path, header).items()}
     cells.update({row[0]: row[1:] for row in rows})
     text = markdown(head, [[name, *row] for name, row in cells.items()])
-    page = DOCS / "benchmarks.md"
-    page.write_text(re.sub(rf"(?m)^\| {head[0]} (\|.*\n)+", text, page.read_text("utf-8")), "utf-8")
+    page = DOCS / path
+    page.write_text(re.sub(rf"(?m)^\| {re.escape(header)} (\|.*\n)+", text, page.read_text("utf-8")), "utf-8")
+
+
+def summarize():
+    """Writes the wins and losses of the CPU table to benchmarks.md."""
+    update_table("benchmarks.md", ["Workload", "godwit", "Ratio to the best peer", "Result"],
+                 [[name, row["godwit"], row["Ratio"], "**wins**" if number_before("×", row["Ratio"]) < 1 else "loses"]
+                  for name, row in read_table(TARGETS, CPU_TABLE).items()])
+
+
+def publish(head, rows):
+    """Records measured rows, and updates the summary and the chart that derive from them."""
+    update_table(TARGETS, head, rows)
     if head[0] == CPU_TABLE:
+        summarize()
         draw_peers()
 
 
 def main():
+    summarize()
     draw_peers()
     copies = read_table(EARLIER, "Workload | godwit | rclone defaults")
     draw("benchmark-copy", "Client CPU seconds, RGW to RGW (lower is better)", copies,

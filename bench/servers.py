@@ -266,7 +266,7 @@ def parse_arguments():
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS), help="default: all")
     parser.add_argument("--baseline", type=os.path.abspath, help="an earlier godwit binary to measure too")
     parser.add_argument("--publish", action="store_true",
-                        help="write the measured rows to docs/benchmarks.md, and draw the README's chart")
+                        help="write the measured rows to the benchmark pages, and draw the README's chart")
     for name, default, meaning in (("rounds", 5, "turns of each server in each row"),
                                    ("requests", 1000, "small writes per turn"),
                                    ("keys", 10_000, "keys in each layout of `list`"),

@@ -22,14 +22,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }}: {{ $labels.kind }}{{ with $labels.target }} at {{ . }}{{ end }}"
-          action: "`godwit status {{ $labels.group }}` shows the cause and the remedy. See also `{{ $labels.kind }}` in the runbook."
+          action: "`godwit status {{ $labels.group }}` shows the cause and the remedy. See also `{{ $labels.kind }}` in docs/reference/problems.md."
       - alert: GodwitWarning
         expr: max without (shard) (godwit_problem{severity="warning"})
         for: 30m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }}: {{ $labels.kind }}{{ with $labels.target }} at {{ . }}{{ end }}"
-          action: "`godwit status {{ $labels.group }}` shows the cause and the remedy. See also `{{ $labels.kind }}` in the runbook."
+          action: "`godwit status {{ $labels.group }}` shows the cause and the remedy. See also `{{ $labels.kind }}` in docs/reference/problems.md."
       # The other rules watch trends and limits, whatever their cause.
       - alert: GodwitFailover
         expr: increase(godwit_failovers_total[15m]) > 0

@@ -1,6 +1,8 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
+#include <array>
 #include <memory>
 
 #include "cli/app.h"
@@ -65,6 +67,26 @@ std::string stores_page(const StoreRegistry& registry) {
   return out;
 }
 
+/// The keys that most configs need.
+constexpr auto kCommonKeys = std::to_array<std::string_view>(
+    {"node.data_dir", "node.cluster_secret", "s3.listen", "s3.new_buckets_in", "stores.NAME.url",
+     "groups.NAME.primary", "groups.NAME.targets", "groups.NAME.mode",
+     "groups.NAME.on_insufficient_acks", "groups.NAME.keep_versions"});
+
+void add_common_keys(std::string& out, const std::vector<config::SectionInfo>& sections) {
+  out +=
+      "\n## Common keys\n\nMost configs need only these keys. The later sections list all keys.\n\n"
+      "| table | key | default | meaning |\n|---|---|---|---|\n";
+  for (const config::SectionInfo& section : sections) {
+    for (const config::KeyInfo& key : section.keys) {
+      if (std::ranges::count(kCommonKeys, section.name + "." + key.name) == 0) continue;
+      const std::string fallback = key.fallback.empty() ? "" : fmt::format("`{}`", key.fallback);
+      out +=
+          fmt::format("| `[{}]` | `{}` | {} | {} |\n", section.name, key.name, fallback, key.help);
+    }
+  }
+}
+
 std::string config_page() {
   std::string out =
       heading(kGodwit.name, "godwit.toml", "config") +
@@ -79,6 +101,7 @@ std::string config_page() {
           "`[api]` or `[log]` that the file omits is read from the environment (`{}` is `listen` "
           "of `[api]`). `godwit run --set api.listen=...` overrides both.\n",
           code_list(config::search_path(kGodwit)), config::variable_of(kGodwit, "api", "listen"));
+  add_common_keys(out, config::config_sections());
   add_config_sections(out, config::config_sections());
   out +=
       "\n`NAME:PREFIX` on the command line refers to that prefix in the store `NAME`. Remotes "

@@ -149,7 +149,7 @@ Keys<GroupDraft> make_write_keys() {
       key("read_preference", GODWIT_FIELD(config.read_preference), "which stores serve reads"),
       {{"max_staleness", "duration, or `unbounded`", "",
         "how old the data may be with which a target's node serves "
-        "[reads](../concepts/how-it-works.md#local-reads) without asking the primary (default: "
+        "[reads](reads.md#local-reads) without asking the primary (default: "
         "reads are never stale)"},
        read_staleness}};
 }

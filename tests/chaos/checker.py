@@ -71,7 +71,7 @@ def check(history, lost=(), set_aside=None):
     """Returns the violations in the history of one key, and the number of reads that `lost`
     excuses.
 
-    `lost` names the data that faults have made unavailable (see docs/known-limits.md):
+    `lost` names the data that faults have made unavailable (see docs/reference/limits.md):
       "primary"  Writes that no target had are missing.
       "catalog"  The data_dir was lost. A removal that some target had not received may be undone.
 

@@ -474,7 +474,7 @@ def part(round_, seconds, rng):
 def restorable(options):
     """Returns the kinds of stores to which the fault `restored` applies.
 
-    A directory would lose the ETags that S3 clients check (docs/known-limits.md).
+    A directory would lose the ETags that S3 clients check (docs/reference/limits.md).
     """
     return ("s3",) if options.gateway else ("file", "s3")
 
@@ -507,7 +507,7 @@ def restored(round_, seconds, rng):
 def wait_for_marker(store):
     """Waits for the daemon to update .godwit/group, the marker by which it detects a rollback.
 
-    A backup with the latest marker is indistinguishable from the store (docs/known-limits.md). The
+    A backup with the latest marker is indistinguishable from the store (docs/reference/limits.md). The
     timeout is not an error: the marker changes only after the store has changed.
     """
     with contextlib.suppress(AssertionError):

@@ -147,7 +147,7 @@ class GatewayClient(Client):
             return
         self.load.counts["lists"] += 1
         if not self.has_primary:
-            # A listing comes from one store and may lack recent writes (docs/concepts/leaderless.md).
+            # A listing comes from one store and may lack recent writes (docs/reference/multi-primary.md).
             begin = -math.inf
         listed = {field("Key", row): field("ETag", row)
                   for row in response[2].split(b"<Contents>")[1:]}

@@ -74,7 +74,7 @@ class MultiPrimaryRound(Round):
 class QuorumClient(Client):
     """Expects each read to reflect all writes acknowledged earlier, in any region.
 
-    Nothing is guaranteed about a write that is still in flight (docs/concepts/leaderless.md).
+    Nothing is guaranteed about a write that is still in flight (docs/reference/multi-primary.md).
     """
 
     def read(self, key):

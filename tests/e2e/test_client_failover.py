@@ -1,4 +1,4 @@
-"""The haproxy.cfg of `godwit init --nodes`, as docs/guides/client-failover.md describes it."""
+"""The haproxy.cfg of `godwit init --nodes`, as docs/guides/two-sites.md describes it."""
 import contextlib
 import http.client
 import subprocess

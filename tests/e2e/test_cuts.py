@@ -1,4 +1,4 @@
-"""A failover and `godwit recover` land on a state that the primary had (docs/concepts/cuts.md).
+"""A failover and `godwit recover` land on a state that the primary had (docs/internals/cuts.md).
 
 A backup tool writes pack-2, overwrites its index, and deletes pack-1. The primary is lost while
 pack-2 is still on its way to the target, which has already received a later key.

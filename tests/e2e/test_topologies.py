@@ -1,4 +1,4 @@
-"""Two sites with a third store, from the examples of docs/guides/topologies.md."""
+"""Two sites with a third store, from the examples of docs/guides/two-sites.md."""
 import re
 
 import pytest
@@ -8,7 +8,7 @@ from support.pages import ROOT, commands_of
 from support.sites import MAIN, init, place, start, wait_in_sync, witness_keys
 from support.wait import eventually
 
-GUIDE = "docs/guides/topologies.md"
+GUIDE = "docs/guides/two-sites.md"
 
 
 @pytest.fixture
@@ -50,7 +50,7 @@ def test_two_sites_with_a_hosted_vault(sites, minio):
     vault = client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY)
     vault.create_bucket(Bucket="my-vault", ObjectLockEnabledForBucket=True)
     before = (home.home / "godwit.toml").read_text()
-    follow_guide(home, "Two sites with a hosted vault", f"s3://my-vault?{minio.store_url.partition('?')[2]}")
+    follow_guide(home, "Add a hosted vault", f"s3://my-vault?{minio.store_url.partition('?')[2]}")
     wait_for_targets(home, "office", "vault")
 
     home.kill()
@@ -72,7 +72,7 @@ def test_status_names_the_node_of_an_unreachable_vault(sites, minio):
         site.godwit("switchover", successor, "--yes", "--node", site.name)
         wait_in_sync(sites)
     client_of(minio.url, minio.ACCESS_KEY, minio.SECRET_KEY).create_bucket(Bucket="my-vault")
-    follow_guide(home, "Two sites with a hosted vault", f"s3://my-vault?{minio.store_url.partition('?')[2]}")
+    follow_guide(home, "Add a hosted vault", f"s3://my-vault?{minio.store_url.partition('?')[2]}")
     wait_for_targets(home, "office", "vault")
 
     office.kill()
@@ -84,7 +84,7 @@ def test_status_names_the_node_of_an_unreachable_vault(sites, minio):
 def test_two_disks_with_a_remote_node(sites):
     home, office = sites
     disk2 = home.home / "disk2"
-    follow_guide(home, "Two disks with a remote node", disk2)
+    follow_guide(home, "Add a second disk", disk2)
     wait_for_targets(home, "office", "disk2")
     refused = home.godwit("targets", "remove", "disk2", "--yes", "--node", "home", expect=None)
     assert "edit the config on all nodes" in refused.stderr

@@ -9,9 +9,9 @@ def commands_of(page):
     """Returns the commands of a page's shell blocks, by the heading of their section."""
     sections = {}
     for section in re.split(r"(?m)^##? ", (ROOT / page).read_text(encoding="utf-8")):
-        for kind, block in re.findall(r"(?ms)^```(console|sh|bash)\n(.*?)^```$", section):
+        for kind, block in re.findall(r"(?ms)^ *```(console|sh|bash)\n(.*?)^ *```$", section):
             prompt = r"\$ " if kind == "console" else ""
-            commands = re.findall(rf"(?m)^{prompt}(.+)", block.replace("\\\n", ""))
+            commands = re.findall(rf"(?m)^ *{prompt}(.+)", block.replace("\\\n", ""))
             sections.setdefault(section.partition("\n")[0], []).extend(commands)
     return sections
 

@@ -1,7 +1,8 @@
-"""Runs the replication guide's program with godwit, and the steps of pg/docs/standbys.md."""
+"""Runs the replication guide's program with godwit, and the examples of standbys.md and python.md."""
 
 import contextlib
 import datetime
+import doctest
 import os
 import pickle
 import re
@@ -142,6 +143,22 @@ def test_health_is_reported_for_each_server(a, b, c, connect):
     assert len(health["replicas"]) == 1
     assert not health["replicas"][0]["healthy"]
     assert health["replicas"][0]["lag_seconds"] is None
+
+
+def test_the_examples_of_the_classes_give_the_documented_output(a, b, capsys):
+    page = PAGE.with_name("python.md").read_text().replace("port=5432", a.url).replace("port=5433", b.url)
+    blocks = re.findall(r"```python\n(.*?)```\n\n```text\n(.*?)```", page, re.DOTALL)
+    assert len(blocks) == page.count("```python") > 0
+    names = {}
+    for code, expected in blocks:
+        def prints_the_output():
+            exec(code, names)
+            printed = capsys.readouterr().out
+            assert doctest.OutputChecker().check_output(expected, printed, doctest.ELLIPSIS), printed
+            return True
+
+        # On a busy machine, a standby can lag for a moment.
+        eventually(prints_the_output) if code.startswith("health") else prints_the_output()
 
 
 def test_documented_steps_give_the_documented_output(program, servers, a, cleanup):

@@ -7,8 +7,8 @@
 
 namespace godwit::daemon {
 
-/// The kinds of problem. A new kind needs a row in problems.cc and in docs/guides/runbook.md, and a
-/// place that detects it: attention.cc, node_state.cc or service/group_view.cc.
+/// The kinds of problem. A new kind needs a row in problems.cc and in docs/reference/problems.md,
+/// and a place that detects it: attention.cc, node_state.cc or service/group_view.cc.
 BOOST_DEFINE_FIXED_ENUM_CLASS(Problem, std::uint8_t, opening, not_served, primary_unhealthy,
                               writes_refused, no_quorum, failover_paused, coordinator, etcd_member,
                               one_copy, one_copy_written, primary_moved, scan, conflicts, set_aside,

@@ -10,7 +10,7 @@
 namespace godwit::daemon {
 namespace {
 
-TEST(Problems, the_runbook_lists_exactly_the_kinds_and_severities_of_the_table) {
+TEST(Problems, the_reference_lists_exactly_the_kinds_and_severities_of_the_table) {
   std::set<std::string> expected;
   for_each_name<Problem>([&expected](std::string_view name, Problem kind) {
     const Attention problem = describe(kind, {}, "");
@@ -18,9 +18,9 @@ TEST(Problems, the_runbook_lists_exactly_the_kinds_and_severities_of_the_table) 
     expected.insert(fmt::format("| `{}` ({})", name, to_string(problem.severity)));
   });
   std::set<std::string> listed;
-  std::ifstream runbook(GODWIT_SOURCE_DIR "/docs/guides/runbook.md");
+  std::ifstream page(GODWIT_SOURCE_DIR "/docs/reference/problems.md");
   bool is_in_index = false;
-  for (std::string line; std::getline(runbook, line);) {
+  for (std::string line; std::getline(page, line);) {
     is_in_index = line.starts_with(is_in_index ? "|" : "| Kind");
     if (is_in_index && line.starts_with("| `")) listed.insert(line.substr(0, line.find(" |")));
   }

@@ -11,7 +11,7 @@
 namespace godwit::daemon {
 
 /// Applies the config changes that do not need a restart. See "Start, stop, reload" in
-/// docs/guides/daemon.md. Use only on the main event loop.
+/// docs/reference/daemon.md. Use only on the main event loop.
 class Reload : private CommonReload {
  public:
   /// The parts of the service that a reload updates. `config` is the running config.

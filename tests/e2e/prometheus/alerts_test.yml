@@ -140,7 +140,7 @@ tests:
           - exp_labels: {severity: page, kind: full, group: g, target: b}
             exp_annotations:
               summary: "g: full at b"
-              action: "`godwit status g` shows the cause and the remedy. See also `full` in the runbook."
+              action: "`godwit status g` shows the cause and the remedy. See also `full` in docs/reference/problems.md."
       - {eval_time: 12m, alertname: GodwitProblem, exp_alerts: []}
       - {eval_time: 20m, alertname: GodwitWarning, exp_alerts: []}
       - eval_time: 35m
@@ -149,4 +149,4 @@ tests:
           - exp_labels: {severity: ticket, kind: failover_paused, group: g}
             exp_annotations:
               summary: "g: failover_paused"
-              action: "`godwit status g` shows the cause and the remedy. See also `failover_paused` in the runbook."
+              action: "`godwit status g` shows the cause and the remedy. See also `failover_paused` in docs/reference/problems.md."
