@@ -112,7 +112,7 @@ struct TargetStatus {
   std::optional<std::uint64_t> writes_at_risk;
   /// The recovery point: the primary's time of the newest change in the target's last complete cut.
   /// Absent before the first cut, and while the target receives each write on its own, as an
-  /// in-sync target of a `sync` or `semi_sync` group does. See docs/concepts/cuts.md.
+  /// in-sync target of a `sync` or `semi_sync` group does. See docs/internals/cuts.md.
   std::optional<WallTime> last_cut = {};
   /// True if the store was full and has applied deletes early, so that it holds a state that the
   /// primary never had. Such a store is not promoted automatically.

@@ -14,7 +14,7 @@
 
 /// The rules by which writable replicas converge, deletes included, without permanent tombstones.
 /// All functions are pure. tests/model/catalog.py has the same rules with a model checker, and
-/// docs/concepts/how-it-works.md explains them with a timeline.
+/// docs/internals/replication.md explains them with a timeline.
 ///
 /// Each write has a unique ID, its Dot. A replica's catalog durably stores one Record per key and
 /// one VersionVector, its clock. The invariant: if the clock covers a dot, the replica holds that

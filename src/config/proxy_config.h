@@ -6,7 +6,7 @@
 
 #include "config/common/config.h"
 
-// The HAProxy config that `godwit init --nodes` writes; see docs/guides/client-failover.md.
+// The HAProxy config that `godwit init --nodes` writes; see docs/guides/two-sites.md.
 namespace godwit::config {
 
 inline constexpr std::string_view kProxyFile = "haproxy.cfg";
