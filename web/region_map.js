@@ -64,6 +64,8 @@ function Primary({group}) {
       ${group.primary_sync && html`<${InitialSync} sync=${group.primary_sync}/>`}
       <${Facts} rows=${[
         ['Epoch', group.epoch],
+        group.witness && ['Witness', html`
+          ${group.witness} <${Badge} tone=${kHealthTones[group.witness_health]}>${group.witness_health}<//>`],
         !group.automatic_failover && ['Automatic failover', 'off'],
         group.primary !== group.configured_primary && ['Configured primary', group.configured_primary],
         group.failback && ['Failback', `after ${duration(group.failback.wait_ms)} in sync`],

@@ -47,6 +47,13 @@ std::string sync_text_of(const ServiceJson& owner) {
   return owner.contains("sync") ? text_of(owner["sync"], "text") : "";
 }
 
+/// Describes the witness. Returns "" if the group has no witness.
+std::string witness_text(const ServiceJson& group) {
+  if (!group.contains("witness")) return "";
+  return fmt::format("  witness: {} ({})\n", text_of(group, "witness"),
+                     text_of(group, "witness_health"));
+}
+
 /// Describes the last failover. Returns "" if there has been no failover.
 std::string failover_text(const ServiceJson& group) {
   const std::string when = text_of(group, "last_failover");
@@ -290,7 +297,7 @@ std::string group_view(const ServiceJson& group) {
   std::string text = fmt::format("{}: primary {} ({}), epoch {}\n", name, text_of(group, "primary"),
                                  text_of(group, "primary_health"), count_of(group, "epoch"));
   if (!has_primary(group)) text = fmt::format("{}: {}\n", name, quorums_of(group));
-  text += owners_text(group) + distances_text(group);
+  text += witness_text(group) + owners_text(group) + distances_text(group);
   text += failover_text(group) + failback_text(group) + last_cuts_text(group) +
           failover_loss_text(group) + node_versions_text(group) + scrubs_text(group) +
           left_out_text(group);

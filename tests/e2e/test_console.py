@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 import pytest
 
+from support import sites
 from support.browser import ENTER, ESCAPE, Page, open_browser
 from support.daemon import GROUP, SLOW_PRIMARY_TOLERANCE, block_key, break_store
 from support.diverged import lost_in_a_failover
@@ -248,6 +249,19 @@ def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, e
     page.wait_text(f"Primary moved to {new}", "#events")
     regions.launch(old)
     page.wait_text(f"{old} is back as a target.", "#banners")
+
+
+def test_the_map_shows_the_health_of_the_witness(page, make_daemon, minio, tmp_path):
+    (tmp_path / "sites").mkdir()
+    a, b = both = sites.place(*(make_daemon(name, tmp_path / "sites") for name in "ab"))
+    sites.init(both, "--witness", minio.store_url, env=sites.witness_keys(minio))
+    sites.start(a, b)
+    page.daemon = a
+    page.visit()
+    page.wait_text("Witness s3://witness healthy", ".map")
+    minio.kill()
+    b.kill()  # Healthy sites call the witness only once a minute.
+    page.wait_text("Witness s3://witness unhealthy", ".map")
 
 
 def test_banner_never_understates_the_risk(page, daemon):

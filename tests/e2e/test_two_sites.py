@@ -45,6 +45,7 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
     assert "enforces conditional writes" in cli(b, "doctor", "--json", expect=None)
     for site in sites:
         eventually(lambda: "(reads locally)" in cli(site, "status", expect=None))
+        eventually(lambda: "witness: s3://witness (healthy)" in cli(site, "status", expect=None))
 
     a.kill()
     assert "--node a|b" in a.godwit("status", expect=4).stderr
@@ -63,6 +64,7 @@ def test_with_a_witness_either_site_can_be_lost(sites, minio):
 
     minio.kill()
     eventually(lambda: "because the witness is unhealthy" in cli(a, "status", expect=None))
+    assert "witness: s3://witness (unhealthy)" in cli(a, "status", expect=None)
 
 
 def test_a_lost_primary_does_not_lack_its_own_unreplicated_writes(sites, minio):

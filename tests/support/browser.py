@@ -84,6 +84,7 @@ def open_browser():
         options.add_argument(argument)
     if os.geteuid() == 0:
         options.add_argument("--no-sandbox")
+    options.accept_insecure_certs = True  # `godwit init --nodes` creates a private CA.
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     browser = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
     browser.set_script_timeout(DEFAULT_TIMEOUT)

@@ -11,6 +11,7 @@
 #include "objects/registry.h"
 #include "objects/tasks/restore.h"
 #include "repair/locations.h"
+#include "store/spec.h"
 
 namespace godwit::repair {
 
@@ -118,11 +119,28 @@ Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
                                  "time and result of the last comparison as text"}});
 }
 
+namespace {
+
+/// Returns the witness's URL without its folder, which differs between shards, or "".
+std::string witness_bucket(const GroupConfig& config) {
+  if (config.coordinator.url.empty()) return "";
+  const Result<StoreSpec> spec = parse_store_url(config.coordinator.url, "/");
+  return spec ? fmt::format("{}://{}", spec->scheme, spec->name) : "";
+}
+
+Health coordinator_health(const GroupStatus& status) {
+  if (!status.coordinator_error.empty()) return Health::unhealthy;
+  return status.epoch == 0 ? Health::unknown : Health::healthy;
+}
+
+}  // namespace
+
 Shape shape_of(const GroupStatus& status, const GroupConfig& config,
                const std::vector<Attention>& problems, const Json& last_drill) {
   const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
+  const std::string witness = witness_bucket(config);
   return shape_of(status).with(
       {{"targets", JsonValue::list_of(status.targets, with_summary)},
        {"configured_primary", config.configured_primary},
@@ -131,6 +149,9 @@ Shape shape_of(const GroupStatus& status, const GroupConfig& config,
        {"may_degrade", config.on_insufficient_acks == OnInsufficientAcks::degrade,
         "writes succeed even if too few targets acknowledge them"},
        {"automatic_failover", config.failover.automatic, "as configured; see `failover_paused`"},
+       {"witness", if_any(witness), "the witness's bucket, such as s3://my-witness"},
+       {"witness_health", only_if(!witness.empty(), coordinator_health(status)),
+        "at this node's last call; see `coordinator_error`"},
        {"keep_versions_ms", config.keep_versions, "0: off"},
        {"last_move",
         only_if(status.last_move.has_value(), shape_of(status.last_move.value_or(LastMove())))},
