@@ -49,7 +49,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'godwit_build_info', values: '1x60'}
-      - {series: 'godwit_lag_seconds{group="g",target="b",region="b"}', values: '0+30x20'}
+      - {series: 'godwit_lag_seconds{group="g",target="b",region="b",instance="a"}', values: '0+30x20'}
+      - {series: 'godwit_lag_seconds{group="g",target="b",region="b",instance="b"}', values: '0+30x20'}
       - {series: 'godwit_lag_seconds{group="g",target="c",region="c"}', values: '299x20'}
     alert_rule_test:
       - {eval_time: 10m, alertname: GodwitLag, exp_alerts: []}
@@ -64,7 +65,8 @@ tests:
   - name: a queue that grows, not one that is long and shrinks
     interval: 1m
     input_series:
-      - {series: 'godwit_queue_tasks{group="g",target="b",region="b"}', values: '0+100x60'}
+      - {series: 'godwit_queue_tasks{group="g",target="b",region="b",instance="a"}', values: '0+100x60'}
+      - {series: 'godwit_queue_tasks{group="g",target="b",region="b",instance="b"}', values: '0+100x60'}
       - {series: 'godwit_queue_tasks{group="g",target="c",region="c"}', values: '9000-100x60'}
     alert_rule_test:
       - {eval_time: 20m, alertname: GodwitQueueGrows, exp_alerts: []}
@@ -92,8 +94,10 @@ tests:
   - name: a failover, which rings for a quarter of an hour
     interval: 1m
     input_series:
-      - {series: 'godwit_failovers_total{group="g"}', values: '0x10 1x40'}
-      - {series: 'godwit_in_doubt_writes{group="g"}', values: '0x5 2x40'}
+      - {series: 'godwit_failovers_total{group="g",instance="a"}', values: '0x10 1x40'}
+      - {series: 'godwit_failovers_total{group="g",instance="b"}', values: '0x10 1x40'}
+      - {series: 'godwit_in_doubt_writes{group="g",instance="a"}', values: '0x5 1x40'}
+      - {series: 'godwit_in_doubt_writes{group="g",instance="b"}', values: '0x5 1x40'}
     alert_rule_test:
       - {eval_time: 10m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 12m
@@ -114,23 +118,23 @@ tests:
   - name: a disk fills up
     interval: 1m
     input_series:
-      - {series: 'godwit_disk_free_bytes{path="/srv/a"}', values: '50x40 10x40 4x10'}
-      - {series: 'godwit_disk_size_bytes{path="/srv/a"}', values: '100x100'}
+      - {series: 'godwit_disk_free_bytes{path="/srv/a",instance="a"}', values: '50x40 10x40 4x10'}
+      - {series: 'godwit_disk_size_bytes{path="/srv/a",instance="a"}', values: '100x100'}
     alert_rule_test:
       - {eval_time: 40m, alertname: GodwitDiskFilling, exp_alerts: []}
       - eval_time: 80m
         alertname: GodwitDiskFilling
         exp_alerts:
-          - exp_labels: {severity: ticket, path: /srv/a}
+          - exp_labels: {severity: ticket, path: /srv/a, instance: a}
             exp_annotations:
-              summary: "less than 15 % of the disk of /srv/a is free"
+              summary: "a: less than 15 % of the disk of /srv/a is free"
               action: "Free space, or enlarge the disk."
-  - name: a lasting problem pages once for all shards, a warning opens a ticket, and advice is silent
+  - name: a lasting problem pages once for all nodes and shards, a warning opens a ticket, and advice is silent
     interval: 1m
     input_series:
-      - {series: 'godwit_problem{kind="full",severity="problem",group="g",target="b",shard="0"}', values: '1x10 stale'}
-      - {series: 'godwit_problem{kind="full",severity="problem",group="g",target="b",shard="1"}', values: '1x10 stale'}
-      - {series: 'godwit_problem{kind="failover_paused",severity="warning",group="g"}', values: '1x40'}
+      - {series: 'godwit_problem{kind="full",severity="problem",group="g",target="b",shard="0",instance="a"}', values: '1x10 stale'}
+      - {series: 'godwit_problem{kind="full",severity="problem",group="g",target="b",shard="1",instance="b"}', values: '1x10 stale'}
+      - {series: 'godwit_problem{kind="failover_paused",severity="warning",group="g",instance="b"}', values: '1x40'}
       - {series: 'godwit_problem{kind="primary_moved",severity="advice",group="g"}', values: '1x40'}
     alert_rule_test:
       - {eval_time: 1m, alertname: GodwitProblem, exp_alerts: []}
@@ -140,6 +144,7 @@ tests:
           - exp_labels: {severity: page, kind: full, group: g, target: b}
             exp_annotations:
               summary: "g: full at b"
+              nodes: a, b
               action: "`godwit status g` shows the cause and the remedy. See also `full` in docs/reference/problems.md."
       - {eval_time: 12m, alertname: GodwitProblem, exp_alerts: []}
       - {eval_time: 20m, alertname: GodwitWarning, exp_alerts: []}
@@ -149,4 +154,5 @@ tests:
           - exp_labels: {severity: ticket, kind: failover_paused, group: g}
             exp_annotations:
               summary: "g: failover_paused"
+              nodes: b
               action: "`godwit status g` shows the cause and the remedy. See also `failover_paused` in docs/reference/problems.md."
