@@ -11,7 +11,7 @@
 #include "cli/common/run_command.h"
 #include "cli/service_view.h"
 #include "config/cluster_starter.h"
-#include "config/proxy_config.h"
+#include "config/tool_configs.h"
 #include "daemon/daemon.h"
 #include "daemon/setup.h"
 #include "daemon/surroundings.h"
@@ -247,11 +247,14 @@ std::string coordinator_of(const config::ClusterStarter& starter, const StartedN
 
 nlohmann::ordered_json cluster_json(const config::ClusterStarter& starter,
                                     const StartedNodes& nodes, const std::filesystem::path& file) {
-  nlohmann::ordered_json json{{"config", file.string()},
-                              {"access_key", config::Starter::kAccessKey},
-                              {"coordinator", coordinator_of(starter, nodes)},
-                              {"proxy_config", (file.parent_path() / config::kProxyFile).string()},
-                              {"proxy_endpoint", fmt::format("https://{}", config::kProxyAddress)}};
+  nlohmann::ordered_json json{
+      {"config", file.string()},
+      {"access_key", config::Starter::kAccessKey},
+      {"coordinator", coordinator_of(starter, nodes)},
+      {"clients", (file.parent_path() / config::kClientsFile).string()},
+      {"monitoring", (file.parent_path() / config::kMonitoringFolder).string()},
+      {"proxy_config", (file.parent_path() / config::kProxyFile).string()},
+      {"proxy_endpoint", fmt::format("https://{}", config::kProxyAddress)}};
   for (const config::StartedNode& node : nodes) {
     json["nodes"][node.name] = {
         {"endpoint", node.s3_url}, {"console", node.api_url}, {"runs_etcd", node.runs_etcd}};
@@ -281,13 +284,14 @@ Wrote {1}/{2}. For each node:
 Clients trust ca.pem. The access key '{4}' has the secret in secrets/s3_secret, and the console's
 token is in secrets/api_token. Keep ca.key off the nodes: `godwit config certificate` uses it.
 To let applications survive the loss of a site, run HAProxy with {8} beside them, and give
-them the endpoint https://{9}.
+them the endpoint https://{9}. To set up aws-cli, rclone and restic, source {10}.
+{11}/ has a config for Prometheus, with its own token and the alerts, and a Grafana dashboard.
 {7})",
                      table(rows), directory, file.filename().string(),
                      starter.install_dir.empty() ? directory : starter.install_dir,
                      config::Starter::kAccessKey, etcd_step, runs_etcd ? 3 : 2,
                      coordinator_advice(coordinator_of(starter, nodes)), config::kProxyFile,
-                     config::kProxyAddress);
+                     config::kProxyAddress, config::kClientsFile, config::kMonitoringFolder);
 }
 
 int init_cluster(config::ClusterStarter starter, const GlobalOptions& options,
@@ -545,6 +549,7 @@ With --nodes, all nodes share the config. Its folder also gets a CA, certificate
 settings. Give one STORE per region, or one for all in which {region} stands for the region's name.
 The defaults become /var/lib/godwit and TLS on all addresses. Each further node on the same HOST
 adds 10 to the ports. HAProxy with the generated haproxy.cfg directs clients to a node that serves.
+clients.sh sets up aws-cli, rclone and restic, and monitoring/ sets up Prometheus and Grafana.
 
 A node without REGION is a region of its own, whose STORE may also contain {node}. The nodes of a
 REGION share an S3 or Azure store and a --catalog, which may contain {region}, and they need etcd.

@@ -10,7 +10,8 @@
 #include <utility>
 
 #include "base/integer.h"
-#include "config/proxy_config.h"
+#include "config/tool_configs.h"
+#include "http/calls.h"
 #include "http/certificates.h"
 #include "world/disk.h"
 
@@ -46,6 +47,7 @@ cluster_secret = "file:{dir}/secrets/cluster_secret"
 listen = {api_listen}
 certificate_file = "{dir}/{{node}}/node.pem"
 operate_token = "file:{dir}/secrets/api_token"
+metrics_token = "file:{dir}/secrets/metrics_token"
 
 [s3]
 listen = {s3_listen}
@@ -159,7 +161,7 @@ Result<PlannedNode> parse_node(const std::string& text) {
   const std::size_t equals = text.find('=');
   PlannedNode node{.name = text.substr(0, equals), .host = text.substr(equals + 1)};
   bool is_valid = equals != std::string::npos && is_word(node.name, "-_");
-  if (node.name == "secrets" || node.name == "all") {
+  if (node.name == "secrets" || node.name == kMonitoringFolder || node.name == "all") {
     return fail(Code::invalid_argument, fmt::format("the node name '{}' is reserved", node.name));
   }
   const std::size_t colon = node.host.rfind(':');
@@ -446,17 +448,7 @@ std::string render_etcd(const ClusterPlan& plan, const PlannedNode& node,
                      fmt::arg("dir", directory));
 }
 
-std::string render_proxy(const ClusterPlan& plan, const std::string& directory) {
-  std::vector<ProxiedNode> nodes;
-  for (const PlannedNode& node : plan.nodes) {
-    // "localhost" can also resolve to ::1, where the node does not listen.
-    const std::string host = node.is_loopback() ? listen_for(node.host, 0).address : node.host;
-    nodes.push_back({.name = node.name, .s3 = {host, node.port_for(plan.s3.port)}});
-  }
-  return render_proxy_config(nodes, directory + "/ca.pem");
-}
-
-/// Checks that neither the config `file` nor a proxy config of another origin would be replaced.
+/// Checks that neither the config `file` nor a tool config of another origin would be replaced.
 Result<void> check_destination(World& world, const ClusterStarter& starter,
                                const std::string& file) {
   const auto exists = [](const std::string& path) {
@@ -464,9 +456,9 @@ Result<void> check_destination(World& world, const ClusterStarter& starter,
                     .with_hint("nothing was written; choose another folder with --config"));
   };
   if (world.disk().stat(file)) return exists(file);
-  const std::string proxy_file = std::filesystem::path(file).replace_filename(kProxyFile);
-  GODWIT_TRY(const auto proxy, read_file_if_there(world.disk(), proxy_file, kMiB));
-  if (proxy && !is_proxy_config(*proxy)) return exists(proxy_file);
+  const std::string directory = std::filesystem::path(file).parent_path();
+  GODWIT_TRY(const auto foreign, find_foreign_tool_config(world.disk(), directory));
+  if (foreign) return exists(*foreign);
   if (starter.install_dir.empty() || starter.install_dir.starts_with('/')) return {};
   return fail(Code::invalid_argument, "--install-dir must be an absolute path");
 }
@@ -476,6 +468,27 @@ Result<void> save_text(World& world, const std::string& path, const std::string&
   GODWIT_CHECK(
       world.disk().make_directory(std::filesystem::path(path).parent_path(), Access::shared));
   GODWIT_CHECK(replace_file(world.disk(), path, as_bytes(text), access));
+  return {};
+}
+
+/// Writes the tools' files to `directory`, which holds the CA and the secrets.
+Result<void> save_tool_configs(World& world, const ClusterPlan& plan, const std::string& directory,
+                               const std::string& installed) {
+  ClusterAccess cluster{.directory = installed};
+  for (const PlannedNode& node : plan.nodes) {
+    // "localhost" can also resolve to ::1, where the node does not listen.
+    const std::string host = node.is_loopback() ? listen_for(node.host, 0).address : node.host;
+    cluster.nodes.push_back({.name = node.name,
+                             .api = {host, node.port_for(plan.api.port)},
+                             .s3 = {host, node.port_for(plan.s3.port)}});
+  }
+  GODWIT_TRY(cluster.ca_certificate, read_file(world.disk(), directory + "/ca.pem", kMiB));
+  GODWIT_TRY(const std::string tokens,
+             read_file(world.disk(), directory + "/secrets/metrics_token", kKiB));
+  cluster.metrics_token = http::first_token(tokens);
+  for (const auto& [path, text, access] : render_tool_configs(cluster)) {
+    GODWIT_CHECK(save_text(world, fmt::format("{}/{}", directory, path), text, access));
+  }
   return {};
 }
 
@@ -537,7 +550,8 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
     GODWIT_CHECK(
         save_text(world, directory + kSharedNameFile, starter.shared_name + "\n", Access::shared));
   }
-  for (const char* const name : {"cluster_secret", "nodes_token", "api_token", "s3_secret"}) {
+  for (const char* const name :
+       {"cluster_secret", "nodes_token", "api_token", "metrics_token", "s3_secret"}) {
     GODWIT_CHECK(create_secret(world, directory + "/secrets", directory + "/secrets/" + name));
   }
   if (plan.witness) {
@@ -561,8 +575,7 @@ Result<std::vector<StartedNode>> write_cluster(World& world, const ClusterStarte
                        .s3_url = node.url_at(plan.s3.port),
                        .runs_etcd = node.runs_etcd});
   }
-  GODWIT_CHECK(save_text(world, fmt::format("{}/{}", directory, kProxyFile),
-                         render_proxy(plan, installed), Access::shared));
+  GODWIT_CHECK(save_tool_configs(world, plan, directory, installed));
   GODWIT_CHECK(save_text(world, file, render_cluster(plan, installed), Access::shared));
   return started;
 }

@@ -41,11 +41,11 @@ struct StartedNode {
   bool runs_etcd = false;
 };
 
-/// Writes the config to the absolute path `file`, and next to it the CA, the secrets, haproxy.cfg,
-/// and a folder per node with its certificate and etcd settings. Reuses an existing CA and existing
-/// secrets, and writes the config last, so a failed call can be repeated. The witness's credentials
-/// come from $WITNESS_ACCESS_KEY and $WITNESS_SECRET_KEY, if set. Errors: precondition_failed if
-/// `file` or a foreign haproxy.cfg exists; invalid_argument; those of `Disk`.
+/// Writes the config to the absolute path `file`, and next to it the CA, the secrets, the files of
+/// tool_configs.h, and a folder per node with its certificate and etcd settings. Reuses an existing
+/// CA and existing secrets, and writes the config last, so a failed call can be repeated. The
+/// witness's credentials come from $WITNESS_ACCESS_KEY and $WITNESS_SECRET_KEY, if set. Errors:
+/// precondition_failed if `file` or a foreign tool config exists; invalid_argument; disk errors.
 [[nodiscard]] Result<std::vector<StartedNode>> write_cluster(World& world,
                                                              const ClusterStarter& starter,
                                                              const std::string& file,

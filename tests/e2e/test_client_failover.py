@@ -108,9 +108,3 @@ def test_haproxy_accepts_the_file_without_a_warning(godwit, nodes, server):
     godwit("init", "--nodes", nodes, "{node}/objects", "--config", file.with_name("godwit.toml"))
     assert f"server {server}\n" in file.read_text()
     subprocess.run([HAPROXY, "-c", "-dW", "-f", file], check=True)
-
-
-def test_init_keeps_the_config_of_another_proxy(godwit):
-    (godwit.home / "haproxy.cfg").write_text("global\n")
-    assert "haproxy.cfg already exists" in godwit("init", "--nodes", "a=h,b=g", "/objects", expect=4).stderr
-    assert [path.name for path in godwit.home.iterdir()] == ["haproxy.cfg"]

@@ -232,8 +232,6 @@ def test_two_releases_with_a_witness_survive_the_loss_of_a_site(helm, network, g
     # The Secrets come from `godwit init`, as in the guide.
     godwit("init", "/unused", "--nodes", ",".join(map("=".join, sites.items())))
     secrets = {path.name: path for path in (godwit.home / "secrets").iterdir()}
-    secrets["metrics_token"] = godwit.home / "metrics_token"
-    secrets["metrics_token"].write_text("the-token-of-the-metrics")
     secret = secrets["s3_secret"].read_text().strip()
     witness = {"url": "s3://witness?endpoint=http://witness:9100", "access_key": "witness",
                "secret_key": "file:/run/godwit/secrets/s3_secret"}

@@ -1,18 +1,14 @@
-"""Tests the daemon's metrics, the alert rules and the Grafana dashboard with a real Prometheus."""
+"""Tests the daemon's metrics and the alert rules. test_init_tools.py evaluates the dashboard."""
 
-import json
 import re
-import subprocess
-import urllib.parse
-import urllib.request
 from pathlib import Path
 
 import pytest
 
 from support.daemon import GROUP
-from support.ports import reserve_port
 from support.programs import require, run
-from support.wait import DEFAULT_TIMEOUT, eventually
+from support.prometheus import Prometheus
+from support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 RULES = ROOT / "packaging/prometheus/godwit-alerts.yml"
@@ -37,31 +33,12 @@ def metrics_page(daemon):
 @pytest.fixture
 def query(daemon, tmp_path):
     """Starts a Prometheus that scrapes the daemon. Returns a function that evaluates PromQL."""
-    port = reserve_port()
-    (tmp_path / "prometheus.yml").write_text(
-        "global: {scrape_interval: 500ms, evaluation_interval: 500ms}\n"
-        f"rule_files: [{RULES}]\nscrape_configs:\n- job_name: godwit\n"
-        f"  static_configs: [{{targets: ['127.0.0.1:{daemon.port}']}}]\n"
-    )
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-    def query(expression):
-        url = f"http://127.0.0.1:{port}/api/v1/query?query={urllib.parse.quote(expression)}"
-        with opener.open(url, timeout=DEFAULT_TIMEOUT) as response:
-            return [float(each["value"][1]) for each in json.load(response)["data"]["result"]]
-
-    command = [
-        require("prometheus"),
-        "--config.file=prometheus.yml",
-        "--storage.tsdb.path=tsdb",
-        f"--web.listen-address=127.0.0.1:{port}",
-    ]
-    with subprocess.Popen(command, cwd=tmp_path) as server:
-        try:
-            eventually(lambda: query("up") == [1], ignoring=(OSError,))
-            yield query
-        finally:
-            server.kill()
+    config = tmp_path / "prometheus.yml"
+    job = RULES.with_name("godwit-scrape.yml").read_text().replace(":7070", f":{daemon.port}")
+    config.write_text(f"rule_files: [{RULES}]\nscrape_configs:\n{job}")
+    with Prometheus(config) as prometheus:
+        prometheus.wait_scraped(1)
+        yield prometheus.values
 
 
 @pytest.mark.tools
@@ -88,7 +65,9 @@ def test_metrics_page_passes_promtool(daemon):
 @pytest.mark.quick
 def test_rules_and_dashboard_use_only_existing_series(daemon):
     # Metrics without a series appear only in TYPE lines.
-    names = set(re.findall(r"^(?:# TYPE )?(\w+)[{ ]", metrics_page(daemon), re.MULTILINE))
+    page = metrics_page(daemon)
+    names = set(re.findall(r"^(?:# TYPE )?(\w+)[{ ]", page, re.MULTILINE))
+    names |= {f"{name}_bucket" for name in re.findall(r"# TYPE (\w+) histogram", page)}
     for path in (RULES, DASHBOARD):
         used = set(re.findall(r"\bgodwit_\w+", path.read_text(encoding="utf-8")))
         assert len(used) > 5
@@ -96,7 +75,7 @@ def test_rules_and_dashboard_use_only_existing_series(daemon):
 
 
 @pytest.mark.tools
-def test_prometheus_evaluates_the_guide_and_dashboard_queries(daemon, query):
+def test_prometheus_evaluates_the_queries_of_the_guide(daemon, query):
     eventually(lambda: query("avg(genesis_replication_lag_seconds)") == [0])
     for i in range(30):
         daemon.put(f"more{i}", b"x" * 1000)
@@ -106,10 +85,6 @@ def test_prometheus_evaluates_the_guide_and_dashboard_queries(daemon, query):
     buckets = "sum by (le, target) (rate(godwit_replication_seconds_bucket[5m]))"
     p99 = f"histogram_quantile(0.99, {buckets})"
     eventually(lambda: [0 < seconds < 60 for seconds in query(p99)] == [True, True])
-    for panel in json.loads(DASHBOARD.read_text(encoding="utf-8"))["panels"]:
-        for target in panel["targets"]:
-            expression = target["expr"].replace('"$group"', '".*"')
-            query(expression.replace("$__rate_interval", "1m"))  # Raises if the query is invalid.
 
 
 @pytest.mark.tools
