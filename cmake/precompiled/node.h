@@ -1,4 +1,5 @@
 #pragma once
 
 #include "group.h"
-#include "node/session.h"
+#include "node/core/core.h"
+#include "node/session/session.h"

@@ -9,7 +9,7 @@
 
 #include "config/common/load.h"
 #include "identity/provider.h"
-#include "node/group_config.h"
+#include "node/config/group_config.h"
 #include "objects/protocol/config.h"
 #include "store/spec.h"
 #include "world/world.h"

@@ -12,7 +12,7 @@
 namespace godwit::config {
 namespace {
 
-/// For HAProxy 2.6 or later; see docs/guides/client-failover.md.
+/// For HAProxy 2.6 or later; see docs/guides/two-sites.md.
 constexpr std::string_view kProxyTemplate = R"(# Directs S3 clients to a godwit node that serves.
 # Run HAProxy with this file on each machine that has applications. They use the endpoint
 # https://{address}, which every node's certificate covers, and trust ca.pem.

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "daemon/service/service.h"
-#include "node/offline.h"
+#include "node/interface/offline.h"
 
 namespace godwit::daemon {
 namespace {

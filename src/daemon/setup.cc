@@ -8,7 +8,7 @@
 
 #include "coordination/coordinator.h"
 #include "daemon/surroundings.h"
-#include "node/offline.h"
+#include "node/interface/offline.h"
 #include "world/disk.h"
 #include "world/real/real_world.h"
 
@@ -89,7 +89,7 @@ Result<void> check_survivor(const std::string& url, const node::FoundMarker& mar
           .with_hint("if the store is encrypted or compressed, add those options to its URL"));
 }
 
-Result<void> check_cluster_secret(const objects::Inventory& inventory,
+Result<void> check_cluster_secret(const node::Inventory& inventory,
                                   const std::string& cluster_secret) {
   if (cluster_secret.empty() || inventory.rejected.empty() || inventory.accepted > 0) return {};
   return fail(Error(Code::permission_denied,

@@ -5,8 +5,8 @@
 
 #include "config/cluster_starter.h"
 #include "gateway/adoption/import_plan.h"
-#include "node/catalog_home.h"
-#include "objects/tasks/inventory.h"
+#include "node/interface/offline.h"
+#include "node/stores/catalog_home.h"
 
 // Prepares the config and the `data_dir` of `godwit serve`, `init` and `recover`. All calls block.
 namespace godwit::daemon {
@@ -24,7 +24,7 @@ struct Setup {
 /// A service that can be rebuilt from the first store of a `Starter`.
 struct Recovery {
   config::Placement placement;
-  objects::Inventory inventory;
+  node::Inventory inventory;
   std::string cluster_secret;  ///< never printed; empty: a new secret is generated
   bool is_from_vault = false;  ///< the first store is read-only, because of `as_of`
 };

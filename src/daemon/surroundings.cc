@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "http/server.h"
-#include "node/offline.h"
+#include "node/interface/offline.h"
 #include "world/real/real_world.h"
 
 namespace godwit::daemon {

@@ -10,7 +10,7 @@
 namespace godwit::gateway {
 
 /// Sends a whole request to the gateway of the primary's node, where the request's steps need no
-/// round trips (group/request_channel.h).
+/// round trips (group/interface/request_channel.h).
 ///
 /// Forwarding only saves time. The receiver declines a request unless it would treat the request
 /// as this node does (see `view_of`). This node then executes the request step by step, as it does

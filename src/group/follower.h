@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "group/cut_follower.h"
-#include "group/events.h"
+#include "group/interface/events.h"
 #include "group/member.h"
 #include "world/condition.h"
 #include "world/failure_log.h"

@@ -1,16 +1,26 @@
 #pragma once
 
 #include "group/catalog_dumps.h"
+#include "group/catalog_view.h"
 #include "group/maintenance.h"
 #include "group/read_path.h"
+#include "group/record_journal.h"
 #include "group/write_path.h"
 
 namespace godwit::group {
 
+/// A group of any topology, as the core sees it.
+class RoutedGroup : public GroupInterface {
+ public:
+  /// Executes `write` at the primary, on any node. Without a primary, uses the local `store`.
+  [[nodiscard]] virtual Task<Receipt> write_at(const Context& context, const std::string& store,
+                                               ClientWrite& write) = 0;
+};
+
 /// A group whose stores all accept writes. Each store has a replica (replica/replica.h) and follows
 /// all other stores' change feeds. Group implements the multi_primary and leaderless topologies and
 /// is the base on which src/primary builds. It owns the parts that do the work; see README.md.
-class Group final : public GroupInterface {
+class Group final : public RoutedGroup {
  public:
   /// Opens the group. `engine` must outlive it.
   /// Errors: catalog errors; precondition_failed if another running process serves the stores.
@@ -109,7 +119,7 @@ class Group final : public GroupInterface {
   ReplicaSet replicas_;
   WritePath writes_{replicas_, events_, counts_, tasks_, background_};
   ReadPath reads_{replicas_, counts_};
-  LocalView local_view_{replicas_};
+  CatalogView local_view_{replicas_};
   StatusReporter reporter_{background_.world(), replicas_, events_, counts_};
   CatalogDumps dumps_;
   StartupCheck startup_{replicas_};

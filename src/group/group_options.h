@@ -48,7 +48,7 @@ struct GroupOptions {
   std::string configured_primary = {};
   Mode mode = Mode::async;  ///< default for writes that specify no mode
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
-  DivergedWrites diverged_writes = DivergedWrites::review;  ///< see objects/tasks/replay.h
+  DivergedWrites diverged_writes = DivergedWrites::review;  ///< see repair/replay.h
   std::size_t min_sync_replicas = 1;  ///< acks that a semi_sync write needs from other stores
   std::size_t read_quorum = 1;        ///< stores that must respond to a read
   ConflictPolicy policy = ConflictPolicy::last_write_wins;

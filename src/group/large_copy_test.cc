@@ -96,7 +96,7 @@ TEST_F(LargeCopyTest, an_object_that_stops_changing_is_copied_in_ranges_again) {
   put("sgp1", "k", std::string(3 * kLargePart, 'a'));
   wait(kTimePerPart / 2);
   put("sgp1", "k", std::string(3 * kLargePart, 'b'));
-  wait(2 * replica::RewrittenKeys::kLifetime);
+  wait(2 * transfer::RewrittenKeys::kLifetime);
   source_->ranged_gets = 0;
   put("sgp1", "k", std::string(3 * kLargePart, 'c'));
   wait(10 * kTimePerPart);

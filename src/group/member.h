@@ -17,6 +17,8 @@
 
 namespace godwit::group {
 
+using replica::ClientWrite;
+
 /// The pushes that a replica is applying, and for which writes wait. See `watch_target`.
 struct PendingPushes {
   /// Counts a push as pending until destruction.

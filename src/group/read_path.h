@@ -1,6 +1,6 @@
 #pragma once
 
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
 #include "group/quorum.h"
 
 namespace godwit::group {

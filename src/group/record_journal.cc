@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
 
 namespace godwit::group {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "godwit/status.h"
-#include "group/events.h"
+#include "group/interface/events.h"
 
 namespace godwit::group {
 

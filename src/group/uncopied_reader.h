@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
 #include "group/replica_set.h"
 
 namespace godwit::group {

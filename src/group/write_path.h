@@ -2,7 +2,7 @@
 
 #include "group/body_relay.h"
 #include "group/commit_tracker.h"
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
 #include "group/key_rw_locks.h"
 #include "group/quorum.h"
 #include "group/streamed_puts.h"

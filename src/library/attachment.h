@@ -9,7 +9,7 @@
 #include "library/call_client.h"
 #include "library/owner.h"
 #include "library/sharded_calls.h"
-#include "node/stop_scope.h"
+#include "node/threads/stop_scope.h"
 #include "world/admission_queue.h"
 
 namespace godwit::library {
@@ -39,7 +39,7 @@ class Attachment {
   /// See ReplicatedStore::close. REQUIRES: the application starts no more calls.
   [[nodiscard]] Task<CloseReport> close(std::optional<Duration> limit, std::stop_token stop);
 
-  /// Runs `function` of node/calls.h. `args` must outlive the task.
+  /// Runs `function` of node/calls/calls.h. `args` must outlive the task.
   template <auto function, class... Args>
   [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
     note_written_keys<function>(args...);

@@ -4,11 +4,11 @@
 #include <string>
 
 #include "http/client.h"
-#include "node/calls.h"
+#include "node/calls/calls.h"
 
 namespace godwit::library {
 
-/// A server (node/call_server.h) that this client has greeted.
+/// A server (node/calls/call_server.h) that this client has greeted.
 struct Link {
   http::Endpoint endpoint;
   RemoteClock clock = {};

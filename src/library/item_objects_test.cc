@@ -1,4 +1,4 @@
-#include "node/item_objects.h"
+#include "node/stores/item_objects.h"
 
 #include <atomic>
 #include <map>

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/objects.h"
+#include "node/session/objects.h"
 
 namespace godwit::library {
 namespace {

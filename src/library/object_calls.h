@@ -3,9 +3,9 @@
 #include "library/attachment.h"
 #include "library/pipe.h"
 
-// The object operations of a ReplicatedStore. An owner runs those of node/objects.h, which copy no
-// body. A client sends the calls of node/calls.h, with its own default timeout and region.
-// Reference arguments must outlive the task. Thread safety: engine thread only.
+// The object operations of a ReplicatedStore. An owner runs those of node/session/objects.h, which
+// copy no body. A client sends the calls of node/calls/calls.h, with its own default timeout and
+// region. Reference arguments must outlive the task. Thread safety: engine thread only.
 namespace godwit::library {
 
 [[nodiscard]] Task<Receipt> put_object(Attachment& group, const std::string& key,

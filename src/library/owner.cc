@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "node/admin.h"
-#include "node/call_codec.h"
+#include "node/calls/call_codec.h"
+#include "node/session/admin.h"
 
 namespace godwit::library {
 namespace {
@@ -94,8 +94,7 @@ Task<std::unique_ptr<Owner>> Owner::try_open(node::Engine& engine, GroupConfig c
   if (!lock) co_return nullptr;
   std::unique_ptr<Owner> owner(new Owner(engine, std::move(config), std::move(lock)));
   GODWIT_CO_CHECK(co_await owner->session_.open(owner->config_));
-  // The request precedes the first write, because it also affects primary::DeleteJournal.
-  owner->session_.stores().dumps().request();
+  owner->session_.admin().expect_loss_of_data_dir();
   owner->listen();
   co_return owner;
 }
@@ -134,7 +133,7 @@ Task<CloseReport> Owner::close(const Context& context, const node::OwnKeys& keys
   const node::Callers callers{.are_running = are_running,
                               .have_company = [this] { return calls_.has_had_clients(); },
                               .keys = &keys};
-  const CloseReport own = co_await node::drain_and_report(context, session_, callers);
+  const CloseReport own = co_await session_.admin().shutdown().await_callers(context, callers);
   GODWIT_CO_CHECK(engine_.refuse_calls());
 
   // Stopping the socket interrupts the clients' upkeep, and lets their other calls finish.
@@ -144,8 +143,8 @@ Task<CloseReport> Owner::close(const Context& context, const node::OwnKeys& keys
   if (calls_.running() > 0 && !co_await engine_.wait_until_idle(last_calls))
     session_.log().write(LogLevel::warning, "closing interrupts calls of other processes", {});
   std::uint64_t interrupted = 0;
-  const CancelRegistration after_last_call =
-      session_.on_release([&] { interrupted = node::count_unanswered_writes(session_, keys); });
+  const CancelRegistration after_last_call = session_.on_release(
+      [&] { interrupted = session_.admin().shutdown().count_unanswered_writes(keys); });
   Result<CloseReport> left = co_await session_.close(Duration::zero());
   co_await stopping.join();
   lock_.reset();

@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "node/call_server.h"
-#include "node/drain.h"
+#include "node/calls/call_server.h"
+#include "node/interface/callers.h"
 
 namespace godwit::library {
 

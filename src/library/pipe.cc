@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "node/objects.h"
+#include "node/session/objects.h"
 
 namespace godwit::library {
 struct Pipe::State {

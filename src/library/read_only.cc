@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "library/runner.h"
+#include "node/session/objects.h"
 
 namespace godwit::library {
 

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "node/read_only_store.h"
+#include "node/interface/read_only_store.h"
 
 // The calls of a read-only ReplicatedStore that run a sink on the application's thread.
 namespace godwit::library {

@@ -12,7 +12,7 @@
 #include "http/calls.h"
 #include "library/object_calls.h"
 #include "library/store_impl.h"
-#include "node/objects.h"
+#include "node/session/objects.h"
 
 namespace godwit {
 namespace {

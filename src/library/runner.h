@@ -4,7 +4,7 @@
 #include <future>
 #include <utility>
 
-#include "node/engine.h"
+#include "node/threads/engine.h"
 
 // How application threads run coroutines on a node::Engine. Thread safety: thread-safe.
 namespace godwit::library {

@@ -1,13 +1,13 @@
 #pragma once
 
 #include "library/call_client.h"
-#include "node/combine.h"
+#include "node/calls/combine.h"
 
 namespace godwit::library {
 
-/// Runs one call of node/calls.h on a group with shards. A call about a key goes to that key's
-/// shard. Other calls go to all shards, and their results are combined. A change that fails in some
-/// shards stays in effect in the others. Thread safety: engine thread only.
+/// Runs one call of node/calls/calls.h on a group with shards. A call about a key goes to that
+/// key's shard. Other calls go to all shards, and their results are combined. A change that fails
+/// in some shards stays in effect in the others. Thread safety: engine thread only.
 class ShardedCall {
  public:
   using Send = std::function<Task<std::string>(std::uint32_t, EncodedCall, const CallStreams&)>;

@@ -7,7 +7,7 @@
 #include "library/read_only.h"
 #include "library/runner.h"
 #include "library/update_relay.h"
-#include "node/thrown_by.h"
+#include "node/threads/thrown_by.h"
 #include "world/log_limiter.h"
 #include "world/process_local.h"
 
@@ -31,7 +31,7 @@ struct ReplicatedStore::Impl : ProcessLocal<Impl> {
     GODWIT_CHECK(check_attached());
     return library::run(engine, node::deferred(std::move(work), attachment, args...));
   }
-  /// Runs `function` of node/calls.h in the process that has the group, and blocks meanwhile.
+  /// Runs `function` of node/calls/calls.h in the process that has the group, and blocks meanwhile.
   template <auto function, class... Args>
   Result<node::ValueOf<function>> call(const Args&... args) {
     GODWIT_CHECK(check_attached());

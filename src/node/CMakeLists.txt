@@ -1,11 +1,16 @@
 godwit_add_library(node
-  SOURCES admin.cc engine.cc event_pump.cc item_objects.cc json_shapes.cc locations.cc
-          group_metrics.cc membership.cc
-          objects.cc plan.cc public_bucket.cc reports.cc session.cc settings.cc store_opener.cc
-          read_only_store.cc read_sources.cc
-          catalog_home.cc offline.cc vault.cc witness_opener.cc
-          call_codec.cc call_server.cc calls.cc combine.cc drain.cc group_config.cc hosting.cc
+  SOURCES threads/engine.cc threads/event_pump.cc
+          config/group_config.cc config/locations.cc config/plan.cc
+          reports/group_metrics.cc reports/json_shapes.cc reports/reports.cc
+          stores/hosting.cc stores/item_objects.cc stores/public_bucket.cc stores/store_opener.cc
+          stores/vault.cc stores/witness_opener.cc
+          interface/callers.cc
+          session/admin.cc session/objects.cc session/session.cc
+          calls/call_codec.cc calls/call_server.cc calls/calls.cc calls/combine.cc
+          core/catalog_home.cc core/drain.cc core/inventory.cc core/membership.cc core/offline.cc
+          core/open_group.cc core/parts.cc core/read_only_store.cc core/read_sources.cc
+          core/settings.cc core/targets.cc
   DEPS base json world kv kv_postgres http store store_schemes store_layers store_coding clock crdt
        coordination transfer peers group primary repair objects
   LINK nlohmann_json::nlohmann_json
-  TESTS call_codec_test.cc combine_test.cc event_pump_test.cc)
+  TESTS calls/call_codec_test.cc calls/combine_test.cc threads/event_pump_test.cc)

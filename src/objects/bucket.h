@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "group/local_view.h"
+#include "group/interface/local_view.h"
 #include "objects/protocol/listing.h"
 #include "objects/protocol/s3_error.h"
 #include "objects/records/record_folder.h"
@@ -158,5 +158,9 @@ struct Bucket {
   /// Writes the empty object named `prefix`, which keeps an empty bucket in existence.
   [[nodiscard]] Task<void> put_marker() const;
 };
+
+/// Returns the S3 bucket that contains a key, if that bucket has default encryption or
+/// notifications.
+using FindBucket = std::function<Task<std::optional<Bucket>>(const std::string& key)>;
 
 }  // namespace godwit::objects

@@ -8,7 +8,7 @@
 #include "base/integer.h"
 #include "base/text.h"
 #include "catalog/key_kind.h"
-#include "group/local_view.h"
+#include "group/interface/local_view.h"
 #include "objects/protocol/xml.h"
 #include "objects/records/data_keys.h"
 

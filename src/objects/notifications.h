@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "group/outbox.h"
+#include "group/interface/outbox.h"
 #include "objects/bucket.h"
 
 /// Event notifications (decision 72). Source: docs.aws.amazon.com, "Amazon S3 Event Notifications".

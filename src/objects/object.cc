@@ -7,7 +7,6 @@
 #include "objects/encryption.h"
 #include "objects/uploads.h"
 #include "objects/versions.h"
-#include "replica/state/replica_core.h"
 #include "store/errors.h"
 
 namespace godwit::objects {

@@ -6,10 +6,9 @@
 #include <utility>
 
 #include "base/utf8.h"
-#include "group/request_channel.h"
+#include "group/interface/request_channel.h"
 #include "objects/versions.h"
 #include "replica/format/version_attributes.h"
-#include "replica/state/replica_core.h"
 
 namespace godwit::objects {
 namespace {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "objects/object.h"
-#include "replica/copy/rewritten_keys.h"
 #include "transfer/attributes.h"
+#include "transfer/rewritten_keys.h"
 #include "world/failure_log.h"
 #include "world/key_locks.h"
 #include "world/signal.h"
@@ -102,8 +102,8 @@ class Uploads {
 
   World& world_;
   FailureLog failures_;
-  KeyLocks closing_{world_};            ///< serializes the completions and aborts of each upload
-  replica::RewrittenKeys interrupted_;  ///< keys whose streamed put has recently failed
+  KeyLocks closing_{world_};             ///< serializes the completions and aborts of each upload
+  transfer::RewrittenKeys interrupted_;  ///< keys whose streamed put has recently failed
   CancelSource stopped_;
   TaskGroup releases_{world_.executor()};
 };

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "group/local_view.h"
+#include "group/interface/local_view.h"
 #include "world/for_each.h"
 #include "world/secret.h"
 

@@ -7,7 +7,7 @@
 #include "objects/encryption.h"
 #include "replica/format/bucket_record.h"
 #include "replica/format/protection_record.h"
-#include "replica/state/replica_core.h"
+#include "replica/format/version_key.h"
 #include "store/errors.h"
 
 namespace godwit::objects {
@@ -16,6 +16,9 @@ namespace {
 using replica::is_not_found;
 using replica::kHistoryKeys;
 using replica::Label;
+
+/// Maximum number of attempts to change a versioning policy that others change too.
+constexpr int kMaxPolicyAttempts = 8;
 
 VersionId version_with(const Label& label, HybridTime time) {
   if (label.id.empty()) return {std::string(kNullVersion), time};
@@ -105,7 +108,7 @@ S3Task<void> edit_versioning(const Bucket& bucket,
     const auto written = co_await bucket.put(context, key, record, options);
     if (written) co_return S3Result<void>();
     const bool has_raced = written.error().code() == Code::precondition_failed;
-    if (!has_raced || attempt == replica::kMaxAttempts) GODWIT_CO_CHECK(written);
+    if (!has_raced || attempt == kMaxPolicyAttempts) GODWIT_CO_CHECK(written);
   }
 }
 
@@ -310,6 +313,12 @@ S3Task<void> set_lock(const Object& object, replica::SetLock change) {
   }
   GODWIT_CO_CHECK(map_unmet_condition(std::move(changed), kAccessDenied));
   co_return S3Result<void>();
+}
+
+Result<std::string> older_version_key(const std::string& key, const std::string& id) {
+  GODWIT_CHECK(check_user_key(key));
+  if (!replica::is_version_id(id)) return fail(Code::invalid_argument, "'version' is invalid");
+  return replica::version_key(key, id);
 }
 
 }  // namespace godwit::objects

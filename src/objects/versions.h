@@ -90,4 +90,8 @@ using ReadBody = std::function<Task<group::ReadResult>(const Object& holder)>;
 /// weaken an active retention; InvalidRequest if the bucket has no object lock.
 [[nodiscard]] S3Task<void> set_lock(const Object& object, replica::SetLock change);
 
+/// Returns the key of the object that holds the older version `id` of `key`.
+/// Errors: invalid_argument.
+[[nodiscard]] Result<std::string> older_version_key(const std::string& key, const std::string& id);
+
 }  // namespace godwit::objects

@@ -335,13 +335,13 @@ TEST_F(VersionedBucket, restore_of_the_group_finds_its_versions_and_deletes_noth
   wait(1s);
   add("2");
   ASSERT_TRUE(put("unversioned/new", "only copy"));
-  const RestoreReport report = run(restore(context_, *group_, stores(), options)).value();
+  const RestoreReport report = run(repair::restore(context_, *group_, stores(), options)).value();
   ASSERT_EQ(report.steps.size(), 1U);
   EXPECT_EQ(report.steps[0].key, "unversioned/new");
   EXPECT_TRUE(report.steps[0].error);
   RestoreOptions rest = options;
   rest.start_after = report.next;
-  ASSERT_TRUE(run(restore(context_, *group_, stores(), rest)));
+  ASSERT_TRUE(run(repair::restore(context_, *group_, stores(), rest)));
   EXPECT_EQ(get(key_), "1");
   EXPECT_EQ(get("unversioned/new"), "only copy");
 }
@@ -360,7 +360,7 @@ TEST_F(VersionedBucket, restore_uses_versions_that_keep_versions_and_purge_leave
   wait(1min);
   const PurgeOptions all{.prefix = {}, .before = world_.wall_now()};
   EXPECT_EQ(run(first_store().history().purge(context_, all)).value().versions, 0U);
-  ASSERT_TRUE(run(objects::restore(context_, *group_, stores(), options)));
+  ASSERT_TRUE(run(repair::restore(context_, *group_, stores(), options)));
   EXPECT_EQ(history(), "1*x1");
 }
 

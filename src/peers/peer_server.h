@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "http/server.h"
+#include "peers/port.h"
 #include "peers/remote_peer.h"
 #include "peers/wire.h"
 #include "primary/primary_replica.h"
@@ -25,9 +26,6 @@ struct Served {
   group::Group& stores;
   primary::PrimaryReplica* with_primary = nullptr;  ///< built on `stores`; null without a primary
 };
-
-/// Returns the options of the port for other nodes. Errors: invalid_argument for the address.
-[[nodiscard]] Result<http::ServerOptions> port_options_of(const NodeLink& link, LogSink& log);
 
 struct PeerServerOptions {
   http::ServerOptions http;

@@ -71,7 +71,7 @@ Task<void> RemoteNode::probe_candidate(const Context& context) {
 }
 
 Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const GroupState& state,
-                                              ClockReading deadline, group::ClientWrite& write) {
+                                              ClockReading deadline, replica::ClientWrite& write) {
   // Name every member, so that a new member cannot be forgotten. The primary sets the others.
   const auto& [key, operation, options, replaced, guard, keeps_replaced, overwrite] = write;
   Forwarded call{.state = state,

@@ -34,7 +34,7 @@ class RemoteNode final : public primary::OtherNode {
   [[nodiscard]] Task<void> probe_candidate(const Context& context) override;
   [[nodiscard]] Task<primary::WriteAttempt> write(const Context& context, const GroupState& state,
                                                   ClockReading deadline,
-                                                  group::ClientWrite& write) override;
+                                                  replica::ClientWrite& write) override;
   [[nodiscard]] Task<group::ReadResult> get(const Context& context, const GroupState& state,
                                             const std::string& key,
                                             const ReadOptions& options) override;

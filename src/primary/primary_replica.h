@@ -43,7 +43,7 @@ struct PrimaryReplicaOptions {
 ///
 /// Each of the nodes serves any number of the stores. Any node accepts any call,
 /// and forwards the call to the primary's node if it cannot serve it.
-class PrimaryReplica final : public group::GroupInterface {
+class PrimaryReplica final : public group::RoutedGroup {
  public:
   /// Starts the primary role on top of `stores`. `coordinator` must outlive the group.
   /// Errors: those of a local coordinator. An unreachable shared coordinator is not an error.

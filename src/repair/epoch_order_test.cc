@@ -40,7 +40,7 @@ class EpochOrder : public group::PrimaryReplicaTest {
   /// Restores `k` to the time `at`, and returns its body.
   std::string restored(WallTime at) {
     const RestoreOptions options{.key = "k", .at = at};
-    const auto report = run(objects::restore(context_, *group_, stores(), options));
+    const auto report = run(repair::restore(context_, *group_, stores(), options));
     return report ? get("k") : report.error().message();
   }
 };

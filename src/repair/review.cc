@@ -295,7 +295,7 @@ Task<void> retry_dead_letter(const Context& context, const ReplicaSet& replicas,
   co_return not_listed(id_of(ReviewKind::dead_letter, member.name() + "/" + key));
 }
 
-Task<std::optional<std::string>> local_record(const Context& context, group::GroupInterface& group,
+Task<std::optional<std::string>> local_record(const Context& context, group::RoutedGroup& group,
                                               std::string key) {
   GODWIT_CO_TRY(auto records, co_await group.local_view().records(context, key));
   if (records.empty() || records.front().key != key) co_return std::nullopt;
@@ -304,8 +304,8 @@ Task<std::optional<std::string>> local_record(const Context& context, group::Gro
 
 /// Writes the archive entry `name` of `keeper` as the newest version of its key, and deletes the
 /// entry. The replaced object is archived in turn. Errors: not_found; the errors of a put.
-Task<void> restore_conflict(const Context& context, group::GroupInterface& group,
-                            const Member& keeper, const std::string& name) {
+Task<void> restore_conflict(const Context& context, group::RoutedGroup& group, const Member& keeper,
+                            const std::string& name) {
   if (replica::is_damaged(name)) {
     co_return fail(
         Error(Code::precondition_failed, "the archived object is damaged, and cannot be restored")
@@ -332,7 +332,7 @@ Task<void> restore_conflict(const Context& context, group::GroupInterface& group
   co_return co_await replica::drop_archived(context, archive, name);
 }
 
-Task<void> resolve_conflict(const Context& context, group::GroupInterface& group, Group& stores,
+Task<void> resolve_conflict(const Context& context, group::RoutedGroup& group, Group& stores,
                             const std::string& name, ReviewAction action) {
   const std::vector<Member*> members = stores.replicas().members();
   for (const Member* const member : members) {
@@ -366,11 +366,10 @@ Task<void> resolve_conflict(const Context& context, group::GroupInterface& group
 }
 
 /// Applies `action` at the first store that has the item `id`, and drops the other stores' copies.
-Task<void> resolve_set_aside(const Context& context, group::GroupInterface& group, Group& stores,
+Task<void> resolve_set_aside(const Context& context, group::RoutedGroup& group, Group& stores,
                              const std::string& id, ReviewAction action,
                              const objects::FindBucket& find) {
-  const auto mode = action == ReviewAction::overwrite ? objects::ReplayMode::forced
-                                                      : objects::ReplayMode::requested;
+  const auto mode = action == ReviewAction::overwrite ? ReplayMode::forced : ReplayMode::requested;
   std::vector<std::pair<std::string, Member*>> places;
   for (const std::string& name : entry_names(id)) {
     for (Member* const member : stores.replicas().members()) places.emplace_back(name, member);
@@ -384,7 +383,7 @@ Task<void> resolve_set_aside(const Context& context, group::GroupInterface& grou
     }
     auto resolving = result || action == ReviewAction::drop
                          ? drop_set_aside(context, *member, name)
-                         : objects::replay(context, group, *member, name, mode, find);
+                         : replay(context, group, *member, name, mode, find);
     Result<void> done = co_await std::move(resolving);
     if (replica::is_not_found(done)) continue;
     if (result) {
@@ -449,7 +448,7 @@ Task<ReviewPage> review(const Context& context, const Group& stores, const Revie
   co_return found;
 }
 
-Task<void> resolve(const Context& context, group::GroupInterface& group, Group& stores,
+Task<void> resolve(const Context& context, group::RoutedGroup& group, Group& stores,
                    const std::string& id, ReviewAction action, objects::FindBucket find) {
   // An ID is "conflict/ARCHIVE_NAME", "set_aside/WRITE/KEY", or "KIND/STORE/KEY" for the other
   // kinds.

@@ -5,14 +5,12 @@
 
 #include "godwit/verification.h"
 #include "group/group.h"
+#include "group/interface/queries.h"
 
 /// Verify and repair: comparing the objects of a target with those of the primary, and fixing
 /// the differences. See ReplicationManager for the effects, costs and errors.
 /// Thread safety: engine executor only, where `progress` also runs. Calls may run concurrently.
 namespace godwit::repair {
-
-/// Receives one finding. The comparison waits for the call, and an error aborts the comparison.
-using FindingSink = std::function<Task<void>(Finding)>;
 
 /// Compares without repairing. Sets only the `found` field of the report.
 [[nodiscard]] Task<RepairReport> verify(const Context& context, group::Group& stores,

@@ -6,7 +6,7 @@ godwit_add_library(replica
           trust/dump_trust.cc trust/restored.cc trust/store_trust.cc trust/survey.cc
           copy/assembler.cc copy/body_finder.cc copy/cut_keeper.cc copy/fetcher.cc
           copy/hole_bodies.cc copy/integrity.cc copy/kept_bodies.cc copy/merge_inputs.cc
-          copy/recent_bodies.cc copy/rewritten_keys.cc copy/spool.cc copy/version_merger.cc
+          copy/recent_bodies.cc copy/spool.cc copy/version_merger.cc
           reconcile/holes.cc reconcile/importer.cc reconcile/installer.cc reconcile/intent_log.cc
           reconcile/reconciler.cc reconcile/safety_copies.cc reconcile/safety_tombstones.cc
           reconcile/replacement.cc reconcile/journal_segments.cc

@@ -6,7 +6,7 @@
 
 #include <stdexcept>
 #include "coordination/witness.h"
-#include "node/settings.h"
+#include "node/core/settings.h"
 #include "replica/format/marker.h"
 #include "sim/region.h"
 #include "store/escaping/overflow.h"
@@ -107,7 +107,7 @@ asio::awaitable<void> close_group(Cluster::GroupRunner& runner) {
 
 }  // namespace
 
-group::GroupInterface& Cluster::GroupRunner::replicas() const {
+group::RoutedGroup& Cluster::GroupRunner::replicas() const {
   if (group) return *group;
   return *without_primary;
 }

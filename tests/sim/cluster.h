@@ -10,7 +10,7 @@
 
 #include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
-#include "node/membership.h"
+#include "node/core/membership.h"
 #include "peers/links.h"
 #include "sim/network.h"
 #include "sim/node_world.h"
@@ -109,7 +109,7 @@ class Cluster {
 
     [[nodiscard]] bool is_home() const { return group_name == kHomeGroup; }
     // These two functions return the open group in any topology. REQUIRES: the process runs.
-    [[nodiscard]] group::GroupInterface& replicas() const;
+    [[nodiscard]] group::RoutedGroup& replicas() const;
     [[nodiscard]] group::Group& stores() const;
   };
 

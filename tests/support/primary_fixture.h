@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "coordination/local_coordinator.h"
-#include "objects/tasks/restore.h"
 #include "primary/primary_replica.h"
+#include "repair/restore.h"
 #include "repair/review.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"

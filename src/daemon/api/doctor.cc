@@ -6,8 +6,8 @@
 #include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shard_calls.h"
-#include "node/admin.h"
-#include "node/witness_opener.h"
+#include "node/session/admin.h"
+#include "node/stores/witness_opener.h"
 
 namespace godwit::daemon {
 namespace {

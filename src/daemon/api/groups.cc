@@ -13,7 +13,7 @@
 #include "daemon/service/shapes.h"
 #include "daemon/service/shard_calls.h"
 #include "godwit/replication_manager.h"
-#include "node/admin.h"
+#include "node/session/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -205,7 +205,9 @@ Task<Reply> replicate(Call& call) {
   GODWIT_CO_TRY(const Priority priority, enum_field(call, "priority", Priority::normal));
   GODWIT_CO_TRY(const std::uint64_t job,
                 co_await group->host->call(node::replicate, field(call, "key"), priority));
-  const auto job_status = [job](node::Session& session) { return session.jobs().status(job); };
+  const auto job_status = [job](node::Session& session) {
+    return session.admin().upkeep().job_status(job);
+  };
   GODWIT_CO_TRY(const JobStatus status, co_await group->host->call(job_status));
   co_return Reply{.status = 202, .body = shape_of(status).json()};
 }

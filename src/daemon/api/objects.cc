@@ -14,12 +14,12 @@
 #include "daemon/service/shard_calls.h"
 #include "gateway/admission/download.h"
 #include "gateway/protocol/payload.h"
-#include "node/call_codec.h"
-#include "node/objects.h"
+#include "node/calls/call_codec.h"
+#include "node/session/objects.h"
 #include "objects/encryption.h"
 #include "objects/registry.h"
-#include "objects/tasks/restore.h"
 #include "objects/uploads_table.h"
+#include "objects/versions.h"
 #include "store/objects.h"
 
 namespace godwit::daemon {
@@ -566,7 +566,7 @@ Task<Reply> list_open_uploads(Call& call) {
 /// Runs on the group's thread.
 Task<Reply> abort_open_upload(node::Session& session, const Call& call) {
   objects::Bucket keys = whole_group(session, {.request_id = call.id});
-  keys.has_primary = session.with_primary().has_value();
+  keys.has_primary = session.has_primary();
   keys.context = keys.context.with_permit(call.exchange.permit());
   const objects::UploadTable table(keys);
   const std::string& id = call.path.at("upload");

@@ -7,8 +7,7 @@
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
 #include "daemon/service/shard_calls.h"
-#include "node/admin.h"
-#include "repair/review.h"
+#include "node/session/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -37,8 +36,7 @@ Task<Reply> list_review(Call& call) {
 Task<void> run_resolve(node::Session& session, const Call& call, const std::string& id,
                        ReviewAction action) {
   const Context context = session.streaming_context({}, call.id);
-  co_return co_await repair::resolve(context, session.group(), session.stores(), id, action,
-                                     bucket_finder(call));
+  co_return co_await session.admin().archive().resolve(context, id, action, bucket_finder(call));
 }
 
 Task<Reply> resolve_item(Call& call) {

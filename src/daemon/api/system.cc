@@ -11,7 +11,7 @@
 #include "daemon/service/service.h"
 #include "daemon/service/shard_calls.h"
 #include "http/url.h"
-#include "node/combine_rules.h"
+#include "node/calls/combine_rules.h"
 
 namespace godwit::daemon {
 namespace {

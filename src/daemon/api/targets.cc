@@ -11,7 +11,7 @@
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "node/admin.h"
+#include "node/session/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -142,12 +142,8 @@ Task<std::string> replace_with_other(Call& call, ServedGroup& group, bool is_dry
   const std::string old = call.path["target"];
   GODWIT_CO_TRY(const config::Config on_disk, co_await call.service.read_config());
   GODWIT_CO_TRY(const StoreConfig added, successor_of(call, *group.config, on_disk, old));
-  const auto check = [&](node::Session& session) -> Result<void> {
-    GODWIT_CHECK(session.with_primary());
-    const group::ReplicaSet& replicas = session.stores().replicas();
-    GODWIT_CHECK(replicas.pair_of(old));
-    if (!replicas.find(added.name) || replicas.roster().of(added.name).is_leaving) return {};
-    return fail(Code::invalid_argument, fmt::format("'{}' is already in the group", added.name));
+  const auto check = [&](node::Session& session) {
+    return session.admin().targets().check_successor(old, added.name);
   };
   GODWIT_CO_CHECK(co_await group.host->call(check));
   if (!is_dry_run) {

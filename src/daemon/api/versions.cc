@@ -8,9 +8,7 @@
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "node/admin.h"
-#include "objects/tasks/restore.h"
-#include "repair/locations.h"
+#include "node/session/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -54,20 +52,20 @@ Task<std::optional<objects::Bucket>> find_restored_bucket(objects::Registry& reg
   co_return bucket;
 }
 
-/// Runs objects::restore or objects::undelete on the group's thread.
+/// Runs Archive::restore or Archive::undelete on the group's thread.
 template <auto operation>
 Task<RestoreReport> run_restore(node::Session& session, const Call& call,
                                 const RestoreOptions& options) {
   const objects::FindBucket find = bucket_finder(call);
   const Context context =
       session.streaming_context({}, call.id).with_permit(call.exchange.permit());
-  co_return co_await operation(context, session.group(), session.stores(), options, find);
+  co_return co_await (session.admin().archive().*operation)(context, options, find);
 }
 
 Task<Reply> restore_versions(Call& call) {
   GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
   GODWIT_CO_TRY(const RestoreReport report,
-                co_await call_group(call, run_restore<objects::restore>, call, options));
+                co_await call_group(call, run_restore<&node::Archive::restore>, call, options));
   if (!options.dry_run) {
     call.service.log().record(LogLevel::info, "an operator restored older versions",
                               call.path["group"],
@@ -81,20 +79,20 @@ Task<Reply> restore_versions(Call& call) {
 Task<Reply> locations_reply(node::Session& session, const Call& call) {
   const Context context = session.context({}, call.id);
   const std::string key = call.argument("key");
-  GODWIT_CO_TRY(const auto found, co_await repair::locate(context, session.stores(), key));
+  GODWIT_CO_TRY(const auto found, co_await session.admin().upkeep().locate(context, key));
   co_return Reply{.body = {{"locations", JsonValue(found).json}}};
 }
 
 Task<Reply> list_locations(Call& call) { return call_group(call, locations_reply, call); }
 
 Task<Reply> deleted_keys_reply(node::Session& session, const Call& call) {
-  const objects::DeletedQuery query{
+  const DeletedQuery query{
       .prefix = call.argument("prefix"),
       .depth = call.argument("recursive") == "true" ? Depth::all : Depth::level,
       .start_after = call.argument("start_after"),
       .limit = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxSteps)};
   const Context context = session.context({}, call.id);
-  GODWIT_CO_TRY(const auto page, co_await objects::list_deleted(context, session.stores(), query));
+  GODWIT_CO_TRY(const auto page, co_await session.admin().archive().list_deleted(context, query));
   co_return Reply{.body = JsonValue(page).json};
 }
 
@@ -108,7 +106,7 @@ Task<Reply> undelete_keys(Call& call) {
     options.at = std::chrono::floor<std::chrono::milliseconds>(since);
   }
   GODWIT_CO_TRY(const RestoreReport report,
-                co_await call_group(call, run_restore<objects::undelete>, call, options));
+                co_await call_group(call, run_restore<&node::Archive::undelete>, call, options));
   if (!options.dry_run) {
     call.service.log().record(
         LogLevel::info, "an operator restored deleted objects", call.path["group"],

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "daemon/service/api.h"
-#include "objects/tasks/restore.h"
+#include "objects/bucket.h"
 
 namespace godwit::daemon {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/admin.h"
+#include "node/session/admin.h"
 #include "store/file/file_name.h"
 #include "world/socket_watch.h"
 

@@ -7,7 +7,7 @@
 
 #include "config/config.h"
 #include "daemon/changes/change_queue.h"
-#include "node/host.h"
+#include "node/calls/host.h"
 #include "world/real/directory_watch.h"
 
 namespace godwit::daemon {

@@ -7,7 +7,7 @@
 
 #include "daemon/monitoring/problems.h"
 #include "godwit/status.h"
-#include "node/group_config.h"
+#include "node/config/group_config.h"
 
 // Human-readable descriptions of a group's status, shared by the API, the CLI and the console.
 namespace godwit::daemon {

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "base/public_enums.h"
-#include "node/json_shapes.h"
+#include "node/reports/json_shapes.h"
 
 namespace godwit::daemon {
 namespace {

@@ -9,7 +9,7 @@
 #include "daemon/monitoring/attention.h"
 #include "godwit/status.h"
 #include "json/shape.h"
-#include "node/group_config.h"
+#include "node/config/group_config.h"
 #include "world/disk.h"
 
 // Checks the daemon's setup against best practices, and adds the current problems (problems.h). No

@@ -9,8 +9,8 @@
 #include "base/duration.h"
 #include "base/timestamp.h"
 #include "daemon/monitoring/attention.h"
-#include "node/combine_rules.h"
-#include "node/objects.h"
+#include "node/calls/combine_rules.h"
+#include "node/session/objects.h"
 #include "world/disk.h"
 
 namespace godwit::daemon {

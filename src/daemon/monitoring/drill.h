@@ -8,7 +8,7 @@
 #include "base/enum_names.h"
 #include "daemon/common/json.h"
 #include "json/shape.h"
-#include "node/session.h"
+#include "node/session/session.h"
 
 // A drill is an end-to-end test of a group: write, replicate, read back and delete a test object.
 namespace godwit::daemon {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "daemon/common/request.h"
-#include "node/public_bucket.h"
+#include "node/stores/public_bucket.h"
 #include "store/coding/coding_spec.h"
 #include "world/disk.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/public_enums.h"
 #include "daemon/common/process_metrics.h"
-#include "node/group_metrics.h"
+#include "node/reports/group_metrics.h"
 
 namespace godwit::daemon {
 namespace {

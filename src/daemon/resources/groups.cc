@@ -8,7 +8,7 @@
 
 #include "base/suggest.h"
 #include "daemon/monitoring/attention.h"
-#include "node/admin.h"
+#include "node/session/admin.h"
 #include "world/disk.h"
 #include "world/real/real_thread.h"
 
@@ -322,7 +322,7 @@ Task<void> Groups::set_remote_stores(ServedGroup& group, const GroupConfig& want
   // Other settings, such as min_sync_replicas, keep their running values and must still fit.
   GODWIT_CO_CHECK(config->validate());
   const auto change = [&config](node::Session& session) {
-    return session.membership().change_to(*config);
+    return session.admin().targets().set_remote(*config);
   };
   if (group.host) GODWIT_CO_CHECK(co_await group.host->call(change));
   group.config = std::move(config);

@@ -11,7 +11,7 @@
 #include "daemon/common/line_log.h"
 #include "daemon/monitoring/drill.h"
 #include "daemon/monitoring/node_state.h"
-#include "node/host.h"
+#include "node/calls/host.h"
 
 namespace godwit::daemon {
 
@@ -87,7 +87,7 @@ class Groups {
   [[nodiscard]] asio::awaitable<void> emit(std::string name, Event event);
 
   // These methods change an open group and its `config`. They return the errors of the functions
-  // in node/admin.h; `add_target` also those of `check_places`.
+  // in node/session/admin.h; `add_target` also those of `check_places`.
   [[nodiscard]] Task<void> add_target(ServedGroup& group, StoreConfig target);
   [[nodiscard]] static Task<void> remove_target(ServedGroup& group, const std::string& target);
   /// Like `remove_target`, but returns at once, and the store leaves when it is not needed.
@@ -96,7 +96,7 @@ class Groups {
   [[nodiscard]] static Task<void> set_role(ServedGroup& group, StoreConfig store);
   [[nodiscard]] static Task<void> set_workers(ServedGroup& group, const std::string& target,
                                               std::size_t workers);
-  /// Adds and removes other nodes' stores to match `wanted`. See node::Membership::change_to.
+  /// Adds and removes other nodes' stores to match `wanted`. See node::Targets::set_remote.
   [[nodiscard]] static Task<void> set_remote_stores(ServedGroup& group, const GroupConfig& wanted);
   /// Renews the token and the certificate for other nodes, but leaves `config` unchanged.
   [[nodiscard]] static Task<void> renew_nodes(ServedGroup& group, const NodeLink& link);

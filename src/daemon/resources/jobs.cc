@@ -8,12 +8,10 @@
 
 #include "daemon/monitoring/drill.h"
 #include "daemon/resources/groups.h"
-#include "node/combine.h"
-#include "node/combine_rules.h"
-#include "node/json_shapes.h"
-#include "node/stop_scope.h"
-#include "repair/sync.h"
-#include "repair/verify.h"
+#include "node/calls/combine.h"
+#include "node/calls/combine_rules.h"
+#include "node/reports/json_shapes.h"
+#include "node/threads/stop_scope.h"
 
 namespace godwit::daemon {
 namespace {
@@ -23,7 +21,7 @@ struct JobInputs {
   const JobRequest& request;
   std::string name;  ///< for logs, such as "job-7"
   std::stop_token stop;
-  repair::FindingSink sink = {};
+  FindingSink sink = {};
   ProgressSink progress = {};
 };
 
@@ -32,9 +30,8 @@ Task<JobReport> verify_job(node::Session& session, const JobInputs& job) {
   const node::StopScope scope(session.context(request.timeout, job.name), job.stop);
   const VerifyOptions options{
       .level = request.level, .prefix = request.prefix, .progress = job.progress};
-  GODWIT_CO_TRY(const RepairReport report,
-                co_await repair::verify(scope.context(), session.stores(), request.target, options,
-                                        job.sink));
+  GODWIT_CO_TRY(const RepairReport report, co_await session.admin().upkeep().verify(
+                                               scope.context(), request.target, options, job.sink));
   co_return JobReport{.verify = report.found};
 }
 
@@ -46,17 +43,15 @@ Task<JobReport> repair_job(node::Session& session, const JobInputs& job) {
                               .max_delete = request.max_delete,
                               .prefix = request.prefix,
                               .progress = job.progress};
-  GODWIT_CO_TRY(const RepairReport report,
-                co_await repair::repair(scope.context(), session.stores(), request.target, options,
-                                        job.sink));
+  GODWIT_CO_TRY(const RepairReport report, co_await session.admin().upkeep().repair(
+                                               scope.context(), request.target, options, job.sink));
   co_return JobReport{.repair = report};
 }
 
 Task<JobReport> sync_job(node::Session& session, const JobInputs& job) {
   const node::StopScope scope(session.context(job.request.timeout, "sync"), job.stop);
-  GODWIT_CO_TRY(
-      const SyncAllReport report,
-      co_await repair::sync(scope.context(), session.stores(), job.request.target, job.progress));
+  GODWIT_CO_TRY(const SyncAllReport report, co_await session.admin().upkeep().sync(
+                                                scope.context(), job.request.target, job.progress));
   co_return JobReport{.sync = report};
 }
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/admin.h"
-#include "node/combine_rules.h"
+#include "node/calls/combine_rules.h"
+#include "node/session/admin.h"
 
 namespace godwit::daemon {
 namespace {

@@ -25,10 +25,9 @@ objects::Groups open_groups(const objects::Config& config, const Groups& groups)
   for (const auto& [name, served] : groups.all()) {
     if (!served.host || !config.uses(name)) continue;
     node::Session& session = served.host->session();
-    open.emplace(
-        name, objects::Group{&session.group(), session.streaming_context({}, {}), session.region(),
-                             session.call_timeout(), session.with_primary().has_value(),
-                             &session.stores().replicas().failures()});
+    open.emplace(name, objects::Group{&session.group(), session.streaming_context({}, {}),
+                                      session.region(), session.call_timeout(),
+                                      session.has_primary(), &session.admin().failures()});
   }
   return open;
 }

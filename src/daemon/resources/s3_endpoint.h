@@ -8,7 +8,7 @@
 #include "daemon/resources/groups.h"
 #include "gateway/adoption/bucket_importer.h"
 #include "gateway/gateway.h"
-#include "node/engine.h"
+#include "node/threads/engine.h"
 #include "peers/tunnel.h"
 
 namespace godwit::daemon {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/admin.h"
+#include "node/session/admin.h"
 
 namespace godwit::daemon {
 namespace {
@@ -36,7 +36,7 @@ void log_closing(LineLog& log, const GroupClosing& closing) {
 }
 
 Result<void> begin_stop(node::Session& session) {
-  if (const auto group = session.with_primary()) (*group)->planned_stop().begin();
+  session.admin().shutdown().begin();
   return {};
 }
 
@@ -48,11 +48,9 @@ asio::awaitable<void> stop_server(http::Server* server, Duration grace, CancelSo
 /// Publishes the IDs of this node's secrets. Returns a store of each node whose secrets differ.
 std::vector<std::string> exchange_secret_ids(node::Session& session,
                                              const std::vector<std::string>& ids) {
-  session.links().set_secret_ids(ids);
   std::vector<std::string> stores;
-  for (const peers::NodeInfo& other : session.links().descriptions()) {
-    if (other.secret_ids.empty() || objects::accept_each_other(ids, other.secret_ids)) continue;
-    if (std::ranges::count(stores, other.store) == 0) stores.push_back(other.store);
+  for (const auto& [store, theirs] : session.admin().other_nodes().exchange_secret_ids(ids)) {
+    if (!objects::accept_each_other(ids, theirs)) stores.push_back(store);
   }
   return stores;
 }

@@ -5,7 +5,7 @@
 #include <set>
 #include <sstream>
 
-#include "node/objects.h"
+#include "node/session/objects.h"
 #include "support/random_bytes.h"
 #include "support/service_fixture.h"
 

@@ -38,7 +38,7 @@ Task<std::string> send_to_node(node::Session& session, const std::string& store,
                                const std::shared_ptr<WritePermit>& permit) {
   // The receiver applies the operation's own timeout, and the link detects a silent node.
   const Context context = session.streaming_context({}, "forward").with_permit(permit);
-  co_return co_await session.links().admin(context, store, envelope, body);
+  co_return co_await session.admin().other_nodes().send(context, store, envelope, body);
 }
 
 Task<Reply> try_forward(const Call& call, const NodeRef& node) {
@@ -182,9 +182,9 @@ Task<void> accept_forwarded(Service& service, ServedShard& shard) {
   for (const auto& entry : shard.groups().all()) {
     if (!entry.second.host) continue;
     const auto install = [&](node::Session& session) -> Result<void> {
-      session.links().set_admin_handler(std::bind_front(receive_forwarded, std::ref(service),
-                                                        shard.shard().index,
-                                                        std::ref(session.world()), entry.first));
+      session.admin().other_nodes().set_handler(
+          std::bind_front(receive_forwarded, std::ref(service), shard.shard().index,
+                          std::ref(session.world()), entry.first));
       return {};
     };
     GODWIT_CO_CHECK(co_await entry.second.host->call(install));

@@ -3,7 +3,7 @@
 #include "daemon/monitoring/history.h"
 #include "daemon/monitoring/problem_tracker.h"
 #include "daemon/resources/groups.h"
-#include "node/combine.h"
+#include "node/calls/combine.h"
 
 namespace godwit::daemon {
 

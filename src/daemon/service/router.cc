@@ -6,6 +6,7 @@
 #include "daemon/common/request.h"
 #include "daemon/common/serve.h"
 #include "daemon/service/service.h"
+#include "peers/port.h"
 #include "world/secret.h"
 
 namespace godwit::daemon {

@@ -8,8 +8,6 @@
 #include "daemon/resources/jobs.h"
 #include "daemon/service/shapes.h"
 #include "objects/registry.h"
-#include "objects/tasks/restore.h"
-#include "repair/locations.h"
 
 namespace godwit::daemon {
 namespace {
@@ -154,8 +152,8 @@ std::vector<Schema> object_schemas() {
           {"ObjectTags", {{"tagging", "string", "S3's Tagging document"}}},
           {"Link", {{"url", "string"}}},
           {"Locations", {{"locations", "[Location]"}}},
-          derive(repair::ObjectLocation()),
-          derive(objects::DeletedPage()),
+          derive(ObjectLocation()),
+          derive(DeletedPage()),
           {"Buckets", {{"buckets", "[Bucket]"}}},
           derive(objects::BucketInfo()),
           derive(objects::BucketSettings(), replica::VersioningPolicy()),

@@ -49,7 +49,7 @@ Task<void> listen_with_token(ApiService& service, config::Config& config,
   co_return Result<void>();
 }
 
-/// Runs `check` of node/hosting.h for each group.
+/// Runs `check` of node/stores/hosting.h for each group.
 Task<void> check_storage(const config::Config& config, decltype(&node::check_sharding) check,
                          Context context) {
   // A reload may replace the groups.

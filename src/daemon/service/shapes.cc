@@ -9,11 +9,9 @@
 #include "base/integer.h"
 #include "objects/records/import_state.h"
 #include "objects/registry.h"
-#include "objects/tasks/restore.h"
-#include "repair/locations.h"
 #include "store/spec.h"
 
-namespace godwit::repair {
+namespace godwit {
 
 Shape shape_of(const ObjectLocation& location) {
   return {"Location",
@@ -22,16 +20,16 @@ Shape shape_of(const ObjectLocation& location) {
            {"state", location.state, "unknown: the store did not respond"}}};
 }
 
-}  // namespace godwit::repair
-
-namespace godwit::objects {
-
 Shape shape_of(const DeletedPage& page) {
   return {"Deleted",
           {{"objects", page.objects, "the last version of each deleted key"},
            {"folders", page.folders, "subfolders that have deleted keys"},
            {"next", page.next, "empty on the last page; otherwise pass as `start_after`"}}};
 }
+
+}  // namespace godwit
+
+namespace godwit::objects {
 
 constexpr std::array kVersioningStates{"off", "enabled", "suspended"};
 

@@ -7,23 +7,21 @@
 #include "daemon/common/shapes.h"
 #include "daemon/monitoring/attention.h"
 #include "daemon/service/api.h"
-#include "node/json_shapes.h"
+#include "group/interface/queries.h"
+#include "node/reports/json_shapes.h"
 
 namespace godwit::replica {
 struct VersioningPolicy;
 }  // namespace godwit::replica
 
-namespace godwit::repair {
-
-struct ObjectLocation;
+namespace godwit {
 
 [[nodiscard]] Shape shape_of(const ObjectLocation& location);
+[[nodiscard]] Shape shape_of(const DeletedPage& page);
 
-}  // namespace godwit::repair
+}  // namespace godwit
 
 namespace godwit::objects {
-struct DeletedPage;
-
 struct BucketInfo;
 struct BucketSettings;
 struct KeyInfo;
@@ -32,8 +30,6 @@ struct KeyInfo;
 [[nodiscard]] Shape shape_of(const BucketInfo& bucket);
 /// Omits the key's secret, unless the caller passes the secret as `new_secret`.
 [[nodiscard]] Shape shape_of(const KeyInfo& info, const std::string& new_secret = "");
-
-[[nodiscard]] Shape shape_of(const DeletedPage& page);
 }  // namespace godwit::objects
 
 // The fields of the API's JSON responses (extending json/shape.h), and request argument parsers.

@@ -6,7 +6,7 @@
 #include "base/version.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "node/combine_rules.h"
+#include "node/calls/combine_rules.h"
 #include "objects/uploads_table.h"
 
 namespace godwit::daemon {
@@ -97,7 +97,7 @@ Task<ObjectCount> count_below(node::Session& session, const std::string& prefix,
 Task<Entries> open_uploads_below(node::Session& session, const std::string& prefix,
                                  const std::string& request_id) {
   objects::Bucket keys = whole_group(session, {.request_id = request_id});
-  keys.has_primary = session.with_primary().has_value();
+  keys.has_primary = session.has_primary();
   const objects::UploadTable table(keys);
   GODWIT_CO_TRY(const auto records,
                 co_await table.read_below(std::string(replica::kUploadRecords)));

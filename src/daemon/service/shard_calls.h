@@ -2,8 +2,8 @@
 
 #include "daemon/common/event_hub.h"
 #include "daemon/resources/served_shard.h"
-#include "node/calls.h"
-#include "node/combine.h"
+#include "node/calls/calls.h"
+#include "node/calls/combine.h"
 
 namespace godwit {
 BOOST_DESCRIBE_ENUM(Severity, ok, advice, warning, problem)

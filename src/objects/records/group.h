@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
 #include "world/failure_log.h"
 
 /// The object layer: the operations that the S3 gateway, the HTTP API and the CLI share.

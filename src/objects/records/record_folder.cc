@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/packing.h"
-#include "group/local_view.h"
+#include "group/interface/local_view.h"
 #include "replica/format/system_record.h"
 
 namespace godwit::objects {

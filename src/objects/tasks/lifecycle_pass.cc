@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "replica/format/bucket_record.h"
-#include "replica/state/replica_core.h"
 
 namespace godwit::objects {
 namespace {

@@ -9,7 +9,6 @@
 
 #include "base/crc.h"
 #include "replica/format/version_key.h"
-#include "replica/state/replica_core.h"
 #include "world/for_each.h"
 
 namespace godwit::objects {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "group/outbox.h"
+#include "group/interface/outbox.h"
 #include "replica/format/versioning.h"
 
 /// The record that precedes a write with subscribers, and the rules that turn the record into a

@@ -5,8 +5,9 @@
 #include <vector>
 
 #include "coordination/coordinator.h"
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
 #include "replica/state/peer.h"
+#include "replica/state/types.h"
 #include "world/remote_clock.h"
 
 namespace godwit::primary {
@@ -90,7 +91,7 @@ class OtherNode {
   /// arrives: the write's own error is part of the response.
   [[nodiscard]] virtual Task<WriteAttempt> write(const Context& context, const GroupState& state,
                                                  ClockReading deadline,
-                                                 group::ClientWrite& write) = 0;
+                                                 replica::ClientWrite& write) = 0;
   [[nodiscard]] virtual Task<group::ReadResult> get(const Context& context, const GroupState& state,
                                                     const std::string& key,
                                                     const ReadOptions& options) = 0;

@@ -214,7 +214,7 @@ void PrimaryRole::end_reconfiguration() {
   availability_.notify_all();
 }
 
-PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const group::ClientWrite& write)
+PrimaryRole::WriteInFlight::WriteInFlight(PrimaryRole& role, const replica::ClientWrite& write)
     : role_(role), number_(role.next_write_++) {
   ++role_.writes_;
   if (write.is_large()) role_.streamed_.emplace(number_, &write.body()->rest);

@@ -8,7 +8,8 @@
 #include <vector>
 
 #include "coordination/coordinator.h"
-#include "group/group_interface.h"
+#include "group/interface/group_interface.h"
+#include "replica/state/types.h"
 #include "world/condition.h"
 
 namespace godwit::primary {
@@ -101,7 +102,7 @@ class PrimaryRole {
   /// REQUIRES: writes are not blocked, unless the write stores a record of the outbox.
   class WriteInFlight {
    public:
-    WriteInFlight(PrimaryRole& role, const group::ClientWrite& write);
+    WriteInFlight(PrimaryRole& role, const replica::ClientWrite& write);
     WriteInFlight(WriteInFlight&&) = delete;
     ~WriteInFlight();
 

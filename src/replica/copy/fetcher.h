@@ -9,10 +9,10 @@
 #include "replica/copy/body_finder.h"
 #include "replica/copy/integrity.h"
 #include "replica/copy/kept_bodies.h"
-#include "replica/copy/rewritten_keys.h"
 #include "replica/trust/store_trust.h"
 #include "store/objects.h"
 #include "transfer/copies.h"
+#include "transfer/rewritten_keys.h"
 
 namespace godwit::replica {
 
@@ -184,7 +184,7 @@ class Fetcher {
   transfer::BandwidthLimiter bandwidth_{core_.world, {}};
   RecentBodies recent_{core_.store};
   Assembler assembler_{core_, recent_};
-  RewrittenKeys rewritten_;
+  transfer::RewrittenKeys rewritten_;
   KeptBodies kept_;
   std::multimap<std::string, const HeldChange*> held_;
   std::uint64_t archived_ = 0;

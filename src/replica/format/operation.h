@@ -5,6 +5,7 @@
 #include <string>
 #include <variant>
 
+#include "base/result.h"
 #include "catalog/rows.h"
 #include "replica/format/object_lock.h"
 
@@ -101,6 +102,11 @@ template <class... Kinds>
 /// Returns true if the result of `operation` depends on the key's older versions or their locks.
 [[nodiscard]] inline bool needs_history(const Operation& operation) {
   return is_any<DeleteVersion, SetLock, TightenLock>(operation);
+}
+
+template <class T>
+[[nodiscard]] bool is_not_found(const Result<T>& result) {
+  return !result && result.error().code() == Code::not_found;
 }
 
 }  // namespace godwit::replica

@@ -12,13 +12,9 @@
 
 namespace godwit::replica {
 
-/// The user metadata key that holds the ID of the write that created the object (see Stamp).
-inline constexpr const char* kStampMetadata = "godwit-write";
 /// The user metadata key that names the part list from which that write assembled the object. The
 /// value is a key without the prefix kPartKeys.
 inline constexpr const char* kPartListMetadata = "godwit-parts";
-/// The user metadata key that holds the version's Label.
-inline constexpr const char* kLabelMetadata = "godwit-label";
 
 /// Identifies the write that created an object. Stored in the object's metadata, so that a catalog
 /// can be rebuilt from the objects alone.

@@ -19,6 +19,11 @@ namespace godwit::replica {
 /// The ID under which clients see a write that was made while versioning was not enabled.
 inline constexpr std::string_view kNullVersion = "null";
 
+/// The user metadata key that holds the ID of the write that created the object (see Stamp).
+inline constexpr const char* kStampMetadata = "godwit-write";
+/// The user metadata key that holds the version's Label.
+inline constexpr const char* kLabelMetadata = "godwit-label";
+
 [[nodiscard]] std::string lock_text(const ObjectLock& lock);
 [[nodiscard]] ObjectLock parse_lock(std::string_view text);
 

@@ -164,11 +164,6 @@ struct ReplicaCore {
 }
 
 template <class T>
-[[nodiscard]] bool is_not_found(const Result<T>& result) {
-  return !result && result.error().code() == Code::not_found;
-}
-
-template <class T>
 [[nodiscard]] bool is_out_of_space(const Result<T>& result) {
   return !result && result.error().code() == Code::no_space;
 }

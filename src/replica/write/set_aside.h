@@ -9,7 +9,7 @@ namespace godwit::replica {
 enum class Acknowledged : std::uint8_t { possibly, never };
 
 /// Keeps the writes that a failover has voided in the conflict archive, one entry for each client's
-/// write, however many rows and stores hold it. objects/tasks/replay.h writes the entries again.
+/// write, however many rows and stores hold it. repair/replay.h writes the entries again.
 /// Errors: those of the store, of the catalog and of Fetcher::fetch.
 /// Thread safety: engine executor only; calls may run concurrently, and take no key locks.
 class SetAsideWrites {

@@ -7,7 +7,7 @@
 
 #include "http/url.h"
 #include "objects/protocol/xml.h"
-#include "objects/tasks/restore.h"
+#include "repair/restore.h"
 
 namespace godwit::swarm {
 namespace {
@@ -370,7 +370,7 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
     return watched_bucket(node.gateway->registry().buckets(), request.bucket);
   };
   const auto report =
-      co_await objects::restore(context, node.replicas(), node.stores(), options, find);
+      co_await repair::restore(context, node.replicas(), node.stores(), options, find);
   if (!report || report->steps.empty()) co_return Response{Status::declined, "nothing to restore"};
   const RestoreStep& step = report->steps.front();
   if (step.error) co_return outcome_of(*step.error);

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "coordination/local_coordinator.h"
-#include "objects/tasks/replay.h"
+#include "repair/replay.h"
 #include "sim/node_world.h"
 #include "sim/region.h"
 #include "store/layers/forwarding.h"
@@ -163,7 +163,7 @@ Task<void> Programs::open() {
   process.first_counters = counters();
   if (options_.diverged_writes == DivergedWrites::replay) {
     const Context background = Context(process.world).with_cancel(process.ended.token());
-    process.replays.spawn(objects::run_replays(background, group(), group().stores()));
+    process.replays.spawn(repair::run_replays(background, group(), group().stores()));
   }
   co_return Result<void>();
 }

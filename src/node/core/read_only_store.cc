@@ -1,0 +1,270 @@
+#include "node/interface/read_only_store.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/core/read_sources.h"
+#include "node/session/objects.h"
+#include "replica/format/stamp.h"
+#include "replica/format/stored_attributes.h"
+#include "store/errors.h"
+#include "store/objects.h"
+#include "transfer/attributes.h"
+
+namespace godwit::node {
+namespace {
+
+/// Sorts after all of godwit's own keys, which can far outnumber those of the user.
+constexpr std::string_view kAfterOwnKeys = ".godwit/~";
+/// A reader without a catalog cannot keep finer checksums, so each range would read its whole
+/// block.
+constexpr Bytes kLargestVerifiedBlock = 64 * kMiB;
+
+/// Returns the object without a body if `options` is absent.
+Task<GetResult> get_or_head(const Context& context, Store& store, const std::string& key,
+                            const std::optional<GetOptions>& options) {
+  if (options) co_return co_await store.get(context, key, *options);
+  GODWIT_CO_TRY(ObjectInfo info, co_await store.head(context, key));
+  co_return GetResult{.info = std::move(info)};
+}
+
+/// Returns the first user objects among `keys`, or none if there are none.
+Task<std::vector<ListEntry>> first_page_at(const Context& context, ReadSources& sources,
+                                           ReadSource& source, ListOptions keys) {
+  const auto is_own = [](const ListEntry& entry) { return entry.key.starts_with(kOwnKeys); };
+  std::vector<ListEntry> page;
+  while (page.empty()) {
+    const std::unique_ptr<Listing> listing = source.store->list(keys);
+    Result<std::vector<ListEntry>> listed = co_await listing->next(context);
+    if (!listed && listed.error().code() == Code::not_found)  // the whole store is missing
+      co_return fail(
+          Error(Code::unavailable, listed.error().to_string()).caused_by(listed.error()));
+    GODWIT_CO_TRY(page, std::move(listed));
+    if (page.empty()) break;
+    keys.start_after = std::max<std::string_view>(page.back().key, kAfterOwnKeys);
+    std::erase_if(page, is_own);
+  }
+  GODWIT_CO_CHECK(co_await sources.check_complete(context, source));
+  co_return page;
+}
+
+/// Awaits `read`, and reports its failure if the whole store may be at fault.
+template <class T>
+Task<T> with_failure_report(World& world, ReadSources& sources, ReadSource& source, Task<T> read) {
+  const MonoTime start = world.mono_now();
+  Result<T> result = co_await std::move(read);
+  if (result) co_return result;
+  const Error& error = result.error();
+  if (error.code() == Code::cancelled && world.mono_now() - start >= primary::kUnresponsive) {
+    sources.report_failure(source, Error(Code::timed_out, "the store responds too slowly"));
+  } else if (error.retry() == Retry::later && !error.where().store.empty()) {
+    sources.report_failure(source, error);
+  }
+  co_return result;
+}
+
+}  // namespace
+
+struct ReadOnlyStore::Request {
+  const std::string& key;
+  const ReadOptions& options;
+  std::optional<GetOptions> get = {};  ///< absent for a HEAD
+  ReadSource* lacking = nullptr;       ///< the last store that has not found the key
+};
+
+struct ReadOnlyStore::Found {
+  Head head;
+  std::unique_ptr<Body> body;
+};
+
+ReadOnlyStore::ReadOnlyStore(Engine& engine, GroupConfig config, LogSink& log)
+    : engine_(engine), config_(std::move(config)), log_(log) {}
+
+ReadOnlyStore::~ReadOnlyStore() = default;
+
+Task<void> ReadOnlyStore::open() {
+  http::ClientOptions options;
+  options.tls.ca_file = config_.ca_file;
+  client_ = http::make_client(world(), options);
+  sources_ = std::make_unique<ReadSources>(world(), config_, log_);
+  Result<void> opened = open_stores();
+  if (opened) opened = co_await sources_->start(context_of({}, Duration::zero()));
+  if (!opened) GODWIT_CO_CHECK(co_await release());
+  co_return opened;
+}
+
+Result<void> ReadOnlyStore::open_stores() {
+  GODWIT_TRY(const Plan plan, make_plan(config_));
+  opener_.emplace(world(), *client_, databases_, "", SlowCalls{&log_, config_.slow_call},
+                  OnOverload::wait);
+  for (const Member& member : plan.members) {
+    GODWIT_TRY(auto store, opener_->open(member));
+    sources_->add(member.name, std::move(store));
+  }
+  return {};
+}
+
+Task<CloseReport> ReadOnlyStore::close() {
+  GODWIT_ASSERT(engine_.is_refusing());
+  cancel_.cancel();
+  GODWIT_CO_CHECK(co_await engine_.wait_until_idle(Context(world())));
+  GODWIT_CO_CHECK(co_await release());
+  co_return CloseReport{.drained = true};
+}
+
+Task<void> ReadOnlyStore::release() {
+  cancel_.cancel();
+  released_.cancel();
+  const Result<void> stores = co_await sources_->close();
+  sources_.reset();
+  opener_.reset();
+  const Result<void> connections = co_await client_->close();
+  client_.reset();
+  co_return stores ? connections : stores;
+}
+
+Context ReadOnlyStore::context_of(const ReadOptions& options, Duration default_timeout) const {
+  const Context context = Context(world())
+                              .with_cancel(cancel_.token())
+                              .with_retry_budget(budget_)
+                              .with_request_id(options.request_id);
+  const Duration timeout = options.timeout > Duration::zero() ? options.timeout : default_timeout;
+  return timeout > Duration::zero() ? context.with_timeout(timeout) : context;
+}
+
+/// Calls `read` for the stores of `order`, moving on whenever a store fails or is slow.
+template <class T, class Read>
+Task<T> ReadOnlyStore::read_first(const Context& context, const Order& order,
+                                  const ReadOptions& options, Read read) {
+  const auto reported = [&](const Context& own, ReadSource& source) {
+    return with_failure_report(world(), *sources_, source, read(own, source));
+  };
+  primary::HedgedRead<T, decltype(reported), ReadSource> hedged(context, order, reported);
+  const ReadPreference preference = options.preference.value_or(config_.read_preference);
+  co_return co_await hedged.run(primary::hedge_delay(preference, order), sources_->hedges());
+}
+
+Task<ReadOnlyStore::Found> ReadOnlyStore::find(const Context& context, const Order& order,
+                                               Request& request) {
+  GODWIT_CO_CHECK(check_user_key(request.key));
+  const MonoTime start = world().mono_now();
+  const auto read = [&](const Context& own, ReadSource& at) { return find_at(own, at, request); };
+  Result<Found> found = co_await read_first<Found>(context, order, request.options, read);
+  const auto primary = std::ranges::find_if(order, [this](const ReadSource* source) {
+    return sources_->is_primary(*source) && source->health;
+  });
+  const bool is_absent = !found && found.error().code() == Code::not_found;
+  if (is_absent && primary != order.end() && *primary != request.lacking) {
+    // The target may lag or have a hole, so its answer counts only if the primary gives none.
+    const Order again{*primary, request.lacking};
+    const ReadOptions patient{.preference = ReadPreference::primary};
+    found = co_await read_first<Found>(context, again, patient, read);
+  }
+  if (found) read_time_.add(world().mono_now() - start);
+  co_return found;
+}
+
+Task<ReadOnlyStore::Found> ReadOnlyStore::find_at(const Context& context, ReadSource& source,
+                                                  Request& request) {
+  const auto too_old = [&source] {
+    return fail(Code::unavailable, fmt::format("'{}' lacks the version `at_least`", source.name));
+  };
+  Result<GetResult> got = co_await get_or_head(context, *source.store, request.key, request.get);
+  if (!got && got.error().code() == Code::not_found) {
+    if (request.options.at_least) co_return too_old();
+    GODWIT_CO_CHECK(co_await sources_->check_complete(context, source));
+    request.lacking = &source;
+  }
+  GODWIT_CO_TRY(GetResult object, std::move(got));
+  ObjectInfo& info = object.info;
+  if (info.metadata.user.contains(transfer::kEnvelopeMetadata)) {
+    co_return fail(Error(Code::unsupported, "the object has server-side encryption")
+                       .at(location_of(*source.store, "get", request.key))
+                       .with_hint("read it through the S3 endpoint"));
+  }
+  const replica::Owner owner{.group = sources_->group(), .key = request.key};
+  Version version{.time = HybridTime::at(info.modified), .region = source.region};
+  if (const auto stamp = replica::stamp_of(info.metadata, owner)) {
+    version = stamp->version;
+    catalog::Version row{.dot = stamp->dot};
+    row.time = version.time;
+    catalog::Content content{.label = stamp->label};
+    replica::restore_attributes(info, content);
+    row.content = std::make_shared<const catalog::Content>(std::move(content));
+    const transfer::Checksums checksums = replica::checksums_in(*source.store, info);
+    if (request.get &&
+        (!request.get->range || checksums.block_size(info.size) <=
+                                    std::max(kLargestVerifiedBlock, request.get->range->size))) {
+      const transfer::AnsweredGet answered{*source.store, request.key, *request.get, info.etag};
+      const auto opened =
+          co_await verify_range(context, answered, object, *request.get, {checksums});
+      if (!opened && is_unmet_condition(opened.error()))
+        co_return fail(Code::unavailable, opened.error().message());
+      GODWIT_CO_CHECK(opened);
+    }
+    replica::set_public_attributes(info, row);
+  }
+  if (version < request.options.at_least) co_return too_old();
+  info.metadata = replica::without_stamp(std::move(info.metadata));
+  co_return Found{{std::move(info), std::move(version), source.name}, std::move(object.body)};
+}
+
+Task<Object> ReadOnlyStore::get(std::string key, ReadOptions options) {
+  const Context context = context_of(options, config_.call_timeout);
+  GODWIT_CO_TRY(Order order, sources_->order(options));
+  Request request{key, options, GetOptions{.range = options.range}};
+  while (true) {
+    GODWIT_CO_TRY(Found found, co_await find(context, order, request));
+    GODWIT_CO_TRY(const ByteRange range, resolve_range(*request.get, found.head.info.size));
+    auto body = co_await read_whole(*found.body, range.size, options.max_bytes);
+    if (body) co_return Object{.body = *std::move(body), .head = std::move(found.head)};
+    std::erase_if(order, [&](const ReadSource* each) { return each->name == found.head.from; });
+    if (order.empty() || range.size > options.max_bytes || !context.check())
+      co_return fail(std::move(body).error());
+    log_.write(LogLevel::warning, "cannot read a copy, so trying another store",
+               {{"at", found.head.from}, {"error", body.error().to_string()}});
+  }
+}
+
+Task<Head> ReadOnlyStore::head(std::string key, ReadOptions options) {
+  const Context context = context_of(options, config_.call_timeout);
+  GODWIT_CO_TRY(const Order order, sources_->order(options));
+  Request request{key, options};
+  GODWIT_CO_TRY(Found found, co_await find(context, order, request));
+  co_return std::move(found.head);
+}
+
+Task<Head> ReadOnlyStore::open_body(const std::string& key, const ReadOptions& options,
+                                    Handle<Body>& body) {
+  const Context context = context_of(options, Duration::zero());
+  GODWIT_CO_TRY(const Order order, sources_->order(options));
+  Request request{key, options, GetOptions{.range = options.range}};
+  GODWIT_CO_TRY(Found found, co_await find(context, order, request));
+  body = Handle<Body>(*this, std::move(found.body));
+  co_return std::move(found.head);
+}
+
+Task<std::vector<ListEntry>> ReadOnlyStore::first_page(const Order& order, const ListOptions& keys,
+                                                       const ReadOptions& options) {
+  const Context context = context_of(options, config_.call_timeout);
+  const auto read = [&](const Context& own, ReadSource& source) {
+    return first_page_at(own, *sources_, source, keys);
+  };
+  co_return co_await read_first<std::vector<ListEntry>>(context, order, options, read);
+}
+
+Result<ReadOnlyStore::Order> ReadOnlyStore::order(const ReadOptions& options) {
+  return sources_->order(options);
+}
+
+Task<GroupStatus> ReadOnlyStore::status() const { co_return sources_->status(); }
+
+Task<ReplicationMetrics> ReadOnlyStore::metrics() const {
+  co_return ReplicationMetrics{.hedged_reads = sources_->hedges().started,
+                               .hedges_won = sources_->hedges().won,
+                               .read_time = read_time_};
+}
+
+}  // namespace godwit::node
