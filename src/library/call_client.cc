@@ -132,7 +132,6 @@ asio::awaitable<CallClient::Attempt> CallClient::exchange(const Context& context
       .expect = http::Expect::continue_100,  // a declined call must not consume a stream
       .proxying = proxying_,
       .lane = lane};
-  header.layout = call.info.layout;
   request.headers.set(http::kArgumentsHeader, to_base64(as_bytes(node::codec::encode(header))));
   if (!token_.empty()) request.headers.set("Authorization", "Bearer " + token_);
   Result<http::Response> response = co_await http_->send(context, request);

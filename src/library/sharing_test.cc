@@ -198,7 +198,7 @@ Task<std::string> remove_distorted(World& world, std::string socket, Distort dis
   GODWIT_CO_TRY(const auto greeting, co_await client.ask<node::calls::greet>(context, link));
   link.clock = {greeting.clock, world.mono_now()};
   library::EncodedCall call = library::encode_call<node::calls::remove>("k", WriteOptions());
-  distort(link.clock.reading, call.info);
+  distort(link.clock.reading, call);
   const auto attempt = co_await client.attempt(context, link, call, {});
   GODWIT_CO_CHECK(co_await client.close());
   co_return attempt.result;
@@ -208,12 +208,15 @@ TEST_F(Sharing, a_write_is_rejected_if_it_is_late_or_meant_for_another_owner_or_
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   node::Engine engine(1, nullptr);
-  const auto remove = [&](void (*distort)(ClockReading&, node::CallInfo&)) {
+  const auto remove = [&](void (*distort)(ClockReading&, library::EncodedCall&)) {
     return library::run(engine, remove_distorted(engine.world(), path("data/owner.sock"), distort));
   };
   EXPECT_FALSE(remove([](auto& clock, auto&) { clock.time -= 1h; }));
   EXPECT_FALSE(remove([](auto& clock, auto&) { ++clock.process; }));
-  EXPECT_EQ(remove([](auto&, auto& call) { ++call.layout; }).error().code(), Code::unsupported);
+  const auto rename = [](auto&, auto& call) { call.info.name = "shred"; };
+  const auto add_option = [](auto&, auto& call) { call.arguments += node::codec::encode(0, 0, 1); };
+  EXPECT_EQ(remove(rename).error().code(), Code::unsupported);
+  EXPECT_EQ(remove(add_option).error().code(), Code::unsupported);
   EXPECT_EQ(get("k"), "1");
   EXPECT_TRUE(remove([](auto&, auto&) {}));
 }

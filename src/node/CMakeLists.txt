@@ -12,5 +12,5 @@ godwit_add_library(node
           core/settings.cc core/targets.cc
   DEPS base json world kv kv_postgres http store store_schemes store_layers store_coding clock crdt
        coordination transfer peers group primary repair objects
-  LINK nlohmann_json::nlohmann_json
+  LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF
   TESTS calls/call_codec_test.cc calls/combine_test.cc threads/event_pump_test.cc)

@@ -13,13 +13,14 @@ namespace godwit::daemon {
 namespace {
 
 std::string path_of_call(const node::CallInfo& call) {
-  return fmt::format("{}{}/{}", kShardCallPath, call.name, call.layout);
+  return fmt::format("{}{}", kShardCallPath, call.name);
 }
 
 template <auto function>
 Task<std::string> run_encoded(ServedShard& shard, const std::string& encoded) {
-  GODWIT_CO_TRY(auto arguments,
-                node::codec::decode<typename node::CallType<function>::Arguments>(encoded));
+  GODWIT_CO_TRY(
+      auto arguments,
+      node::codec::decode_arguments<typename node::CallType<function>::Arguments>(encoded));
   const auto start = [&shard](auto&... each) { return function(shard, each...); };
   const auto result = co_await std::apply(start, arguments);
   if (!result) co_return fail(result.error());
@@ -46,7 +47,7 @@ Task<std::string> run_shard_call(ServedShard& shard, http::Exchange& exchange) {
   if (handler == handlers.end()) {
     co_return fail(
         Error(Code::unsupported,
-              fmt::format("the shard's owner runs godwit {}, whose reports differ", kVersion))
+              fmt::format("the shard's owner runs godwit {}, which lacks this call", kVersion))
             .with_hint("finish the upgrade of the region's nodes"));
   }
   std::string arguments =

@@ -1,20 +1,28 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <boost/pfr/core.hpp>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <tuple>
 #include <type_traits>
+#include <vector>
 
-#include "base/described.h"
 #include "base/public_enums.h"
 #include "world/body.h"
 
-// Encodes the arguments and results of calls (calls.h) in the format of base/described.h. A struct
-// needs no description: all its fields travel, so a new field cannot be forgotten. Instead, both
-// sides of a call compare the `layout` of its types.
+// Encodes the arguments and results of calls (calls.h) as Protocol Buffers messages. The C++ types
+// are the schema, so a new field cannot be forgotten:
+//
+//   struct, argument list         a message, whose Nth member has the field number N
+//   integer, bool, enum, time     a varint
+//   optional, vector, map         an optional or a repeated field; a map's entry is a message
+//
+// Other fields are omitted if they are zero or empty, and are read as such if they are missing. A
+// release may therefore append a member whose zero means the old behaviour.
 namespace godwit::node::codec {
 
 /// A field that has a meaning only in its own process, and is not sent.
@@ -22,116 +30,183 @@ template <class T>
 concept Local =
     std::is_pointer_v<T> || std::same_as<T, std::stop_token> || std::same_as<T, ProgressSink>;
 template <class T>
-concept Bitwise = std::same_as<T, double> || std::same_as<T, DurationHistogram>;
-template <class T>
-concept Scalar = std::is_integral_v<T> || std::is_enum_v<T> || std::same_as<T, std::string> ||
-                 requires { typename T::period; };
-template <class T>
 concept Optional = requires(T value) { value.has_value(); };
 template <class T>
-concept Map = requires { typename T::mapped_type; };
+concept Repeated = std::ranges::range<T> && !std::same_as<T, std::string>;
 
-void add_error(Packer& packer, const Error& error);
-[[nodiscard]] bool read_error(Unpacker& packed, std::optional<Error>& error);
+/// One occurrence of a field in a message.
+struct Field {
+  enum class Type : std::uint8_t { missing, varint, fixed64, bytes };
+  std::uint32_t number = 0;
+  Type type = Type::missing;
+  std::uint64_t integer = 0;
+  std::string_view bytes = {};
+};
+enum class IfZero : std::uint8_t { omit, keep };
+void append(std::string& message, const Field& field, IfZero if_zero);
+
+// These classes have private members, and travel as the following messages.
+struct ErrorMessage {
+  std::string basics;  ///< see http::encode_error
+  std::uint8_t outcome = 0;
+  Where where;
+  std::string setting;
+  std::optional<std::chrono::milliseconds> retry_after;
+};
+struct HistogramMessage {
+  std::vector<std::uint64_t> words;
+};
+[[nodiscard]] ErrorMessage to_message(const Error& error);
+[[nodiscard]] HistogramMessage to_message(const DurationHistogram& histogram);
 
 /// Calls `visit` with all elements of a tuple, or all fields of a struct.
 template <class T, class Visit>
 auto with_fields(T& value, Visit visit) {
-  if constexpr (std::is_aggregate_v<T>) {
+  if constexpr (Repeated<std::remove_const_t<T>>) {
+    return visit(value);  // an optional list needs a message of its own
+  } else if constexpr (std::is_aggregate_v<T>) {
     return std::apply(visit, boost::pfr::structure_tie(value));
   } else {
     return std::apply(visit, value);
   }
 }
 
-template <class T>
-void add(Packer& packer, const T& value) {
-  if constexpr (std::same_as<T, Error>) {
-    add_error(packer, value);
-  } else if constexpr (Bitwise<T>) {
-    pack_into(packer, std::bit_cast<std::array<std::uint64_t, sizeof(T) / 8>>(value));
-  } else if constexpr (Scalar<T> || Map<T>) {
-    pack_into(packer, value);
-  } else if constexpr (Optional<T>) {
-    pack_into(packer, value.has_value());
-    if (value) add(packer, *value);
-  } else if constexpr (std::ranges::range<T>) {
-    pack_into(packer, value.size());
-    for (const auto& element : value) add(packer, element);
-  } else if constexpr (!Local<T>) {
-    with_fields(value, [&](const auto&... fields) { (add(packer, fields), ...); });
-  }
-}
+/// Returns a message with `members` as its fields.
+template <class... T>
+[[nodiscard]] std::string encode(const T&... members);
 
-/// Returns false on malformed input. `value` must be default-constructed.
 template <class T>
-[[nodiscard]] bool read(Unpacker& packed, T& value) {
-  bool is_read = true;
-  if constexpr (std::same_as<T, std::optional<Error>>) {
-    is_read = packed.number() == 0 || read_error(packed, value);
-  } else if constexpr (Bitwise<T>) {
-    std::array<std::uint64_t, sizeof(T) / 8> words{};
-    is_read = packed.number() == words.size();
-    for (std::uint64_t& word : words) word = packed.number();
-    value = std::bit_cast<T>(words);
-  } else if constexpr (Scalar<T> || Map<T>) {
-    is_read = unpack_from(packed, value);
-  } else if constexpr (Optional<T>) {
-    is_read = packed.number() == 0 || read(packed, value.emplace());
-  } else if constexpr (std::ranges::range<T>) {
-    for (std::uint64_t left = packed.number(); left > 0 && is_read; --left)
-      is_read = read(packed, value.emplace_back());
-  } else if constexpr (!Local<T>) {
-    is_read = with_fields(value, [&](auto&... fields) { return (read(packed, fields) && ...); });
-  }
-  return is_read && !packed.is_broken();
-}
-
-/// Returns a text that changes if a field of T is added, removed or given another type, or if an
-/// enum changes.
-template <class T>
-[[nodiscard]] std::string layout() {
-  if constexpr (std::is_void_v<T> || Local<T>) {
-    return "";
-  } else if constexpr (std::is_enum_v<T>) {
-    return pack(enum_names<T>());
+void add_value(std::string& message, std::uint32_t number, const T& value, IfZero if_zero) {
+  using enum Field::Type;
+  if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
+    append(message, {number, varint, static_cast<std::uint64_t>(value)}, if_zero);
+  } else if constexpr (std::same_as<T, double>) {
+    append(message, {number, fixed64, std::bit_cast<std::uint64_t>(value)}, if_zero);
   } else if constexpr (std::same_as<T, std::string>) {
-    return "s";
-  } else if constexpr (std::same_as<T, Error>) {
-    return "e";
-  } else if constexpr (Map<T>) {
-    return "m" + layout<typename T::key_type>() + layout<typename T::mapped_type>();
-  } else if constexpr (Scalar<T> || Bitwise<T>) {
-    return (Scalar<T> ? "n" : "b") + std::to_string(sizeof(T));
-  } else if constexpr (Optional<T> || std::ranges::range<T>) {
-    return (Optional<T> ? "?" : "*") + layout<typename T::value_type>();
+    append(message, {number, bytes, 0, value}, if_zero);
+  } else if constexpr (requires { typename T::clock; }) {
+    add_value(message, number, value.time_since_epoch(), if_zero);
+  } else if constexpr (requires { typename T::period; }) {
+    add_value(message, number, value.count(), if_zero);
+  } else if constexpr (std::same_as<T, Error> || std::same_as<T, DurationHistogram>) {
+    add_value(message, number, to_message(value), if_zero);
   } else {
-    const T sample{};
-    return with_fields(sample, []<class... Field>(const Field&...) {
-      return (std::string("(") + ... + layout<Field>()) + ")";
-    });
+    const auto nested = [](const auto&... members) { return codec::encode(members...); };
+    add_value(message, number, with_fields(value, nested), if_zero);
+  }
+}
+
+template <class T>
+void add_member(std::string& message, std::uint32_t number, const T& member) {
+  if constexpr (Optional<T>) {
+    if (member) add_value(message, number, *member, IfZero::keep);
+  } else if constexpr (Repeated<T>) {
+    for (const auto& element : member) add_value(message, number, element, IfZero::keep);
+  } else if constexpr (!Local<T>) {
+    add_value(message, number, member, IfZero::omit);
   }
 }
 
 template <class... T>
-[[nodiscard]] std::string encode(const T&... values) {
-  Packer packer;
-  (add(packer, values), ...);
-  return packer.take();
+std::string encode(const T&... members) {
+  std::string message;
+  [[maybe_unused]] std::uint32_t number = 0;
+  (add_member(message, ++number, members), ...);
+  return message;
 }
 
 [[nodiscard]] Error malformed();
 
-/// Errors: corrupted.
-template <class T>
-[[nodiscard]] Result<T> decode(std::string_view text) {
-  Unpacker packed(text);
-  Result<T> value;
-  if constexpr (!std::is_void_v<T>) {
-    if (!read(packed, *value)) return fail(malformed());
+/// Reads messages into structs, and keeps the first error.
+class Decoder {
+ public:
+  enum class UnknownFields : std::uint8_t { skip, reject };
+
+  explicit Decoder(UnknownFields unknown) : unknown_(unknown) {}
+
+  template <class... T>
+  void read(std::string_view message, T&... members) {
+    const std::vector<Field> fields = split(message, sizeof...(T));
+    [[maybe_unused]] std::uint32_t number = 0;
+    (read_member(with_number(fields, ++number), members), ...);
   }
-  if (!packed.is_complete()) return fail(malformed());
+  [[nodiscard]] const Result<void>& result() const { return result_; }
+
+ private:
+  using Fields = std::span<const Field>;
+
+  template <class T>
+  void read_member(Fields fields, T& member) {
+    if constexpr (Optional<T>) {
+      member.reset();
+      if (!fields.empty()) read_value(fields.back(), member.emplace());
+    } else if constexpr (requires { typename T::mapped_type; }) {
+      std::vector<std::pair<typename T::key_type, typename T::mapped_type>> entries;
+      read_member(fields, entries);
+      member = T(entries.begin(), entries.end());
+    } else if constexpr (Repeated<T>) {
+      member.clear();
+      for (const Field& field : fields) read_value(field, member.emplace_back());
+    } else if constexpr (!Local<T>) {
+      read_value(fields.empty() ? Field() : fields.back(), member);
+    }
+  }
+  void read_member(Fields fields, std::optional<Error>& error);
+  void read_member(Fields fields, DurationHistogram& histogram);
+
+  template <class T>
+  void read_value(const Field& field, T& value) {
+    using enum Field::Type;
+    if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
+      value = static_cast<T>(as(varint, field).integer);
+      require(static_cast<std::uint64_t>(value) == field.integer);
+      if constexpr (std::is_enum_v<T>) {
+        if (enum_name(value).empty()) reject_as_newer();
+      }
+    } else if constexpr (std::same_as<T, double>) {
+      value = std::bit_cast<double>(as(fixed64, field).integer);
+    } else if constexpr (std::same_as<T, std::string>) {
+      value = as(bytes, field).bytes;
+    } else if constexpr (requires { typename T::period; }) {
+      using Ticks = std::chrono::duration<typename T::rep, typename T::period>;
+      value = T(Ticks(static_cast<typename T::rep>(as(varint, field).integer)));
+    } else {
+      with_fields(value, [&](auto&... members) { this->read(as(bytes, field).bytes, members...); });
+    }
+  }
+
+  /// Returns the fields with the numbers 1 to `known`, sorted by number.
+  [[nodiscard]] std::vector<Field> split(std::string_view message, std::size_t known);
+  [[nodiscard]] static Fields with_number(Fields sorted, std::uint32_t number);
+  /// Returns `field`, and records an error if it has another type.
+  const Field& as(Field::Type type, const Field& field);
+  void require(bool is_well_formed);
+  void reject_as_newer();
+
+  const UnknownFields unknown_;
+  Result<void> result_;
+};
+
+/// Reads the output of `encode(value)`, and skips the fields of a newer release.
+/// Errors: corrupted; unsupported for an unknown enumerator.
+template <class T>
+[[nodiscard]] Result<T> decode(std::string_view message) {
+  Decoder decoder(Decoder::UnknownFields::skip);
+  Result<T> value;
+  if constexpr (!std::is_void_v<T>) decoder.read(message, *value);
+  GODWIT_CHECK(decoder.result());
   return value;
+}
+
+/// Reads the output of `encode(arguments...)`. A server must not ignore an option such as
+/// `dry_run`. Errors: those of `decode`; unsupported if a field of a newer release is set.
+template <class Tuple>
+[[nodiscard]] Result<Tuple> decode_arguments(std::string_view message) {
+  Decoder decoder(Decoder::UnknownFields::reject);
+  Tuple arguments;
+  std::apply([&](auto&... each) { decoder.read(message, each...); }, arguments);
+  GODWIT_CHECK(decoder.result());
+  return arguments;
 }
 
 /// One part of an HTTP body. A request is a `value` with the arguments, followed by the bytes of an

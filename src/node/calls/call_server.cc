@@ -27,7 +27,8 @@ struct CallHandler {
 
 template <auto function>
 Task<std::string> run_encoded(Call& call, const std::string& encoded) {
-  GODWIT_CO_TRY(auto arguments, codec::decode<typename CallType<function>::Arguments>(encoded));
+  GODWIT_CO_TRY(auto arguments,
+                codec::decode_arguments<typename CallType<function>::Arguments>(encoded));
   const auto start = [&call](auto&... each) { return deferred(function, call, each...); };
   const auto result = co_await std::apply(start, arguments);
   if (!result) co_return fail(result.error());
@@ -43,11 +44,11 @@ CallHandler handler_of(CallType<function> type) {
   return {type.info(), run_encoded<function>};
 }
 
-Result<CallHandler> find_handler(std::string_view name, std::uint32_t layout) {
+Result<CallHandler> find_handler(std::string_view name) {
   static const auto handlers =
       std::apply([](auto... types) { return std::array{handler_of(types)...}; }, kCalls);
   for (const CallHandler& handler : handlers) {
-    if (handler.info.name == name && handler.info.layout == layout) return handler;
+    if (handler.info.name == name) return handler;
   }
   return fail(Error(Code::unsupported,
                     fmt::format("godwit {} cannot serve this library's call '{}'", kVersion, name))
@@ -132,7 +133,7 @@ class CallServer::Request final : public Body {
     constexpr const char* kClosing = "the process that serves the group is closing";
     const auto header = exchange_.head().headers.find(http::kArgumentsHeader).and_then(from_base64);
     GODWIT_CO_TRY(header_, codec::decode<CallHeader>(header.value_or("")));
-    GODWIT_CO_TRY(handler_, find_handler(name, header_.layout));
+    GODWIT_CO_TRY(handler_, find_handler(name));
     const auto is_closing = [this] {
       return server_.engine_.is_refusing() || exchange_.stopping().cancelled();
     };

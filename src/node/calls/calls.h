@@ -2,7 +2,6 @@
 
 #include <tuple>
 
-#include "base/crc.h"
 #include "node/calls/call_codec.h"
 #include "node/calls/call_server.h"
 #include "node/session/admin.h"
@@ -36,8 +35,7 @@ struct Call {
 
 /// The value of `http::kArgumentsHeader`, by which a server can decline a call before its upload.
 struct CallHeader {
-  std::uint32_t layout = 0;  ///< see `CallInfo`
-  std::uint64_t id = 0;      ///< random
+  std::uint64_t id = 0;  ///< random
   /// Names the server that the client has greeted. A write must start before the time.
   ClockReading deadline;
 };
@@ -102,7 +100,6 @@ namespace calls {
 struct CallInfo {
   std::string_view name;
   CallKind kind = CallKind::repeatable;
-  std::uint32_t layout = 0;  ///< a checksum of the `codec::layout` of the call's types
 };
 
 template <auto function>
@@ -118,16 +115,12 @@ struct CallType<function> {  // NOLINT(*-member-init): each call gives its kind
   [[nodiscard]] static std::string encode(const std::remove_cvref_t<Args>&... args) {
     return codec::encode(args...);
   }
-  [[nodiscard]] CallInfo info() const {
-    static const std::uint32_t layout = crc32c(as_bytes(
-        codec::layout<Arguments>() + codec::layout<CallUpdate>() + codec::layout<Value>()));
-    return {name, kind, layout};
-  }
+  [[nodiscard]] CallInfo info() const { return {name, kind}; }
 };
 template <auto function>
 using ValueOf = typename CallType<function>::Value;
 
-/// All calls. Rename a call if its meaning changes while its layout does not.
+/// All calls. Rename a call if its meaning changes.
 inline constexpr std::tuple kCalls{CallType<calls::greet>{"greet", CallKind::repeatable},
                                    CallType<calls::extend>{"extend", CallKind::repeatable},
                                    CallType<calls::finish>{"finish", CallKind::upkeep},
