@@ -322,7 +322,7 @@ class ReplicatedStore {
 
   // The review list: items that need an operator's attention. See godwit/review.h.
 
-  /// Returns one page of the review list for the stores that this node serves.
+  /// Returns one page of the review list: of all nodes after `connect`, otherwise of this node.
   /// Errors: not_found for an unknown store.
   /// Cost: a listing of each conflict archive, and a HEAD per conflict.
   [[nodiscard]] Result<ReviewPage> review(const ReviewQuery& query = {});
@@ -336,8 +336,8 @@ class ReplicatedStore {
   // Older versions: godwit/versions.h.
 
   /// Returns all retained versions of a key, newest first, including the current version if any.
-  /// Reads only this node's catalog, so with several nodes the result omits writes that have not
-  /// been replicated to this node yet.
+  /// After `connect`, asks the primary's node. Otherwise reads only this node's catalog, so with
+  /// several nodes the result omits writes that have not been replicated to this node yet.
   [[nodiscard]] Result<std::vector<ObjectVersion>> versions(std::string_view key);
   /// Restores keys to an earlier state. Each restore is a new write, and the replaced version is
   /// retained. Repeat the call with the report's `next` until `next` is empty. Runs as long as data
@@ -375,6 +375,7 @@ class ReplicatedStore {
   /// Returns counters and latencies since the store was opened.
   [[nodiscard]] Result<ReplicationMetrics> metrics();
   /// Returns the last 1000 `write_replicated` events and the last 1000 other events, oldest first.
+  /// After `connect`, returns those of each reachable node, also from before its restart.
   [[nodiscard]] Result<std::vector<Event>> events();
   /// Registers `handler` for all future events and returns an ID for `remove_handler`. Handlers run
   /// sequentially on a dedicated thread and may call the store. A slow handler delays only other

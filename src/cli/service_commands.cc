@@ -58,9 +58,12 @@ Task<int> run_events(Session& session, const ServiceArguments& a) {
     co_return co_await follow_events(session, client, source);
   }
   GODWIT_CO_TRY(const std::string group, co_await client.group());
-  const std::string path = group_path(group, a.no_writes ? "/events?writes=false" : "/events");
+  const std::string path =
+      group_path(group, a.no_writes ? "/events?at=all&writes=false" : "/events?at=all");
   GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
   for (const ServiceJson& event : found["events"]) print_event(session, event.dump());
+  for (const ServiceJson& store : list_of(found, "unreachable"))
+    print_text(session, "The node of " + store.get<std::string>() + " is unreachable.\n");
   co_return kDone;
 }
 

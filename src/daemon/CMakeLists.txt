@@ -20,6 +20,7 @@ godwit_add_library(daemon
           resources/s3_endpoint.cc resources/served_shard.cc
           service/api.cc service/forwarding.cc service/schemas.cc service/service.cc
           service/group_view.cc service/router.cc service/scopes.cc service/shard_calls.cc
+          service/dispatcher.cc
           service/shapes.cc service/sign_on.cc
           api/buckets.cc api/console.cc api/doctor.cc api/groups.cc api/hooks.cc api/jobs.cc
           api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc

@@ -217,7 +217,7 @@ asio::awaitable<void> Attachment::poll(const Context& context, std::shared_ptr<L
     co_return drop(*link, greeting.error());
   }
   link->clock = {greeting->clock, context.world().mono_now()};
-  const auto events = co_await client_.ask<node::calls::events>(limited, *link, last_event_);
+  const auto events = co_await client_.ask<node::calls::new_events>(limited, *link, last_event_);
   if (events) {
     for (const Event& event : *events) {
       if (first_shard_->events_.is_news(destination_.shard, event))

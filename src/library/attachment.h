@@ -3,7 +3,6 @@
 #include <atomic>
 #include <memory>
 #include <optional>
-#include <tuple>
 #include <vector>
 
 #include "library/call_client.h"
@@ -39,19 +38,22 @@ class Attachment {
   /// See ReplicatedStore::close. REQUIRES: the application starts no more calls.
   [[nodiscard]] Task<CloseReport> close(std::optional<Duration> limit, std::stop_token stop);
 
-  /// Runs `function` of node/calls/calls.h. `args` must outlive the task.
+  /// Runs `function` of node/calls/table.h. `args` must outlive the task.
   template <auto function, class... Args>
   [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
-    note_written_keys<function>(args...);
+    constexpr auto kRow = node::calls::kLibraryCalls.find(node::CallType<function>());
+    using Row = decltype(kRow);
+    if constexpr (Row::kKeys == node::WritesKeys::its_key) will_write(node::subject_of(args...));
+    if constexpr (Row::kKeys == node::WritesKeys::any) own_keys_.has_all = true;
     if (!owner_) {
       const node::StopScope scope(context_, streams.stop);
       // The first greeting has the number of shards.
       if (uses_daemons() && !link_)
         GODWIT_CO_CHECK(co_await until_attached(scope.context(), streams.timeout));
       if (!other_shards_.empty()) {
-        const ShardedCall sharded(engine_.world(), shard_count(), streams,
+        const ShardedCall sharded(engine_.world(), shard_count(), kRow.kind, streams,
                                   std::bind_front(&Attachment::forward_to, this, scope.context()));
-        co_return co_await sharded.run<function>(args...);
+        co_return co_await Row::Shards::template run<function>(sharded, args...);
       }
       GODWIT_CO_TRY(const auto answer,
                     co_await forward(scope.context(), encode_call<function>(args...), streams));
@@ -63,7 +65,8 @@ class Attachment {
     co_return co_await node::deferred(function, local, args...);
   }
 
-  /// Makes `close` answer for writes in doubt of `key`. Call this before writing the key.
+  /// Makes `close` answer for writes in doubt of `key`. Call this before a write that bypasses
+  /// `call`.
   void will_write(std::string_view key) { own_keys_.add(key); }
 
   [[nodiscard]] bool is_owner() const { return is_owner_; }
@@ -79,23 +82,6 @@ class Attachment {
   [[nodiscard]] node::EventPump& handlers() { return handlers_; }
 
  private:
-  template <auto function, auto... others>
-  static constexpr bool kIsOneOf =
-      (std::same_as<node::CallType<function>, node::CallType<others>> || ...);
-
-  /// Adds the keys that a call can write, or have copied, to those for which `close` answers.
-  template <auto function, class... Args>
-  void note_written_keys(const Args&... args) {
-    if constexpr (kIsOneOf<function, node::calls::begin_job>) {
-      will_write(std::get<0>(std::tie(args...)).key);
-    } else if constexpr (kIsOneOf<function, node::import_change>) {
-      will_write(std::get<0>(std::tie(args...)));
-    } else if constexpr (kIsOneOf<function, node::calls::restore, node::calls::resolve, node::scan,
-                                  node::calls::sync, node::calls::repair>) {
-      own_keys_.has_all = true;  // only the group knows the keys
-    }
-  }
-
   /// Returns the encoded result of a call, or nullopt if this process has become the owner.
   [[nodiscard]] Task<std::optional<std::string>> forward(Context context, EncodedCall call,
                                                          const CallStreams& streams);

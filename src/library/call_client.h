@@ -4,7 +4,7 @@
 #include <string>
 
 #include "http/client.h"
-#include "node/calls/calls.h"
+#include "node/calls/table.h"
 
 namespace godwit::library {
 
@@ -27,16 +27,11 @@ struct CallStreams {
   std::stop_token stop = {};
 };
 
-/// A call with its encoded arguments.
-struct EncodedCall {
-  node::CallInfo info;
-  std::string arguments;
-};
+using node::EncodedCall;
 
 template <auto function, class... Args>
 [[nodiscard]] EncodedCall encode_call(const Args&... args) {
-  const auto& type = std::get<node::CallType<function>>(node::kCalls);
-  return {type.info(), type.encode(args...)};
+  return node::calls::kLibraryCalls.encode<function>(args...);
 }
 
 /// Sends single attempts at calls. Thread safety: engine thread only.

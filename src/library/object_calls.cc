@@ -79,7 +79,6 @@ Task<Receipt> put_object(Attachment& group, const std::string& key, std::string_
 
 Task<Receipt> put_from_pipe(Attachment& group, std::string key, const Pipe& pipe,
                             std::optional<Bytes> size, const WriteOptions& options) {
-  group.will_write(key);
   const Context& context = group.context();
   const std::unique_ptr<Body> body = pipe.body(
       options.timeout > Duration::zero() ? context.with_timeout(options.timeout) : context);

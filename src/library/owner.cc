@@ -117,7 +117,7 @@ void Owner::listen() {
 
 asio::awaitable<void> Owner::serve(http::Exchange& exchange) {
   const Result<void> sent =
-      co_await calls_.serve(engine_.world(), exchange, exchange.head().target.substr(1), nullptr);
+      co_await calls_.serve(engine_.world(), exchange, exchange.head().target.substr(1));
   if (sent || !session_.log().wants(LogLevel::debug)) co_return;
   session_.log().write(LogLevel::debug, "cannot respond to another process",
                        {{"error", sent.error().to_string()}});

@@ -354,7 +354,10 @@ Result<ReplicationMetrics> ReplicatedStore::metrics() {
 
 Result<std::vector<Event>> ReplicatedStore::events() {
   if (Impl::of(*this).reader) return std::vector<Event>();
-  return Impl::of(*this).call<node::calls::events>(std::uint64_t{0});
+  GODWIT_TRY(const auto logs, Impl::of(*this).call<node::calls::events>(node::EventQuery()));
+  std::vector<Event> all;
+  for (auto& [store, event] : logs.timeline()) all.push_back(std::move(event));
+  return all;
 }
 
 Result<std::uint64_t> ReplicatedStore::on_event(EventHandler handler) {

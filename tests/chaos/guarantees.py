@@ -201,7 +201,8 @@ class GuaranteesRound(Round):
 
     def inject(self, number, start, name, seconds):
         time.sleep(start)
-        self.cluster.status(timeout=0.5)  # Updates cluster.primary, which most faults aim at.
+        # Updates cluster.primary, which most faults aim at. A status waits a second for a lost node.
+        self.cluster.status(timeout=1.5)
         super().inject(number, 0, name, seconds)
 
     def outcomes(self):

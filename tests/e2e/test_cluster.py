@@ -389,7 +389,7 @@ def test_every_admin_command_works_through_a_target(cluster):
 
     # The nodes' token authorizes only forwardable routes, and only for its own group.
     nyc3.tls.load_cert_chain(cluster.home / "fra1/node.pem")
-    for target in ("/api/v1/keys", "/api/v1/groups/other/review"):
+    for target in ("/api/v1/keys", "/api/v1/groups/other/review", "/.call/buckets", "/.call/review"):
         envelope = b"\0" * 5 + b"\3GET" + bytes([len(target)]) + target.encode() + b"\0" * 5  # http/envelope.cc
         with contextlib.closing(http.client.HTTPSConnection(nyc3.host, 7071, context=nyc3.tls)) as link:
             link.request("POST", "/main/nyc3/admin/request", b"",

@@ -117,6 +117,7 @@ std::string colored(std::string_view status) {
 std::string event_view(const ServiceJson& event) {
   const auto at = std::chrono::milliseconds(static_cast<std::int64_t>(number_of(event, "at_ms")));
   std::string text = format_time(WallTime(at));
+  if (const std::string node = text_of(event, "node"); !node.empty()) text += "  at " + node;
   for (const char* name : {"group", "event", "problem", "target", "key", "message"}) {
     const std::string part = text_of(event, name);
     if (!part.empty()) text += "  " + part;

@@ -3,10 +3,10 @@
 
 #include "base/text.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "daemon/service/shard_calls.h"
 #include "gateway/adoption/bucket_importer.h"
 #include "gateway/protocol/presign.h"
 #include "http/url.h"
@@ -51,8 +51,7 @@ Task<Reply> on_registry(Call& call) {
 }
 
 Task<Reply> list_buckets(Call& call) {
-  GODWIT_CO_TRY(const Entries buckets,
-                co_await ShardCalls(call.service).gather<shard_calls::buckets>(call.id));
+  GODWIT_CO_TRY(const Entries buckets, co_await Dispatcher(call).run<shard_calls::buckets>());
   co_return Reply{.body = {{"buckets", buckets.json()}}};
 }
 
@@ -233,7 +232,7 @@ Task<Reply> create_link(Call& call) {
 /// Begins with shard 0, whose access keys the other shards then find up to date.
 Task<Reply> reencrypt(Call& call) {
   const Reencryption request{call.body.value("discard", false), call.id};
-  const ShardCalls shards(call.service);
+  const Dispatcher shards(call);
   Reencrypted all;
   for (std::uint32_t index = 0; index < shards.count(); ++index) {
     GODWIT_CO_TRY(const Reencrypted part,

@@ -3,9 +3,9 @@
 #include "daemon/monitoring/doctor.h"
 #include "daemon/monitoring/exposure.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
-#include "daemon/service/shard_calls.h"
 #include "node/session/admin.h"
 #include "node/stores/witness_opener.h"
 
@@ -16,8 +16,8 @@ enum class Probing : std::uint8_t { no, yes };
 
 Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group, Service& service,
                              Probing probing) {
-  const std::string name = group.config->name;
-  GODWIT_CO_TRY(GroupView seen, co_await observe_group(service, name));
+  const Dispatcher calls(service, {group.config->name});
+  GODWIT_CO_TRY(GroupView seen, co_await observe_group(service, calls));
   GroupFacts facts{.config = *group.config,
                    .detects = group.detect.any(),
                    .problems = std::move(seen.problems),
@@ -31,8 +31,7 @@ Task<GroupFacts> group_facts(const Context& context, const ServedGroup& group, S
   for (std::uint32_t index = 0; index < seen.shards.size(); ++index) {
     if (!seen.shards[index] || !seen.shards[index]->status) continue;
     if (!nodes.insert(service.router().addresses().owner_of(index).node).second) continue;
-    GODWIT_CO_TRY(const auto probes,
-                  co_await ShardCalls(service).ask<shard_calls::probe>(index, name));
+    GODWIT_CO_TRY(const auto probes, co_await calls.ask<node::probe>(index));
     combine(facts.probes, probes);
   }
   if (facts.config.coordinator.url.empty()) co_return facts;

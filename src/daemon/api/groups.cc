@@ -7,11 +7,11 @@
 #include "daemon/monitoring/attention.h"
 #include "daemon/resources/s3_endpoint.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "daemon/service/shard_calls.h"
 #include "godwit/replication_manager.h"
 #include "node/session/admin.h"
 
@@ -34,25 +34,28 @@ Json json_of(Service& service, const std::string& name, const GroupView& view) {
   return json;
 }
 
-/// Returns the combined value of `function` for the group that the path names.
-template <auto function>
-Task<node::ValueOf<function>> of_all_shards(const Call& call) {
-  co_return co_await ShardCalls(call.service).gather<function>(call.path.at("group"));
-}
-
+/// Observes the groups concurrently, so that a node that hangs delays the response only once.
 Task<Reply> list_groups(Call& call) {
+  std::vector<Dispatcher> groups;
+  for (CallOrigin origin = origin_of(call); const auto& entry : call.service.groups().all()) {
+    origin.group = entry.first;
+    groups.emplace_back(call.service, origin);
+  }
+  const auto observe = [&](std::uint32_t i) { return observe_group(call.service, groups[i]); };
+  const auto count = static_cast<std::uint32_t>(groups.size());
+  auto views = co_await node::ask_each<GroupView>(call.service.world(), count, observe);
   Reply reply;
   reply.body["groups"] = Json::array();
-  for (const auto& [name, group] : call.service.groups().all()) {
-    GODWIT_CO_TRY(const GroupView view, co_await observe_group(call.service, name));
-    reply.body["groups"].push_back(json_of(call.service, name, view));
+  for (std::uint32_t i = 0; i < count; ++i) {
+    GODWIT_CO_TRY(const GroupView view, std::move(views[i]));
+    reply.body["groups"].push_back(json_of(call.service, groups[i].group(), view));
   }
   co_return reply;
 }
 
 Task<Reply> group_status(Call& call) {
   GODWIT_CO_CHECK(find_group(call));
-  GODWIT_CO_TRY(const GroupView view, co_await observe_group(call.service, call.path["group"]));
+  GODWIT_CO_TRY(const GroupView view, co_await observe_group(call.service, Dispatcher(call)));
   if (!view.status) co_return fail(Code::unavailable, view.problems.at(0).message);
   co_return Reply{.body = json_of(call.service, call.path["group"], view)};
 }
@@ -66,15 +69,15 @@ Task<Reply> group_history(Call& call) {
 }
 
 Task<Reply> group_metrics(Call& call) {
-  GODWIT_CO_TRY(const auto counts, co_await of_all_shards<shard_calls::metrics>(call));
+  GODWIT_CO_TRY(const auto counts, co_await Dispatcher(call).run<node::calls::metrics>());
   co_return Reply{.body = shape_of(counts).json()};
 }
 
 /// Returns the report that `derive` makes from the group's status and metrics.
 template <class Derive>
 Task<Reply> derived_reply(Call& call, Derive derive) {
-  GODWIT_CO_TRY(const auto status, co_await of_all_shards<shard_calls::status>(call));
-  GODWIT_CO_TRY(const auto counts, co_await of_all_shards<shard_calls::metrics>(call));
+  GODWIT_CO_TRY(const auto status, co_await Dispatcher(call).run<node::calls::node_status>());
+  GODWIT_CO_TRY(const auto counts, co_await Dispatcher(call).run<node::calls::metrics>());
   co_return Reply{.body = shape_of(derive(status, counts)).json()};
 }
 
@@ -90,44 +93,26 @@ Task<Reply> group_kpis(Call& call) {
 }
 
 Task<Reply> group_events(Call& call) {
-  const ShardCalls shards(call.service);
-  const std::uint64_t after = count_argument(call, "after", 0);
-  if (after > 0 && shards.count() > 1)
+  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  CallOrigin origin = origin_of(call);
+  origin.spans_nodes = origin.spans_nodes && call.argument("at") == "all";
+  const Dispatcher calls(call.service, origin);
+  const node::EventQuery query{.after = count_argument(call, "after", 0),
+                               .omits_writes = call.argument("writes") == "false"};
+  if (origin.spans_nodes && call.query.contains("after"))
+    co_return fail(Code::invalid_argument, "'after' needs one node: each node numbers its events");
+  if (query.after > 0 && calls.count() > 1)
     co_return fail(Code::invalid_argument,
                    "'after' does not apply: each shard has its own numbers");
-  const Writes writes = call.argument("writes") == "false" ? Writes::none : Writes::all;
-  auto parts = co_await shards.each<shard_calls::events>(call.path["group"], after, writes);
-  std::vector<std::vector<Event>> by_shard;
-  for (auto& part : parts) {
-    GODWIT_CO_TRY(by_shard.emplace_back(), std::move(part));
+  const bool names_nodes = origin.spans_nodes && !group->config->remote_stores().empty();
+  GODWIT_CO_TRY(const node::EventLogs logs, co_await calls.run<node::calls::events>(query));
+  Reply reply{.body = {{"events", Json::array()}}};
+  for (const auto& [store, event] : logs.timeline()) {
+    Json& added = reply.body["events"].emplace_back(JsonValue(event).json);
+    if (names_nodes) added["node"] = store.empty() ? own_store(call.service, origin.group) : store;
   }
-  co_return Reply{.body = {{"events", JsonValue(node::EventMerger().merge(by_shard)).json}}};
-}
-
-/// Merges the events of all reachable nodes by time.
-Task<Reply> merge_events(Call& call, Handler handler) {
-  if (call.query.contains("after")) {
-    co_return fail(Code::invalid_argument, "'after' needs one node: each node numbers its events");
-  }
-  GODWIT_CO_TRY(Reply merged, co_await handler(call));
-  std::vector<Json> events;
-  const auto add = [&events](Reply& reply, const std::string& store) {
-    for (Json& event : reply.body["events"]) {
-      event["node"] = store;
-      events.push_back(std::move(event));
-    }
-  };
-  add(merged, own_store(call.service, call.path["group"]));
-  const std::vector<NodeRef> nodes = other_nodes(call);
-  std::vector<Reply> replies = co_await forward_to_all(call, nodes);
-  merged.body["unreachable"] = Json::array();
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    if (replies[i].status != 200) merged.body["unreachable"].push_back(nodes[i].store);
-    add(replies[i], nodes[i].store);
-  }
-  std::ranges::stable_sort(events, {}, [](const Json& event) { return event.value("at_ms", 0.0); });
-  merged.body["events"] = std::move(events);
-  co_return merged;
+  if (origin.spans_nodes) reply.body["unreachable"] = logs.unreachable;
+  co_return reply;
 }
 
 /// Moves the primary to the store `to`, or to the best target if `to` is empty.
@@ -143,17 +128,8 @@ Task<Reply> move_primary_to(Call& call, MoveKind kind, std::string to) {
     call.service.log().record(LogLevel::warning, "primary change requested", group->config->name,
                               {{"to", options.to}, {"request_id", call.id}});
   }
-  const ShardCalls calls(call.service);
-  const std::string& name = call.path["group"];
-  const node::MovableShards shards{
-      .count = calls.count(),
-      .status = [&](std::uint32_t index) { return calls.ask<shard_calls::status>(index, name); },
-      .move =
-          [&](std::uint32_t index, const MoveOptions& how) {
-            return calls.ask<shard_calls::move_primary>(index, name, how);
-          }};
   GODWIT_CO_TRY(const MoveReport report,
-                co_await node::move_primaries(call.service.world(), shards, options));
+                co_await Dispatcher(call).run<node::move_primary>(options));
   co_return Reply{.body = shape_of(report, options).json()};
 }
 
@@ -166,22 +142,21 @@ Task<Reply> switchover(Call& call) {
 }
 
 Task<Reply> pause_failover(Call& call) {
-  GODWIT_CO_CHECK(co_await call_group(call, node::pause_failover));
+  GODWIT_CO_CHECK(co_await Dispatcher(call).run<node::pause_failover>());
   log_action(call);
   co_return Reply{.status = 204};
 }
 
 Task<Reply> resume_failover(Call& call) {
-  GODWIT_CO_CHECK(co_await call_group(call, node::resume_failover));
+  GODWIT_CO_CHECK(co_await Dispatcher(call).run<node::resume_failover>());
   log_action(call);
   co_return Reply{.status = 204};
 }
 
 /// Health check for load balancers, which read only the status code. Succeeds if any shard does.
 Task<Reply> store_role(Call& call) {
-  const auto statuses = co_await ShardCalls(call.service)
-                            .within(kHealthTimeout)
-                            .each<shard_calls::status>(call.path["group"]);
+  const auto statuses =
+      co_await Dispatcher(call).within(kHealthTimeout).each<node::calls::node_status>();
   const auto rank = [&call](const Result<GroupStatus>& each) {
     return std::pair(each.has_value(), each && role_of(*each, call.path["target"]) == "primary");
   };
@@ -245,13 +220,11 @@ std::vector<Route> primary_routes(const std::string& base) {
        .path = base + "/failover/pause",
        .access = Access::operate,
        .handler = pause_failover,
-       .scope = in_every_shard,
        .summary = "Pauses automatic failover"},
       {.method = "POST",
        .path = base + "/failover/resume",
        .access = Access::operate,
        .handler = resume_failover,
-       .scope = in_every_shard,
        .summary = "Resumes automatic failover, if enabled in the config"},
       {.method = "GET",
        .path = "/primary/{group}/{target}",
@@ -314,7 +287,7 @@ std::vector<Route> group_routes() {
        .path = base + "/events",
        .handler = group_events,
        .placement = at_this_node,
-       .at_all = merge_events,
+       .at_all = at_this_node,
        .summary = "Lists recent events",
        .response = "Events",
        .query = {after, writes}},

@@ -4,8 +4,8 @@
 
 #include "daemon/changes/s3_events.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/service.h"
-#include "daemon/service/shard_calls.h"
 
 namespace godwit::daemon {
 namespace {
@@ -114,10 +114,9 @@ Task<Reply> s3_hook(Call& call) {
   GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxNotificationBytes));
   GODWIT_CO_TRY(const S3Notification notification, parse_s3_notification(body));
   if (notification.kind == S3Message::subscription) co_return subscription(call, notification);
-  const ShardCalls shards(call.service);
-  const std::string& name = call.path["group"];
+  const Dispatcher shards(call);
   std::vector<std::string> primaries;
-  for (const auto statuses = co_await shards.each<shard_calls::status>(name);
+  for (const auto statuses = co_await shards.each<node::calls::node_status>();
        const auto& status : statuses) {
     if (!status) co_return fail(status.error());
     primaries.push_back(status->primary);
@@ -128,7 +127,7 @@ Task<Reply> s3_hook(Call& call) {
     GODWIT_CO_CHECK(classify(group->detect, primaries, event, classified));
   }
   const std::size_t queued = classified.changes.size();
-  GODWIT_CO_CHECK(co_await shards.gather<shard_calls::offer>(name, classified.changes));
+  GODWIT_CO_CHECK(co_await shards.run<shard_calls::offer>(classified.changes));
   co_return Reply{.body = {{"queued", queued}, {"ignored", std::move(classified.ignored)}}};
 }
 

@@ -6,10 +6,10 @@
 #include "base/integer.h"
 #include "base/suggest.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "daemon/service/shard_calls.h"
 
 namespace godwit::daemon {
 namespace {
@@ -40,7 +40,7 @@ Result<JobRequest> job_request_of(const Call& call) {
 }
 
 /// Rejects an unknown target immediately, instead of starting a job that will fail.
-Task<void> check_target(const ShardCalls& shards, const ServedGroup& group,
+Task<void> check_target(const Dispatcher& shards, const ServedGroup& group,
                         const JobRequest& request) {
   const std::string& target = request.target;
   const bool is_per_node = request.kind == JobKind::sync && !group.config->remote_stores().empty();
@@ -50,8 +50,7 @@ Task<void> check_target(const ShardCalls& shards, const ServedGroup& group,
             .with_hint("with several nodes, start one sync per store, the primary first"));
   }
   if (target.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const GroupStatus status,
-                co_await shards.gather<shard_calls::status>(request.group));
+  GODWIT_CO_TRY(const GroupStatus status, co_await shards.run<node::calls::node_status>());
   if (is_per_node && target == status.primary) co_return Result<void>();
   std::vector<std::string> names;
   for (const TargetStatus& other : status.targets) names.push_back(other.name);
@@ -85,7 +84,9 @@ Result<Json> visible_job(const Call& call, Result<JobView> found) {
     job.error = "a shard has moved to another node, or has refused the job: run the job again";
   }
   if (job.report.repair)
-    explain_shares(*job.report.repair, ShardCalls(call.service).below(job.request.prefix).count());
+    explain_shares(
+        *job.report.repair,
+        node::ShardsOfPrefix::count(job.request.prefix, call.service.config().layout.shards));
   Json json = shape_of(job).json();
   if (is_partial) json["all_well"] = false;
   if (!call.via_group.empty())
@@ -98,17 +99,18 @@ Task<Reply> start_job(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
   GODWIT_CO_TRY(JobRequest request, job_request_of(call));
   request.group = group->config->name;
-  const ShardCalls shards(call.service);
+  const Dispatcher shards(call);
   GODWIT_CO_CHECK(co_await check_target(shards, *group, request));
   for (const auto numbers = co_await shards.each<shard_calls::last_job>();
        const auto& last : numbers) {
     if (!last) co_return fail(last.error());
     request.number = std::max(request.number, *last + 1);
   }
-  if (request.max_delete) *request.max_delete /= shards.below(request.prefix).count();
+  if (request.max_delete)
+    *request.max_delete /= node::ShardsOfPrefix::count(request.prefix, shards.count());
   Reply reply{.status = 202};
   GODWIT_CO_TRY(reply.body,
-                visible_job(call, co_await shards.gather<shard_calls::start_job>(request)));
+                visible_job(call, co_await shards.run<shard_calls::start_job>(request)));
   reply.headers.set("Location", fmt::format("/api/v1/jobs/{}", request.number));
   co_return reply;
 }
@@ -125,7 +127,7 @@ Task<Reply> at_job_target(Call& call, Handler handler) {
 Task<Reply> list_jobs(Call& call) {
   Reply reply;
   Json& jobs = reply.body["jobs"] = Json::array();
-  GODWIT_CO_TRY(const auto all, co_await ShardCalls(call.service).gather<shard_calls::jobs>());
+  GODWIT_CO_TRY(const auto all, co_await Dispatcher(call).run<shard_calls::jobs>());
   for (const JobView& job : all) {
     auto visible = visible_job(call, job);
     if (visible) jobs.push_back(*std::move(visible));
@@ -163,7 +165,7 @@ void drop_if_others_remain(std::vector<Result<T>>& results, Code code) {
 
 Task<Reply> get_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
-  auto parts = co_await ShardCalls(call.service).each<shard_calls::job>(number);
+  auto parts = co_await Dispatcher(call).each<shard_calls::job>(number);
   drop_if_others_remain(parts, Code::not_found);
   GODWIT_CO_TRY(Json body, visible_job(call, node::combined(std::move(parts))));
   co_return Reply{.body = std::move(body)};
@@ -173,7 +175,7 @@ Task<Reply> get_job(Call& call) {
 Task<Reply> cancel_job(Call& call) {
   GODWIT_CO_TRY(const std::uint64_t number, number_of(call));
   GODWIT_CO_CHECK(co_await get_job(call));
-  auto results = co_await ShardCalls(call.service).each<shard_calls::cancel_job>(number);
+  auto results = co_await Dispatcher(call).each<shard_calls::cancel_job>(number);
   drop_if_others_remain(results, Code::not_found);
   drop_if_others_remain(results, Code::precondition_failed);
   GODWIT_CO_CHECK(node::combined(std::move(results)));

@@ -8,10 +8,10 @@
 #include "base/text.h"
 #include "daemon/common/serve.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
 #include "daemon/service/shapes.h"
-#include "daemon/service/shard_calls.h"
 #include "gateway/admission/download.h"
 #include "gateway/protocol/payload.h"
 #include "node/calls/call_codec.h"
@@ -434,9 +434,7 @@ Task<Reply> list_objects(Call& call) {
                                  .delimiter = call.argument("delimiter"),
                                  .after = call.argument("start_after"),
                                  .max_entries = limit};
-  const ShardCalls shards = ShardCalls(call.service).below(query.prefix);
-  GODWIT_CO_TRY(ObjectPage page,
-                co_await shards.gather<shard_calls::list>(call.path["group"], query, options));
+  GODWIT_CO_TRY(ObjectPage page, co_await Dispatcher(call).run<shard_calls::list>(query, options));
   const bool has_more = page.end || page.entries.size() > limit;
   page.entries.resize(std::min<std::size_t>(page.entries.size(), limit));
   co_return Reply{.body = {{"objects", JsonValue(page.entries).json}, {"more", has_more}}};
@@ -503,8 +501,8 @@ class LibraryExchange final : public http::Exchange {
   static constexpr Bytes kMaxArguments = 256 * kKiB;
   /// These calls emit no updates, so each response is a single frame.
   static constexpr auto kOperatorCalls = std::to_array<std::string_view>(
-      {"move_primary", "restore", "resolve", "pause", "resume", "pause_failover", "resume_failover",
-       "set_workers", "set_alerts"});
+      {"move_primary", "restore", "undelete", "purge", "resolve", "pause", "resume",
+       "pause_failover", "resume_failover", "set_workers", "set_alerts"});
 
   Task<void> receive_arguments() {
     const auto receive = [this](const MutableByteSpan& into) { return inner_.read(into); };
@@ -531,7 +529,8 @@ Task<Reply> serve_library_call(Call& call) {
   http::Exchange& exchange = call.service.has_fixed_shards() ? checked : call.exchange;
   GODWIT_CO_CHECK(co_await group->host->library_calls().serve(
       call.service.world(), exchange, call.path.at("call"),
-      std::bind_front(apply_s3_rules, std::cref(call))));
+      std::bind_front(apply_s3_rules, std::cref(call)),
+      std::bind_front(run_for_library, std::cref(call))));
   co_return Reply{.sent = true};
 }
 
@@ -549,17 +548,13 @@ Task<Reply> in_shard_of_library(Call& call, const Route& route) {
 
 Task<Reply> count_objects(Call& call) {
   const std::string prefix = call.argument("prefix");
-  const ShardCalls shards = ShardCalls(call.service).below(prefix);
-  GODWIT_CO_TRY(const auto usage,
-                co_await shards.gather<shard_calls::usage>(call.path["group"], prefix, call.id));
+  GODWIT_CO_TRY(const auto usage, co_await Dispatcher(call).run<shard_calls::usage>(prefix));
   co_return Reply{.body = {{"objects", usage.objects}, {"bytes", usage.bytes}}};
 }
 
 Task<Reply> list_open_uploads(Call& call) {
   const std::string prefix = call.argument("prefix");
-  const ShardCalls shards = ShardCalls(call.service).below(prefix);
-  GODWIT_CO_TRY(const auto uploads,
-                co_await shards.gather<shard_calls::uploads>(call.path["group"], prefix, call.id));
+  GODWIT_CO_TRY(const auto uploads, co_await Dispatcher(call).run<shard_calls::uploads>(prefix));
   co_return Reply{.body = {{"uploads", uploads.json()}}};
 }
 

@@ -6,10 +6,10 @@
 #include "daemon/monitoring/attention.h"
 #include "daemon/monitoring/metrics_text.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
-#include "daemon/service/shard_calls.h"
 #include "http/url.h"
 #include "node/calls/combine_rules.h"
 
@@ -32,7 +32,7 @@ std::string readiness_word(Service& service, const std::set<std::string>& of_sha
 Task<Reply> readyz(Call& call) {
   Service& service = call.service;
   const auto shards =
-      co_await ShardCalls(service).within(kHealthTimeout).each<shard_calls::readiness>();
+      co_await Dispatcher(service).within(kHealthTimeout).each<shard_calls::readiness>();
   bool ready = service.is_ready();
   Json groups = Json::object();
   for (const auto& [name, group] : service.groups().all()) {
@@ -121,7 +121,8 @@ Task<void> add_series(Service& service, const GroupView& view,
   for (const auto shards = service.shards(); const auto& shard : shards) {
     const Result<Observation>& seen = view.shards[shard->shard().index];
     if (!seen || !seen->status) continue;
-    const auto counts = co_await shard_calls::metrics(*shard, seen->status->name);
+    GODWIT_CO_TRY(ServedGroup* const served, shard->groups().find(seen->status->name));
+    const auto counts = co_await served->host->metrics();
     if (!counts && !shard->is_open()) continue;
     if (!counts) co_return fail(counts.error());
     const std::string labels = labels_of(service, *shard);
@@ -154,7 +155,8 @@ Task<Reply> metrics(Call& call) {
   if (service.config().layout.is_plain()) process.open_shards.clear();
   std::vector<GroupMetricsInput> groups;
   for (const auto& [name, group] : service.groups().all()) {
-    GODWIT_CO_TRY(const GroupView view, co_await observe_group(service, name));
+    GODWIT_CO_TRY(const GroupView view,
+                  co_await observe_group(service, Dispatcher(service, {name})));
     std::ranges::copy(view.problems, std::back_inserter(process.problems));
     GODWIT_CO_CHECK(co_await add_series(service, view, groups));
   }
@@ -173,9 +175,9 @@ asio::awaitable<void> poll_events(Service& service, Context context, std::string
                                   start);  // numbers follow the time
   node::EventMerger merger;
   while (co_await context.sleep(std::chrono::milliseconds(500))) {
-    const ShardCalls shards = ShardCalls(service).within(kStatusTimeout, context.cancel());
+    const Dispatcher shards = Dispatcher(service, {group}, context.cancel()).within(kStatusTimeout);
     const auto ask = [&](std::uint32_t index) {
-      return shards.ask<shard_calls::recent_events>(index, group, last[index]);
+      return shards.ask<node::calls::new_events>(index, last[index]);
     };
     const auto parts =
         co_await node::ask_each<std::vector<Event>>(context.world(), shards.count(), ask);

@@ -7,6 +7,7 @@
 #include "base/suggest.h"
 #include "base/text.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
@@ -24,27 +25,11 @@ Result<Reply> action_reply(Call& call, const Result<void>& result) {
 }
 
 Task<Reply> pause(Call& call) {
-  co_return action_reply(call, co_await call_group(call, node::pause, call.path["target"]));
+  co_return action_reply(call, co_await Dispatcher(call).run<node::pause>(call.path["target"]));
 }
 
 Task<Reply> resume(Call& call) {
-  co_return action_reply(call, co_await call_group(call, node::resume, call.path["target"]));
-}
-
-/// A group with a primary pauses a target in the group state, so its node need not be reachable.
-Task<Reply> pause_here_or_at_target(Call& call, Handler handler) {
-  GODWIT_CO_TRY(ServedGroup * group, find_group(call));
-  if (group->config->topology == Topology::primary_replica) co_return co_await handler(call);
-  co_return co_await at_target(call, handler);
-}
-
-/// Ends both kinds of pause: the one in the group state, and the one at the target's own node.
-Task<Reply> resume_here_and_at_target(Call& call, Handler handler) {
-  Result<Reply> here = co_await handler(call);
-  if (!here && here.error().code() != Code::not_found) co_return here;
-  if (other_nodes(call).empty()) co_return here;
-  Result<Reply> there = co_await at_target(call, handler);
-  co_return here ? std::move(here) : std::move(there);
+  co_return action_reply(call, co_await Dispatcher(call).run<node::resume>(call.path["target"]));
 }
 
 Task<Reply> remove_target(Call& call) {
@@ -249,15 +234,13 @@ std::vector<Route> target_routes() {
        .path = target + "/pause",
        .access = operate,
        .handler = pause,
-       .scope = in_every_shard,
-       .placement = pause_here_or_at_target,
+       .placement = at_this_node,
        .summary = "Pauses replication to a target, also across restarts; writes are queued"},
       {.method = "POST",
        .path = target + "/resume",
        .access = operate,
        .handler = resume,
-       .scope = in_every_shard,
-       .placement = resume_here_and_at_target,
+       .placement = at_this_node,
        .summary = "Resumes replication to a target"},
       {.method = "PUT",
        .path = target + "/workers",

@@ -1,9 +1,8 @@
-#include "daemon/api/versions.h"
-
 #include <algorithm>
 
 #include "daemon/common/request.h"
 #include "daemon/service/api.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
@@ -17,7 +16,7 @@ constexpr std::uint64_t kMaxSteps = 1000;
 
 Task<Reply> list_versions(Call& call) {
   GODWIT_CO_TRY(const auto versions,
-                co_await call_group(call, node::versions, call.argument("key")));
+                co_await Dispatcher(call).run<node::versions>(call.argument("key")));
   co_return Reply{.body = {{"versions", JsonValue(versions).json}}};
 }
 
@@ -40,32 +39,10 @@ Result<RestoreOptions> restore_options(const Call& call) {
   return options;
 }
 
-Task<std::optional<objects::Bucket>> find_restored_bucket(objects::Registry& registry,
-                                                          const Call& call,
-                                                          const std::string& key) {
-  const std::string name = registry.config().bucket_of(call.path.at("group"), key);
-  GODWIT_CO_TRY(const auto settings, to_result(co_await registry.buckets().settings(name)));
-  GODWIT_CO_CHECK(registry.buckets().check_group(name, call.path.at("group")));
-  if (!settings || !(settings->encrypts || settings->notifications)) co_return std::nullopt;
-  GODWIT_CO_TRY(objects::Bucket bucket, to_result(co_await registry.buckets().find(name, call.id)));
-  bucket.context = bucket.context.with_permit(call.exchange.permit());
-  co_return bucket;
-}
-
-/// Runs Archive::restore or Archive::undelete on the group's thread.
-template <auto operation>
-Task<RestoreReport> run_restore(node::Session& session, const Call& call,
-                                const RestoreOptions& options) {
-  const objects::FindBucket find = bucket_finder(call);
-  const Context context =
-      session.streaming_context({}, call.id).with_permit(call.exchange.permit());
-  co_return co_await (session.admin().archive().*operation)(context, options, find);
-}
-
 Task<Reply> restore_versions(Call& call) {
   GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
   GODWIT_CO_TRY(const RestoreReport report,
-                co_await call_group(call, run_restore<&node::Archive::restore>, call, options));
+                co_await Dispatcher(call).run<node::calls::restore>(options));
   if (!options.dry_run) {
     call.service.log().record(LogLevel::info, "an operator restored older versions",
                               call.path["group"],
@@ -85,18 +62,15 @@ Task<Reply> locations_reply(node::Session& session, const Call& call) {
 
 Task<Reply> list_locations(Call& call) { return call_group(call, locations_reply, call); }
 
-Task<Reply> deleted_keys_reply(node::Session& session, const Call& call) {
+Task<Reply> list_deleted_keys(Call& call) {
   const DeletedQuery query{
       .prefix = call.argument("prefix"),
       .depth = call.argument("recursive") == "true" ? Depth::all : Depth::level,
       .start_after = call.argument("start_after"),
       .limit = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxSteps)};
-  const Context context = session.context({}, call.id);
-  GODWIT_CO_TRY(const auto page, co_await session.admin().archive().list_deleted(context, query));
+  GODWIT_CO_TRY(const auto page, co_await Dispatcher(call).run<node::calls::list_deleted>(query));
   co_return Reply{.body = JsonValue(page).json};
 }
-
-Task<Reply> list_deleted_keys(Call& call) { return call_group(call, deleted_keys_reply, call); }
 
 Task<Reply> undelete_keys(Call& call) {
   GODWIT_CO_TRY(RestoreOptions options, restore_options(call));
@@ -106,7 +80,7 @@ Task<Reply> undelete_keys(Call& call) {
     options.at = std::chrono::floor<std::chrono::milliseconds>(since);
   }
   GODWIT_CO_TRY(const RestoreReport report,
-                co_await call_group(call, run_restore<&node::Archive::undelete>, call, options));
+                co_await Dispatcher(call).run<node::calls::undelete>(options));
   if (!options.dry_run) {
     call.service.log().record(
         LogLevel::info, "an operator restored deleted objects", call.path["group"],
@@ -121,7 +95,7 @@ Task<Reply> purge_versions(Call& call) {
                        .start_after = field(call, "start_after")};
   GODWIT_CO_TRY(options.before,
                 parse_past_time(field(call, "before"), call.service.world().wall_now()));
-  GODWIT_CO_TRY(const PurgeReport report, co_await call_group(call, node::purge, options));
+  GODWIT_CO_TRY(const PurgeReport report, co_await Dispatcher(call).run<node::purge>(options));
   if (!options.dry_run && report.versions > 0) {
     call.service.log().record(
         LogLevel::warning, "an operator purged older versions", call.path["group"],
@@ -134,8 +108,7 @@ Route deleted_route(const std::string& group) {
   return {.method = "GET",
           .path = group + "/deleted",
           .handler = list_deleted_keys,
-          .scope = shard_by_shard,
-          .placement = at_primary,
+          .placement = at_this_node,
           .summary = "Lists the deleted objects that can be restored; repeat until `next` is empty",
           .response = "Deleted",
           .query = {{.name = "prefix", .help = "only keys with this prefix"},
@@ -151,8 +124,7 @@ Route undelete_route(const std::string& group) {
           .path = group + "/undelete",
           .access = Access::operate,
           .handler = undelete_keys,
-          .scope = shard_by_shard,
-          .placement = at_primary,
+          .placement = at_this_node,
           .summary = "Restores deleted objects and overwrites none; repeat until `next` is empty",
           .response = "Restored",
           .input = Input::json,
@@ -172,8 +144,7 @@ Route purge_route(const std::string& group) {
       .path = group + "/purge",
       .access = Access::operate,
       .handler = purge_versions,
-      .scope = shard_by_shard,
-      .placement = at_primary,
+      .placement = at_this_node,
       .summary = "Permanently deletes older versions; repeat until `next` is empty",
       .response = "Purged",
       .input = Input::json,
@@ -189,20 +160,13 @@ Route purge_route(const std::string& group) {
 
 }  // namespace
 
-objects::FindBucket bucket_finder(const Call& call) {
-  S3Endpoint* const s3 = call.shard->s3();
-  if (s3 == nullptr) return {};
-  return [s3, &call](const std::string& key) { return s3->call(find_restored_bucket, call, key); };
-}
-
 std::vector<Route> version_routes() {
   const std::string group = "/api/v1/groups/{group}";
   return {
       {.method = "GET",
        .path = group + "/versions",
        .handler = list_versions,
-       .scope = in_shard_of_key,
-       .placement = at_primary,
+       .placement = at_this_node,
        .summary = "Lists the current version of a key and the older versions under keep_versions",
        .response = "Versions",
        .query = {{.name = "key", .required = true, .help = "whose"}}},
@@ -210,8 +174,7 @@ std::vector<Route> version_routes() {
        .path = group + "/restore",
        .access = Access::operate,
        .handler = restore_versions,
-       .scope = shard_by_shard,
-       .placement = at_primary,
+       .placement = at_this_node,
        .summary = "Restores older versions as new writes; repeat until `next` is empty",
        .response = "Restored",
        .input = Input::json,

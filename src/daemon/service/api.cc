@@ -5,11 +5,11 @@
 
 #include "daemon/common/request.h"
 #include "daemon/common/serve.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/schemas.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
-#include "daemon/service/shard_calls.h"
 #include "http/url.h"
 
 namespace godwit::daemon {
@@ -17,7 +17,7 @@ namespace {
 
 /// From another region, a group's node token authorizes only the routes with a placement, and only
 /// for that group.
-Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
+Task<Reply> run_forwarded(Call& call, std::string& operation) {
   const http::RequestHead& head = call.exchange.head();
   GODWIT_CO_TRY(RequestTarget target, parse_target(head.target));
   GODWIT_CO_TRY(RouteMatch found, find_route(route_infos(), head.method, target.path));
@@ -29,7 +29,7 @@ Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
     co_return fail(Code::unsupported, target.path + " cannot be forwarded to this node");
   }
   const Route& route = routes()[*found.index];
-  record.operation = fmt::format("{} {}", route.method, route.path);
+  operation = fmt::format("{} {}", route.method, route.path);
   call.path = std::move(found.path);
   call.query = std::move(target.query);
   GODWIT_CO_CHECK(co_await read_arguments(call, route_infos()[*found.index]));
@@ -38,33 +38,44 @@ Task<Reply> run_forwarded(Call& call, gateway::AccessRecord& record) {
 
 }  // namespace
 
-asio::awaitable<Reply> serve_forwarded(Service& service, std::uint32_t shard,
-                                       http::Exchange& exchange, const std::string& group,
-                                       const std::string& caller) {
+asio::awaitable<std::string> serve_forwarded(Service& service, std::uint32_t shard,
+                                             http::Exchange& exchange, const std::string& group,
+                                             const std::string& caller) {
   const MonoTime began = service.world().mono_now();
   const http::RequestHead& head = exchange.head();
   ApiRequest request{.exchange = exchange, .id = request_id_of(service, head), .caller = caller};
   Call call{std::move(request), service, service.shard(shard), group};
-  gateway::AccessRecord record{.time = service.world().wall_now(),
+  if (head.target.starts_with(kShardCallPath)) co_return co_await answer_shard_call(call);
+  std::string operation;
+  Result<Reply> result = co_await run_forwarded(call, operation);
+  Reply reply = result ? *std::move(result) : error_reply(result.error(), call.id);
+  log_forwarded(call, operation, reply.status, began);
+  co_return dump(Json{{"status", reply.status}, {"body", std::move(reply.body)}});
+}
+
+void log_forwarded(const Call& call, const std::string& operation, unsigned status,
+                   MonoTime began) {
+  Service& service = call.service;
+  const http::RequestHead& head = call.exchange.head();
+  const Duration duration = service.world().mono_now() - began;
+  gateway::AccessRecord record{.time = service.world().wall_now() - duration,
                                .request_id = call.id,
                                .address = head.peer,
-                               .key = caller,
+                               .key = call.caller,
                                .object = without_secret(head.target)};
-  Result<Reply> result = co_await run_forwarded(call, record);
-  Reply reply = result ? *std::move(result) : error_reply(result.error(), call.id);
-  record.status = reply.status;
-  record.bytes_received = exchange.body_size().value_or(0);
-  record.duration = service.world().mono_now() - began;
+  record.operation = operation;
+  record.status = status;
+  record.bytes_received = call.exchange.body_size().value_or(0);
+  record.duration = duration;
   service.access_log().add(record);
   service.log().line(head.method == "GET" ? LogLevel::debug : LogLevel::info, "forwarded request",
-                     group,
+                     call.via_group,
                      {{"request_id", call.id},
-                      {"caller", caller},
+                      {"caller", call.caller},
                       {"peer", head.peer},
                       {"method", head.method},
                       {"target", record.object},
-                      {"status", reply.status}});
-  co_return reply;
+                      {"status", status}});
 }
 
 asio::awaitable<void> serve_tunnelled(Service& service, std::uint32_t shard,
@@ -75,9 +86,13 @@ asio::awaitable<void> serve_tunnelled(Service& service, std::uint32_t shard,
       .id = request_id_of(service, head),
       .caller = http::uri_decode(head.headers.find(kCallerHeader).value_or("")).value_or("")};
   Call call{std::move(request), service, service.shard(shard)};
-  if (head.target.starts_with(kShardCallPath))
-    co_return co_await answer_shard_call(*call.shard, exchange);
-  gateway::AccessRecord unused;  // the client's node writes the access log
+  if (head.target.starts_with(kShardCallPath)) {
+    http::ServerResponse response;
+    response.body = co_await answer_shard_call(call);
+    std::ignore = co_await exchange.respond(std::move(response));  // the caller reports a loss
+    co_return;
+  }
+  std::string unused;  // the client's node writes the access log
   Result<Reply> result = co_await run_forwarded(call, unused);
   Reply reply = reply_of(std::move(result), call.id);
   co_await send_reply(exchange, reply, call.id);

@@ -33,7 +33,7 @@ struct Route {
   std::string path;
   Access access = Access::read;
   Handler handler = nullptr;
-  Scope scope = nullptr;  ///< null: the handler runs once, and reaches shards by `ShardCalls`
+  Scope scope = nullptr;  ///< null: the handler runs once, and reaches shards by `Dispatcher`
   Placement placement = nullptr;  ///< null: the route is never forwarded, and has no `at` parameter
   Placement at_all = nullptr;  ///< used instead of `placement` for `at=all`, if the route allows it
   std::string summary;
@@ -52,11 +52,13 @@ struct Route {
 /// Returns the OpenAPI 3.0 document for all routes, indented.
 [[nodiscard]] std::string openapi();
 
-/// Serves a request that another node of `group` has authorized. Returns the response.
-[[nodiscard]] asio::awaitable<Reply> serve_forwarded(Service& service, std::uint32_t shard,
-                                                     http::Exchange& exchange,
-                                                     const std::string& group,
-                                                     const std::string& caller);
+/// Serves a request that another node of `group` has authorized. Returns the encoded response.
+[[nodiscard]] asio::awaitable<std::string> serve_forwarded(Service& service, std::uint32_t shard,
+                                                           http::Exchange& exchange,
+                                                           const std::string& group,
+                                                           const std::string& caller);
+/// Writes such a request, which has ended with `status`, to the logs.
+void log_forwarded(const Call& call, const std::string& operation, unsigned status, MonoTime began);
 
 /// Serves a request that a node of this region has authorized, and sent to an open shard.
 [[nodiscard]] asio::awaitable<void> serve_tunnelled(Service& service, std::uint32_t shard,

@@ -13,11 +13,11 @@ namespace godwit::daemon {
 namespace {
 
 /// Returns the envelope of `call`, whose route names the client for the receiver's logs.
-http::Envelope envelope_of(const Call& call, const std::string& group) {
+http::Envelope envelope_of(const Call& call, const GroupConfig& group) {
   const http::RequestHead& head = call.exchange.head();
   http::Envelope envelope{
       .head = {.method = head.method, .target = target_of(call), .peer = head.peer},
-      .route = fmt::format("{} via {}", call.caller, own_store(call.service, group))};
+      .route = caller_via(call.caller, group)};
   envelope.head.headers.set("X-Request-Id", call.id);
   return envelope;
 }
@@ -33,21 +33,19 @@ Result<Reply> decode_reply(const std::string& text) {
   return reply;
 }
 
-Task<std::string> send_to_node(node::Session& session, const std::string& store,
-                               const http::Envelope& envelope, const std::string& body,
-                               const std::shared_ptr<WritePermit>& permit) {
-  // The receiver applies the operation's own timeout, and the link detects a silent node.
-  const Context context = session.streaming_context({}, "forward").with_permit(permit);
-  co_return co_await session.admin().other_nodes().send(context, store, envelope, body);
+std::string first_local_store(const GroupConfig& config) {
+  const auto is_local = [](const StoreConfig& store) { return store.node.empty(); };
+  return std::ranges::find_if(config.stores, is_local)->name;
 }
 
 Task<Reply> try_forward(const Call& call, const NodeRef& node) {
   GODWIT_CO_TRY(ServedGroup * group, groups_of(call).find(node.group));
-  const http::Envelope envelope = envelope_of(call, node.group);
+  const http::Envelope envelope = envelope_of(call, *group->config);
   const std::string body = call.body.is_null() ? "" : dump(call.body);
   const std::shared_ptr<WritePermit> permit = call.exchange.permit();
-  GODWIT_CO_TRY(const std::string response,
-                co_await group->host->call(send_to_node, node.store, envelope, body, permit));
+  GODWIT_CO_TRY(
+      const std::string response,
+      co_await group->host->call(send_to_node, node.store, envelope, body, permit, Duration()));
   co_return decode_reply(response);
 }
 
@@ -56,11 +54,7 @@ Task<std::string> execute_forwarded(Service& service, std::uint32_t shard, std::
   const std::shared_ptr<ServedShard> served = service.shard(shard);
   if (!service.is_ready() || !served || !served->is_open())
     co_return fail(Code::unavailable, "the node is starting or stopping");
-  Reply reply = co_await serve_forwarded(service, shard, exchange, group, caller);
-  Json response;
-  response["status"] = reply.status;
-  response["body"] = std::move(reply.body);
-  co_return dump(response);
+  co_return co_await serve_forwarded(service, shard, exchange, group, caller);
 }
 
 /// Takes a request from the thread of `engine`, on which this function runs, to the main loop.
@@ -116,18 +110,33 @@ std::string target_of(const Call& call) {
 }
 
 std::string own_store(Service& service, const std::string& group) {
-  const GroupConfig& config = *service.groups().all().at(group).config;
-  const auto is_local = [](const StoreConfig& store) { return store.node.empty(); };
-  return std::ranges::find_if(config.stores, is_local)->name;
+  return first_local_store(*service.groups().all().at(group).config);
+}
+
+std::string caller_via(const std::string& caller, const GroupConfig& group) {
+  return fmt::format("{} via {}", caller, first_local_store(group));
+}
+
+Task<std::string> send_to_node(node::Session& session, const std::string& store,
+                               const http::Envelope& envelope, const std::string& body,
+                               const std::shared_ptr<WritePermit>& permit, Duration timeout) {
+  const Context context = session.streaming_context(timeout, "forward").with_permit(permit);
+  co_return co_await session.admin().other_nodes().send(context, store, envelope, body);
+}
+
+std::vector<std::string> other_nodes_of(const GroupConfig& group) {
+  std::vector<std::string> stores;
+  std::set<std::string> urls;
+  for (const StoreConfig& store : group.remote_stores()) {
+    if (urls.insert(store.node).second) stores.push_back(store.name);
+  }
+  return stores;
 }
 
 std::vector<NodeRef> other_nodes(const Call& call) {
   std::vector<NodeRef> nodes;
   for (const GroupConfig* const group : groups_in_scope(call)) {
-    std::set<std::string> urls;
-    for (const StoreConfig& store : group->remote_stores()) {
-      if (urls.insert(store.node).second) nodes.push_back({group->name, store.name});
-    }
+    for (const std::string& store : other_nodes_of(*group)) nodes.push_back({group->name, store});
   }
   return nodes;
 }

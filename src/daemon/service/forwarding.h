@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "daemon/service/api.h"
+#include "node/session/session.h"
 
 // Lets any node execute any admin request. The node that the client called authenticates the client
 // and sends the request over the group's node link. The receiver runs the route's handler, never
@@ -26,9 +27,20 @@ struct NodeRef {
 [[nodiscard]] std::string target_of(const Call& call);
 /// Returns the name of this node's first store in `group`, which must exist.
 [[nodiscard]] std::string own_store(Service& service, const std::string& group);
+/// Returns the name under which another node of `group` logs this node's `caller`.
+[[nodiscard]] std::string caller_via(const std::string& caller, const GroupConfig& group);
+/// Returns the first store of each other node.
+[[nodiscard]] std::vector<std::string> other_nodes_of(const GroupConfig& group);
 /// Returns the other nodes of the call's group, or of all open groups if the call names none.
 [[nodiscard]] std::vector<NodeRef> other_nodes(const Call& call);
 
+/// Calls `OtherNodes::send` on the group's thread. With a `timeout` of 0, the receiver applies the
+/// operation's own timeout, and the link detects a silent node.
+[[nodiscard]] Task<std::string> send_to_node(node::Session& session, const std::string& store,
+                                             const http::Envelope& envelope,
+                                             const std::string& body,
+                                             const std::shared_ptr<WritePermit>& permit,
+                                             Duration timeout);
 /// Executes `call` on `node`. Every failure is returned as an error reply.
 [[nodiscard]] asio::awaitable<Reply> forward_to(const Call& call, NodeRef node);
 /// Executes `call` on all `nodes` concurrently, and returns the replies in the same order.

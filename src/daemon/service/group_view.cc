@@ -5,22 +5,14 @@
 #include <algorithm>
 
 #include "daemon/monitoring/attention.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/service.h"
-#include "daemon/service/shard_calls.h"
 
 namespace godwit::daemon {
 namespace {
 
 auto identity_of(const Attention& problem) {
   return std::tie(problem.kind, problem.subject.target, problem.subject.resource);
-}
-
-/// Appends the problems of `more` whose kind and subject are new.
-void add_new_problems(std::vector<Attention>& all, std::vector<Attention> more) {
-  std::erase_if(more, [&all](const Attention& problem) {
-    return std::ranges::count(all, identity_of(problem), identity_of) > 0;
-  });
-  std::ranges::move(more, std::back_inserter(all));
 }
 
 /// Gives the problems that shards have found the figures of the whole group.
@@ -71,6 +63,13 @@ void add_sharding_problems(const std::string& name, GroupView& view) {
 
 }  // namespace
 
+void add_new_problems(std::vector<Attention>& all, std::vector<Attention> more) {
+  std::erase_if(more, [&all](const Attention& problem) {
+    return std::ranges::count(all, identity_of(problem), identity_of) > 0;
+  });
+  std::ranges::move(more, std::back_inserter(all));
+}
+
 GroupView view_of(const GroupConfig& config, std::vector<Result<Observation>> shards,
                   const std::vector<std::string>& absent_nodes) {
   GroupView view{.shards = std::move(shards)};
@@ -103,13 +102,12 @@ GroupView view_of(const GroupConfig& config, std::vector<Result<Observation>> sh
   return view;
 }
 
-Task<GroupView> observe_group(Service& service, std::string name, CancelToken cancel) {
-  auto shards =
-      co_await ShardCalls(service).within(kStatusTimeout, cancel).each<shard_calls::observe>(name);
+Task<GroupView> observe_group(Service& service, const Dispatcher& calls) {
+  auto shards = co_await calls.within(kStatusTimeout).each<shard_calls::observe>();
   for (const Result<Observation>& shard : shards) {
     if (!shard && service.has_fixed_shards()) co_return fail(shard.error());
   }
-  const GroupConfig& config = *service.groups().all().at(name).config;
+  const GroupConfig& config = *service.groups().all().at(calls.group()).config;
   std::vector<std::string> absent_nodes;
   for (const auto& [node, region] : service.config().layout.sharing_nodes) {
     if (std::ranges::count(config.stores, region, &StoreConfig::region) == 0) continue;
@@ -123,7 +121,8 @@ Task<GroupView> observe_group(Service& service, std::string name, CancelToken ca
 
 asio::awaitable<void> GroupWatch::sample(const Context& context) {
   const MonoTime now = context.world().mono_now();
-  Result<GroupView> view = co_await observe_group(service_, name_, context.cancel());
+  Result<GroupView> view =
+      co_await observe_group(service_, Dispatcher(service_, {name_}, context.cancel()));
   if (!view || !context.check()) co_return;  // an overloaded group misses a sample
   if (view->status) {
     if (!view->is_complete) view->status->targets.clear();  // partial counters give wrong rates

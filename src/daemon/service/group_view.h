@@ -7,6 +7,7 @@
 
 namespace godwit::daemon {
 
+class Dispatcher;
 class Service;
 
 /// The condition of all shards of a group in this region, at one moment.
@@ -19,14 +20,15 @@ struct GroupView {
   bool is_complete = true;               ///< every shard has reported its status
 };
 
+/// Appends the problems of `more` whose kind and subject are new.
+void add_new_problems(std::vector<Attention>& all, std::vector<Attention> more);
 /// Combines the shards' observations. Adds the problems that no single shard can see: shards that
 /// do not respond, shards with different primaries, and `absent_nodes`, which cannot take shards.
 [[nodiscard]] GroupView view_of(const GroupConfig& config, std::vector<Result<Observation>> shards,
                                 const std::vector<std::string>& absent_nodes);
 /// Asks all shards of a configured group, and waits for at most `kStatusTimeout`. Use only on the
 /// main event loop. Errors: those of `node::Host::call` for a fixed shard.
-[[nodiscard]] Task<GroupView> observe_group(Service& service, std::string name,
-                                            CancelToken cancel = {});
+[[nodiscard]] Task<GroupView> observe_group(Service& service, const Dispatcher& calls);
 
 /// Follows one group over time, whichever nodes own its shards. Use only on the main event loop,
 /// except for `events`.

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "daemon/service/shard_calls.h"
+#include "daemon/service/dispatcher.h"
 
 namespace godwit::daemon {
 namespace {

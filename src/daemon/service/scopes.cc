@@ -113,28 +113,4 @@ Task<Reply> in_every_shard(Call& call, const Route& route) {
   co_return *std::ranges::max_element(replies, {}, &Reply::status);
 }
 
-Task<Reply> wherever_found(Call& call, const Route& route) {
-  const std::vector<Reply> replies = co_await replies_of_all_shards(call, route);
-  co_return *std::ranges::max_element(
-      replies, {}, [](const Reply& reply) { return reply.status == 404 ? 0 : reply.status; });
-}
-
-Task<Reply> shard_by_shard(Call& call, const Route& route) {
-  const Shard shards = shards_of(call);
-  if (call.body.contains("key")) co_return co_await in_shard_of_key(call, route);
-  if (const std::string prefix = parameter_of(call, "prefix");
-      prefix.contains('/') || shards.is_whole())
-    co_return co_await in_shard(call, route, shards.index_of(prefix));
-  GODWIT_CO_TRY(const auto cursor,
-                node::ShardCursor::parse(parameter_of(call, "start_after"), shards.count));
-  if (call.body.is_null()) {
-    call.query["start_after"] = cursor.position;
-  } else {
-    call.body["start_after"] = cursor.position;
-  }
-  GODWIT_CO_TRY(Reply reply, co_await in_shard(call, route, cursor.shard.index));
-  if (reply.status == 200) reply.body["next"] = cursor.after(reply.body.value("next", ""));
-  co_return reply;
-}
-
 }  // namespace godwit::daemon

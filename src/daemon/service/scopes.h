@@ -4,7 +4,7 @@
 #include "http/transport.h"
 
 // Takes a request to the shards that it concerns. These routes return one shard's response, and
-// routes that combine values use shard_calls.h instead. Use only on the main event loop.
+// routes that combine values use dispatcher.h instead. Use only on the main event loop.
 namespace godwit::daemon {
 
 /// Carries `ApiRequest::caller` to a shard's owner.
@@ -27,10 +27,6 @@ inline constexpr const char* kCallerHeader = "X-Godwit-Caller";
 [[nodiscard]] Task<Reply> in_first_shard(Call& call, const Route& route);
 /// Returns the worst response. A change that fails in some shards stays in effect in the others.
 [[nodiscard]] Task<Reply> in_every_shard(Call& call, const Route& route);
-/// Serves a request about an ID, which does not reveal its shard.
-[[nodiscard]] Task<Reply> wherever_found(Call& call, const Route& route);
-/// Returns the pages of one shard after another, unless a key or a prefix selects one shard.
-[[nodiscard]] Task<Reply> shard_by_shard(Call& call, const Route& route);
 /// Keeps a request about this process here, even if this node has no shard.
 [[nodiscard]] Task<Reply> in_this_process(Call& call, const Route& route);
 

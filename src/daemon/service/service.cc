@@ -8,9 +8,9 @@
 #include "base/duration.h"
 #include "daemon/monitoring/event_webhook.h"
 #include "daemon/monitoring/exposure.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
-#include "daemon/service/shard_calls.h"
 #include "http/calls.h"
 #include "http/webhook.h"
 #include "world/context.h"
@@ -59,7 +59,9 @@ Task<void> check_storage(const config::Config& config, decltype(&node::check_sha
 }
 
 Task<GroupStatus> status_of_all_shards(Service& service, const std::string& group) {
-  co_return co_await ShardCalls(service).within(kStatusTimeout).gather<shard_calls::status>(group);
+  co_return co_await Dispatcher(service, {group})
+      .within(kStatusTimeout)
+      .run<node::calls::node_status>();
 }
 
 }  // namespace

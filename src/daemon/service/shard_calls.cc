@@ -2,78 +2,13 @@
 
 #include <fmt/format.h>
 
-#include "base/checksum.h"
-#include "base/version.h"
-#include "daemon/service/service.h"
+#include "daemon/service/group_view.h"
 #include "daemon/service/shapes.h"
 #include "node/calls/combine_rules.h"
 #include "objects/uploads_table.h"
 
 namespace godwit::daemon {
 namespace {
-
-std::string path_of_call(const node::CallInfo& call) {
-  return fmt::format("{}{}", kShardCallPath, call.name);
-}
-
-template <auto function>
-Task<std::string> run_encoded(ServedShard& shard, const std::string& encoded) {
-  GODWIT_CO_TRY(
-      auto arguments,
-      node::codec::decode_arguments<typename node::CallType<function>::Arguments>(encoded));
-  const auto start = [&shard](auto&... each) { return function(shard, each...); };
-  const auto result = co_await std::apply(start, arguments);
-  if (!result) co_return fail(result.error());
-  if constexpr (std::is_void_v<node::ValueOf<function>>) {
-    co_return std::string();
-  } else {
-    co_return node::codec::encode(*result);
-  }
-}
-
-using EncodedHandlers =
-    std::map<std::string, Task<std::string> (*)(ServedShard&, const std::string&)>;
-
-template <auto function>
-EncodedHandlers::value_type encoded_handler(node::CallType<function> type) {
-  return {path_of_call(type.info()), run_encoded<function>};
-}
-
-Task<std::string> run_shard_call(ServedShard& shard, http::Exchange& exchange) {
-  static const auto handlers = std::apply(
-      [](auto... types) { return EncodedHandlers{encoded_handler(types)...}; }, kShardCalls);
-  const http::RequestHead& head = exchange.head();
-  const auto handler = handlers.find(head.target);
-  if (handler == handlers.end()) {
-    co_return fail(
-        Error(Code::unsupported,
-              fmt::format("the shard's owner runs godwit {}, which lacks this call", kVersion))
-            .with_hint("finish the upgrade of the region's nodes"));
-  }
-  std::string arguments =
-      head.headers.find(http::kArgumentsHeader).and_then(from_base64).value_or("");
-  if (head.method == "POST") {
-    GODWIT_CO_TRY(arguments, co_await exchange.read_body(node::codec::kMaxFrameSize));
-  }
-  co_return co_await handler->second(shard, arguments);
-}
-
-/// Returns nullopt for an entry of an `EventRecord` whose type this release does not know.
-std::optional<Event> parse_saved_event(Json saved) {
-  const auto text = [&saved](const char* name) {
-    return saved[name].is_string() ? saved[name].get<std::string>() : "";
-  };
-  const auto type = parse_enum<EventType>("event", text("event"));
-  if (!type || !saved["at_ms"].is_number()) return std::nullopt;
-  return Event{.number = saved["number"].get<std::uint64_t>(),
-               .type = *type,
-               .at = WallTime(std::chrono::milliseconds(saved["at_ms"].get<std::int64_t>())),
-               .target = text("target"),
-               .key = text("key"),
-               .message = text("message"),
-               .failed = saved["failed"] == true,
-               .problem = text("problem")};
-}
 
 // The functions below run on the thread of the group or of the gateway.
 
@@ -161,6 +96,40 @@ void combine(Reencrypted& all, const Reencrypted& part) {
   by_rules(all, part, kSum(&T::changed, &T::outdated, &T::unreadable));
 }
 
+void add_node(Observation& all, const std::string& store, const Result<Observation>& reply) {
+  // Every node judges the health and the lag of all stores itself.
+  using enum Problem;
+  constexpr std::array kSeenByOneNode{writes_refused,
+                                      coordinator,
+                                      etcd_member,
+                                      one_copy_written,
+                                      scan,
+                                      conflicts,
+                                      set_aside,
+                                      removals_held,
+                                      holes,
+                                      unreadable,
+                                      damaged,
+                                      background,
+                                      dead_letters,
+                                      differs,
+                                      extra,
+                                      certificate_expiring,
+                                      certificate_expired,
+                                      secret_of_records,
+                                      low_space,
+                                      access_log};
+  if (!all.status || !reply || !reply->status) return;
+  add_node(*all.status, store, *reply->status);
+  std::vector<Attention> theirs;
+  for (const Attention& problem : reply->problems) {
+    if (std::ranges::none_of(kSeenByOneNode, [&](Problem kind) { return problem.is(kind); }))
+      continue;
+    theirs.emplace_back(problem).message += fmt::format(" (reported by the node of {})", store);
+  }
+  add_new_problems(all.problems, std::move(theirs));
+}
+
 Json Entries::json() const {
   Json list = Json::array();
   for (const auto& [name, text] : texts) list.push_back(Json::parse(text, nullptr, false));
@@ -177,12 +146,12 @@ objects::Bucket whole_group(node::Session& session, ReadOptions reads) {
 
 namespace shard_calls {
 
-Task<std::map<std::string, std::string>> readiness(ServedShard& shard) {
-  bool is_started = shard.is_open();
-  if (is_started && shard.s3() != nullptr)
-    is_started = (co_await shard.s3()->is_loaded()).value_or(false);
+Task<std::map<std::string, std::string>> readiness(ShardCall& call) {
+  bool is_started = call.shard.is_open();
+  if (is_started && call.shard.s3() != nullptr)
+    is_started = (co_await call.shard.s3()->is_loaded()).value_or(false);
   std::map<std::string, std::string> words;
-  for (const auto& [name, group] : shard.groups().all()) {
+  for (const auto& [name, group] : call.shard.groups().all()) {
     std::string& word = words[name] = group.failure ? "not_served" : "opening";
     if (!group.host) continue;
     const Result<GroupStatus> now = co_await group.host->status();
@@ -192,112 +161,65 @@ Task<std::map<std::string, std::string>> readiness(ServedShard& shard) {
   co_return words;
 }
 
-Task<Observation> observe(ServedShard& shard, const std::string& group) {
-  if (!shard.groups().all().contains(group)) co_return fail(shard.groups().find(group).error());
-  const NodeState node = co_await shard.state();
-  co_return co_await shard.groups().all().at(group).observe(node);
+Task<Observation> observe(ShardCall& call) {
+  if (!call.shard.groups().all().contains(call.origin.group)) co_return fail(call.group().error());
+  const NodeState node = co_await call.shard.state();
+  co_return co_await call.shard.groups().all().at(call.origin.group).observe(node);
 }
 
-Task<GroupStatus> status(ServedShard& shard, const std::string& group) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->status();
-}
-
-Task<ReplicationMetrics> metrics(ServedShard& shard, const std::string& group) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->metrics();
-}
-
-Task<std::vector<Event>> events(ServedShard& shard, const std::string& group, std::uint64_t after,
-                                Writes writes) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  std::vector<Event> all;
-  for (const Json& saved : served->record->all()) {
-    if (auto event = parse_saved_event(saved)) all.push_back(*std::move(event));
-  }
-  if (writes == Writes::all) {
-    GODWIT_CO_TRY(const std::vector<Event> recent, co_await served->host->recent_events());
-    std::ranges::copy_if(recent, std::back_inserter(all), [](const Event& event) {
-      return event.type == EventType::write_replicated;
-    });
-  }
-  std::erase_if(all, [after](const Event& event) { return event.number <= after; });
-  co_return all;
-}
-
-Task<std::vector<Event>> recent_events(ServedShard& shard, const std::string& group,
-                                       std::uint64_t after) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->call(node::calls::events, after);
-}
-
-Task<std::vector<StoreProbe>> probe(ServedShard& shard, const std::string& group) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->call(node::probe);
-}
-
-Task<ObjectPage> list(ServedShard& shard, const std::string& group, const objects::PageQuery& query,
+Task<ObjectPage> list(ShardCall& call, const objects::PageQuery& query,
                       const ReadOptions& options) {
-  objects::DataKeys* const keys = shard.s3() == nullptr ? nullptr : shard.s3()->data_keys(group);
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
+  objects::DataKeys* const keys =
+      call.shard.s3() == nullptr ? nullptr : call.shard.s3()->data_keys(call.origin.group);
+  GODWIT_CO_TRY(ServedGroup * served, call.group());
   co_return co_await served->host->call(list_group_page, keys, query, options);
 }
 
-Task<ObjectCount> usage(ServedShard& shard, const std::string& group, const std::string& prefix,
-                        const std::string& request_id) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->call(count_below, prefix, request_id);
+Task<ObjectCount> usage(ShardCall& call, const std::string& prefix) {
+  GODWIT_CO_TRY(ServedGroup * served, call.group());
+  co_return co_await served->host->call(count_below, prefix, call.origin.request_id);
 }
 
-Task<Entries> uploads(ServedShard& shard, const std::string& group, const std::string& prefix,
-                      const std::string& request_id) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->call(open_uploads_below, prefix, request_id);
+Task<Entries> uploads(ShardCall& call, const std::string& prefix) {
+  GODWIT_CO_TRY(ServedGroup * served, call.group());
+  co_return co_await served->host->call(open_uploads_below, prefix, call.origin.request_id);
 }
 
-Task<Entries> buckets(ServedShard& shard, const std::string& request_id) {
-  GODWIT_CO_TRY(S3Endpoint* const s3, shard.find_s3());
-  co_return co_await s3->call(describe_buckets, request_id);
+Task<Entries> buckets(ShardCall& call) {
+  GODWIT_CO_TRY(S3Endpoint* const s3, call.shard.find_s3());
+  co_return co_await s3->call(describe_buckets, call.origin.request_id);
 }
 
-Task<ReviewPage> review(ServedShard& shard, const std::string& group, const ReviewQuery& query) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->call(node::review, query);
+Task<std::uint64_t> last_job(ShardCall& call) { co_return call.shard.jobs().last_number(); }
+
+Task<JobView> start_job(ShardCall& call, const JobRequest& request) {
+  GODWIT_CO_TRY(ServedGroup * served, call.shard.groups().find(request.group));
+  GODWIT_CO_CHECK(call.shard.jobs().start(*served, request));
+  co_return call.shard.jobs().find(request.number);
 }
 
-Task<std::uint64_t> last_job(ServedShard& shard) { co_return shard.jobs().last_number(); }
-
-Task<JobView> start_job(ServedShard& shard, const JobRequest& request) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(request.group));
-  GODWIT_CO_CHECK(shard.jobs().start(*served, request));
-  co_return shard.jobs().find(request.number);
+Task<JobView> job(ShardCall& call, std::uint64_t number) {
+  co_return call.shard.jobs().find(number);
 }
 
-Task<JobView> job(ServedShard& shard, std::uint64_t number) { co_return shard.jobs().find(number); }
+Task<std::vector<JobView>> jobs(ShardCall& call) { co_return call.shard.jobs().list(); }
 
-Task<std::vector<JobView>> jobs(ServedShard& shard) { co_return shard.jobs().list(); }
-
-Task<void> cancel_job(ServedShard& shard, std::uint64_t number) {
-  co_return shard.jobs().cancel(number);
+Task<void> cancel_job(ShardCall& call, std::uint64_t number) {
+  co_return call.shard.jobs().cancel(number);
 }
 
-Task<MoveReport> move_primary(ServedShard& shard, const std::string& group,
-                              const MoveOptions& options) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
-  co_return co_await served->host->call(node::move_primary, options);
-}
-
-Task<void> offer(ServedShard& shard, const std::string& group, std::vector<Change> changes) {
-  GODWIT_CO_TRY(ServedGroup * served, shard.groups().find(group));
+Task<void> offer(ShardCall& call, std::vector<Change> changes) {
+  GODWIT_CO_TRY(ServedGroup * served, call.group());
   if (!served->detector) co_return fail(Code::unavailable, "the shard does not detect changes");
-  std::erase_if(changes, [&](const Change& change) { return !shard.shard().holds(change.key); });
+  std::erase_if(changes,
+                [&](const Change& change) { return !call.shard.shard().holds(change.key); });
   co_return served->detector->offer(std::move(changes));
 }
 
-Task<Reencrypted> reencrypt(ServedShard& shard, const Reencryption& request) {
-  GODWIT_CO_TRY(S3Endpoint* const s3, shard.find_s3());
-  co_await shard.check_secret();
-  const NodeState node = co_await shard.state();
+Task<Reencrypted> reencrypt(ShardCall& call, const Reencryption& request) {
+  GODWIT_CO_TRY(S3Endpoint* const s3, call.shard.find_s3());
+  co_await call.shard.check_secret();
+  const NodeState node = co_await call.shard.state();
   for (const auto& [group, stores] : node.other_secrets) {
     if (stores.empty()) continue;
     co_return fail(Error(Code::precondition_failed,
@@ -308,59 +230,4 @@ Task<Reencrypted> reencrypt(ServedShard& shard, const Reencryption& request) {
 }
 
 }  // namespace shard_calls
-
-ShardCalls::ShardCalls(Service& service)
-    : service_(service), context_(service.world()), count_(service.config().layout.shards) {}
-
-ShardCalls ShardCalls::within(Duration timeout, CancelToken cancel) const {
-  ShardCalls limited = *this;
-  limited.context_ = context_.with_timeout(timeout).with_cancel(std::move(cancel));
-  limited.patience_ = {};
-  return limited;
-}
-
-ShardCalls ShardCalls::below(std::string_view prefix) const {
-  ShardCalls selected = *this;
-  if (!prefix.contains('/')) return selected;
-  selected.first_ = Shard{.count = service_.config().layout.shards}.index_of(prefix);
-  selected.count_ = 1;
-  return selected;
-}
-
-ServedShard* ShardCalls::fixed(std::uint32_t index) const {
-  return service_.has_fixed_shards() ? service_.shard(index).get() : nullptr;
-}
-
-Task<std::string> ShardCalls::send(std::uint32_t index, node::CallInfo call,
-                                   std::string arguments) const {
-  // The tunnel repeats a GET, and gives a POST a permit.
-  const bool is_write = call.kind == node::CallKind::write;
-  peers::Tunnelled request{peers::Door::api,
-                           index,
-                           {is_write ? "POST" : "GET", path_of_call(call)},
-                           is_write ? arguments.size() : 0};
-  if (!is_write) request.head.headers.set(http::kArgumentsHeader, to_base64(as_bytes(arguments)));
-  ViewBody body(as_bytes(arguments));
-  GODWIT_CO_TRY(const http::Response response,
-                co_await service_.router().tunnels().open(context_, request,
-                                                          is_write ? &body : nullptr, patience_));
-  auto answer = co_await read_all(*response.body, node::codec::kMaxFrameSize);
-  if (!answer)
-    co_return fail(
-        std::move(answer).error().with(is_write ? Outcome::unknown : Outcome::not_applied));
-  if (response.status == 200) co_return answer;
-  const auto error = node::codec::decode<std::optional<Error>>(*answer);
-  if (error && *error) co_return fail(**error);
-  co_return fail(Code::unavailable,
-                 fmt::format("a node responded with status {}", response.status));
-}
-
-asio::awaitable<void> answer_shard_call(ServedShard& shard, http::Exchange& exchange) {
-  Result<std::string> answer = co_await run_shard_call(shard, exchange);
-  http::ServerResponse response{.status = answer ? 200U : 422U};
-  response.body = answer ? *std::move(answer) : node::codec::encode(std::optional(answer.error()));
-  std::ignore =
-      co_await exchange.respond(std::move(response));  // the caller reports a lost response
-}
-
 }  // namespace godwit::daemon

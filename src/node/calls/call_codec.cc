@@ -92,7 +92,7 @@ void Decoder::read_member(Fields fields, DurationHistogram& histogram) {
 
 std::vector<Field> Decoder::split(std::string_view message, std::size_t known) {
   std::vector<Field> fields;
-  require(message.size() <= kMaxFrameSize);
+  require(std::in_range<int>(message.size()));
   if (message.empty() || !result_) return fields;
   const auto size = static_cast<int>(message.size());
   // NOLINTNEXTLINE(*-reinterpret-cast): the library reads unsigned bytes

@@ -10,7 +10,7 @@
 #include "base/checksum.h"
 #include "base/version.h"
 #include "http/calls.h"
-#include "node/calls/calls.h"
+#include "node/calls/table.h"
 #include "node/threads/stop_scope.h"
 
 namespace godwit::node {
@@ -22,31 +22,20 @@ constexpr Bytes kMaxHeldOutput = 64 * kKiB;
 
 struct CallHandler {
   CallInfo info;
+  bool spans_nodes = false;
   Task<std::string> (*run)(Call&, const std::string& arguments) = nullptr;
 };
 
 template <auto function>
-Task<std::string> run_encoded(Call& call, const std::string& encoded) {
-  GODWIT_CO_TRY(auto arguments,
-                codec::decode_arguments<typename CallType<function>::Arguments>(encoded));
-  const auto start = [&call](auto&... each) { return deferred(function, call, each...); };
-  const auto result = co_await std::apply(start, arguments);
-  if (!result) co_return fail(result.error());
-  if constexpr (std::is_void_v<ValueOf<function>>) {
-    co_return std::string();
-  } else {
-    co_return codec::encode(*result);
-  }
-}
-
-template <auto function>
-CallHandler handler_of(CallType<function> type) {
-  return {type.info(), run_encoded<function>};
+Task<std::string> run_here(Call& call, const std::string& arguments) {
+  return run_encoded<function>(
+      arguments, [&call](const auto&... each) { return deferred(function, call, each...); });
 }
 
 Result<CallHandler> find_handler(std::string_view name) {
-  static const auto handlers =
-      std::apply([](auto... types) { return std::array{handler_of(types)...}; }, kCalls);
+  static const auto handlers = calls::kLibraryCalls.map([]<class R>(const R& row) {
+    return CallHandler{row, R::kSpansNodes, run_here<R::kFunction>};
+  });
   for (const CallHandler& handler : handlers) {
     if (handler.info.name == name) return handler;
   }
@@ -94,8 +83,13 @@ class CallServer::Permit final : public WritePermit {
 /// One call, from its header to its last frame. As a Body, yields the request's bytes.
 class CallServer::Request final : public Body {
  public:
-  Request(CallServer& server, World& home, http::Exchange& exchange, BucketRules rules)
-      : server_(server), home_(home), exchange_(exchange), rules_(std::move(rules)) {}
+  Request(CallServer& server, World& home, http::Exchange& exchange, BucketRules rules,
+          RunAtNodes at_nodes)
+      : server_(server),
+        home_(home),
+        exchange_(exchange),
+        rules_(std::move(rules)),
+        at_nodes_(std::move(at_nodes)) {}
 
   Task<void> serve(const std::string& name) {
     using Kind = codec::Frame::Kind;
@@ -138,7 +132,7 @@ class CallServer::Request final : public Body {
       return server_.engine_.is_refusing() || exchange_.stopping().cancelled();
     };
     if (is_closing()) co_return decline(kClosing);
-    if (header_.deadline.process != server_.id_ && handler_.run != run_encoded<calls::greet>)
+    if (header_.deadline.process != server_.id_ && handler_.run != run_here<calls::greet>)
       co_return decline("another process now serves the group");
     GODWIT_CO_TRY(const auto arguments, co_await codec::Frame::read_from(*this, kMaxCallArguments));
 
@@ -152,7 +146,10 @@ class CallServer::Request final : public Body {
 
     // Upkeep states a cancellation inside its report.
     const bool is_cancelled = is_upkeep || (!result && result.error().code() == Code::cancelled);
-    if (!is_closing() || (has_started_ && !is_cancelled)) co_return result;
+    // A call that spans nodes enters the engine again, and a closing engine refuses it then.
+    const bool is_refused =
+        handler_.spans_nodes && !result && result.error().code() == Code::precondition_failed;
+    if (!is_closing() || (has_started_ && !is_cancelled && !is_refused)) co_return result;
     co_return decline(kClosing, result ? Outcome::not_applied : result.error().outcome());
   }
 
@@ -173,11 +170,12 @@ class CallServer::Request final : public Body {
               .emit = std::bind_front(&Request::emit, this),
               .rules = rules_};
     CancelRegistration if_cancelled;
+    std::shared_ptr<Permit> permit;
     if (handler_.info.kind == CallKind::write) {
       const MonoTime deadline(header_.deadline.time);
       is_declined_ = call.context.world().mono_now() >= deadline;
       if (is_declined_) co_return fail(write_expired());
-      const auto permit = std::make_shared<Permit>(call.context, deadline);
+      permit = std::make_shared<Permit>(call.context, deadline);
       server_.permits_[header_.id] = permit;
       call.context = call.context.with_permit(permit);
       // The abort reaches the home thread before the result does, so the exchange is still alive.
@@ -186,7 +184,10 @@ class CallServer::Request final : public Body {
     }
     has_started_ = true;
     const auto entry = server_.running_.emplace(++server_.started_, handler_.info.kind).first;
-    Result<std::string> result = co_await handler_.run(call, arguments);
+    auto running = handler_.spans_nodes && at_nodes_
+                       ? at_home(at_nodes_({handler_.info, arguments}, permit))
+                       : handler_.run(call, arguments);
+    Result<std::string> result = co_await std::move(running);
     server_.running_.erase(entry);
     server_.permits_.erase(header_.id);
     co_return result;
@@ -203,6 +204,7 @@ class CallServer::Request final : public Body {
   World& home_;
   http::Exchange& exchange_;
   const BucketRules rules_;
+  const RunAtNodes at_nodes_;
   CallHeader header_;
   CallHandler handler_;
   std::string output_;  ///< frames that have not been sent
@@ -215,8 +217,8 @@ CallServer::CallServer(Engine& engine, Session& session) : engine_(engine), sess
 }
 
 Task<void> CallServer::serve(World& home, http::Exchange& exchange, std::string name,
-                             BucketRules rules) {
-  Request request(*this, home, exchange, std::move(rules));
+                             BucketRules rules, RunAtNodes at_nodes) {
+  Request request(*this, home, exchange, std::move(rules), std::move(at_nodes));
   co_return co_await request.serve(name);
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "http/server.h"
+#include "node/calls/row.h"
 #include "node/session/session.h"
 
 namespace godwit::objects {
@@ -14,17 +15,14 @@ struct Object;
 
 namespace godwit::node {
 
-/// Determines what happens to a call whose server stops.
-enum class CallKind : std::uint8_t {
-  repeatable,  ///< A closing owner finishes the call. The client may repeat it.
-  upkeep,      ///< A closing owner interrupts this long call, and the client repeats it.
-  write        ///< The call is finished too, but is fenced, and repeated only if it had no effect.
-};
-
 /// Applies the rules of the S3 bucket that contains an object. Runs on the engine thread.
 using BucketRules = std::function<Task<void>(objects::Object&, CallKind)>;
 
-/// Executes the calls (calls.h) of libraries in other processes. The owner of a data_dir receives
+/// Runs a call at the nodes of its scope, and returns the encoded value. The task runs on the
+/// thread that has received the call. The permit is null unless the call is a write.
+using RunAtNodes = std::function<Task<std::string>(EncodedCall, std::shared_ptr<WritePermit>)>;
+
+/// Executes the calls (table.h) of libraries in other processes. The owner of a data_dir receives
 /// these calls on a Unix socket, and a daemon on its HTTP API.
 ///
 /// Each write carries a deadline on this server's clock, which becomes its WritePermit. The client
@@ -41,9 +39,9 @@ class CallServer {
   CallServer(Engine& engine, Session& session);
 
   /// Executes the call `name`, and responds. Runs on the thread of `home`, which owns `exchange`.
-  /// `rules` may be null. Errors: those of sending the response.
+  /// Only a daemon passes `rules` and `at_nodes`. Errors: those of sending the response.
   [[nodiscard]] Task<void> serve(World& home, http::Exchange& exchange, std::string name,
-                                 BucketRules rules);
+                                 BucketRules rules = {}, RunAtNodes at_nodes = {});
 
   /// Moves the deadline of the write `call`. Returns the time that the write needs for its start.
   [[nodiscard]] Duration extend(std::uint64_t call, MonoTime deadline);

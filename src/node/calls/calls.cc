@@ -39,21 +39,14 @@ Task<objects::Object> object_of(const Call& call, CallKind kind, const std::stri
   co_return object;
 }
 
-/// An `objects::FindBucket` that follows the rules of `call`.
-Task<std::optional<objects::Bucket>> bucket_of_call(const Call& call, const std::string& key) {
-  if (!call.rules || !catalog::kind_of(key).is_user_data) co_return std::nullopt;
-  const ReadOptions reads;
-  GODWIT_CO_TRY(const objects::Object object,
-                co_await object_of(call, CallKind::write, key, reads));
-  const objects::Bucket& bucket = object.bucket;
-  if (bucket.encrypts() || (bucket.state && bucket.state->settings->notifications))
-    co_return bucket;
-  co_return std::nullopt;
+/// Returns the context of `call`, with `name` as its request ID unless the caller has given one.
+Context named(const Call& call, const std::string& name) {
+  return call.context.request_id().empty() ? call.context.with_request_id(name) : call.context;
 }
 
 /// Puts `body`, or deletes the key if `body` is null.
-Task<Receipt> write(Call& call, const std::string& key, transfer::Incoming* body,
-                    const WriteOptions& options) {
+Task<Receipt> write_key(Call& call, const std::string& key, transfer::Incoming* body,
+                        const WriteOptions& options) {
   const Context context = context_of(call, options.timeout, options.request_id);
   const ReadOptions reads{.timeout = options.timeout, .request_id = options.request_id};
   GODWIT_CO_TRY(const objects::Object object,
@@ -171,11 +164,11 @@ Task<Receipt> put(Call& call, const std::string& key, std::optional<Bytes> size,
                   const WriteOptions& options) {
   if (!objects::envelope_in(options.metadata).empty()) co_return objects::ciphertext_uploaded();
   transfer::Incoming body{.body = call.upload, .size = size};
-  co_return co_await write(call, key, &body, options);
+  co_return co_await write_key(call, key, &body, options);
 }
 
 Task<Receipt> remove(Call& call, const std::string& key, const WriteOptions& options) {
-  return write(call, key, nullptr, options);
+  return write_key(call, key, nullptr, options);
 }
 
 Task<Head> get(Call& call, const std::string& key, const ReadOptions& options) {
@@ -219,17 +212,23 @@ Task<std::vector<ListEntry>> list(Call& call, const ListRange& range, const Read
 }
 
 Task<void> resolve(Call& call, const std::string& id, ReviewAction action) {
-  const Context context = context_of(call, {}, "resolve");
-  Session& session = call.session;
-  const objects::FindBucket find = std::bind_front(bucket_of_call, std::cref(call));
-  co_return co_await session.admin().archive().resolve(context, id, action, find);
+  const Context context = named(call, "resolve");
+  co_return co_await call.session.admin().archive().resolve(context, id, action, call.find_bucket);
 }
 
 Task<RestoreReport> restore(Call& call, const RestoreOptions& options) {
-  const Context context = context_of(call, {}, "restore");
-  Session& session = call.session;
-  const objects::FindBucket find = std::bind_front(bucket_of_call, std::cref(call));
-  co_return co_await session.admin().archive().restore(context, options, find);
+  const Context context = named(call, "restore");
+  co_return co_await call.session.admin().archive().restore(context, options, call.find_bucket);
+}
+
+Task<RestoreReport> undelete(Call& call, const RestoreOptions& options) {
+  const Context context = named(call, "undelete");
+  co_return co_await call.session.admin().archive().undelete(context, options, call.find_bucket);
+}
+
+Task<DeletedPage> list_deleted(Call& call, const DeletedQuery& query) {
+  const Context context = call.session.context({}, std::string(call.context.request_id()));
+  co_return co_await call.session.admin().archive().list_deleted(context, query);
 }
 
 Task<RepairReport> verify(Call& call, const std::string& target, VerifyOptions options) {
@@ -266,9 +265,22 @@ Task<JobStatus> await_job(Call& call, const JobTicket& ticket, Duration timeout)
 
 GroupStatus status(Session& session) { return session.status(); }
 
+GroupStatus node_status(Session& session) { return session.status(); }
+
 ReplicationMetrics metrics(Session& session) { return session.group().metrics(); }
 
-std::vector<Event> events(Session& session, std::uint64_t after) {
+EventLogs events(Call& call, const EventQuery& query) {
+  std::vector<Event> all = call.saved_events ? call.saved_events() : std::vector<Event>();
+  const std::uint64_t last_saved = all.empty() ? 0 : all.back().number;
+  for (Event& event : new_events(call, query.after)) {
+    const bool is_write = event.type == EventType::write_replicated;
+    if (is_write ? !query.omits_writes : event.number > last_saved) all.push_back(std::move(event));
+  }
+  std::erase_if(all, [&query](const Event& event) { return event.number <= query.after; });
+  return {.logs = {{.events = std::move(all)}}};
+}
+
+std::vector<Event> new_events(Session& session, std::uint64_t after) {
   return session.group().events().recent(after);
 }
 

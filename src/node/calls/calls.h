@@ -1,15 +1,16 @@
 #pragma once
 
-#include <tuple>
-
-#include "node/calls/call_codec.h"
 #include "node/calls/call_server.h"
+#include "node/calls/combine.h"
 #include "node/session/admin.h"
 #include "world/remote_clock.h"
 
-// The operations that a library can run in its own process or in another. To add one, write a
-// function whose first parameter is a Call or a Session, and list it in `kCalls`. ReplicatedStore
-// and ReplicationManager document the effects. Thread safety: engine thread only.
+namespace godwit {
+BOOST_DESCRIBE_ENUM(Depth, all, level)
+}
+
+// The functions of table.h, each of which works on one shard of one node. ReplicatedStore and
+// ReplicationManager document the effects. Thread safety: engine thread only.
 namespace godwit::node {
 
 /// Output that precedes the result of a call.
@@ -28,7 +29,10 @@ struct Call {
   Context context;  ///< has no deadline, and is cancelled if the caller gives up
   Body* upload = nullptr;
   UpdateSink emit;
+  // Only a daemon sets these functions.
   BucketRules rules = {};
+  objects::FindBucket find_bucket = {};
+  std::function<std::vector<Event>()> saved_events = {};  ///< in order, without those of writes
 
   operator Session&() const { return session; }
 };
@@ -55,8 +59,10 @@ struct JobTicket {
   std::uint64_t number = 0;
 };
 
-/// The number of entries in each page of a listing but the last.
-inline constexpr std::size_t kListPageSize = 1000;
+struct EventQuery {
+  std::uint64_t after = 0;    ///< only the events with a higher number
+  bool omits_writes = false;  ///< omits `write_replicated`
+};
 
 namespace calls {
 
@@ -77,6 +83,8 @@ namespace calls {
                                                 const ReadOptions& options);
 [[nodiscard]] Task<void> resolve(Call& call, const std::string& id, ReviewAction action);
 [[nodiscard]] Task<RestoreReport> restore(Call& call, const RestoreOptions& options);
+[[nodiscard]] Task<RestoreReport> undelete(Call& call, const RestoreOptions& options);
+[[nodiscard]] Task<DeletedPage> list_deleted(Call& call, const DeletedQuery& query);
 
 // Comparisons, which emit their findings and progress.
 [[nodiscard]] Task<RepairReport> verify(Call& call, const std::string& target,
@@ -92,65 +100,13 @@ namespace calls {
 
 // Monitoring.
 [[nodiscard]] GroupStatus status(Session& session);
+/// Like `status`, but the table keeps this call at one node.
+[[nodiscard]] GroupStatus node_status(Session& session);
 [[nodiscard]] ReplicationMetrics metrics(Session& session);
-[[nodiscard]] std::vector<Event> events(Session& session, std::uint64_t after);
+[[nodiscard]] EventLogs events(Call& call, const EventQuery& query);
+/// Returns the events above the number `after` that are still in memory, in order.
+[[nodiscard]] std::vector<Event> new_events(Session& session, std::uint64_t after);
 
 }  // namespace calls
-
-struct CallInfo {
-  std::string_view name;
-  CallKind kind = CallKind::repeatable;
-};
-
-template <auto function>
-struct CallType;
-template <class R, class First, class... Args, R (*function)(First&, Args...)>
-struct CallType<function> {  // NOLINT(*-member-init): each call gives its kind
-  using Arguments = std::tuple<std::remove_cvref_t<Args>...>;
-  using Value = typename AsResult<R>::type::value_type;
-
-  std::string_view name;
-  CallKind kind;
-
-  [[nodiscard]] static std::string encode(const std::remove_cvref_t<Args>&... args) {
-    return codec::encode(args...);
-  }
-  [[nodiscard]] CallInfo info() const { return {name, kind}; }
-};
-template <auto function>
-using ValueOf = typename CallType<function>::Value;
-
-/// All calls. Rename a call if its meaning changes.
-inline constexpr std::tuple kCalls{CallType<calls::greet>{"greet", CallKind::repeatable},
-                                   CallType<calls::extend>{"extend", CallKind::repeatable},
-                                   CallType<calls::finish>{"finish", CallKind::upkeep},
-                                   CallType<calls::put>{"put", CallKind::write},
-                                   CallType<calls::remove>{"remove", CallKind::write},
-                                   CallType<calls::get>{"get", CallKind::repeatable},
-                                   CallType<calls::head>{"head", CallKind::repeatable},
-                                   CallType<calls::list>{"list", CallKind::repeatable},
-                                   CallType<calls::resolve>{"resolve", CallKind::write},
-                                   CallType<calls::restore>{"restore", CallKind::write},
-                                   CallType<calls::verify>{"verify", CallKind::upkeep},
-                                   CallType<calls::repair>{"repair", CallKind::upkeep},
-                                   CallType<calls::sync>{"sync", CallKind::upkeep},
-                                   CallType<calls::begin_job>{"begin_job", CallKind::repeatable},
-                                   CallType<calls::job_status>{"job_status", CallKind::repeatable},
-                                   CallType<calls::await_job>{"await_job", CallKind::upkeep},
-                                   CallType<calls::status>{"status", CallKind::repeatable},
-                                   CallType<calls::metrics>{"metrics", CallKind::repeatable},
-                                   CallType<calls::events>{"events", CallKind::repeatable},
-                                   CallType<probe>{"probe", CallKind::repeatable},
-                                   CallType<review>{"review", CallKind::repeatable},
-                                   CallType<versions>{"versions", CallKind::repeatable},
-                                   CallType<import_change>{"import_change", CallKind::repeatable},
-                                   CallType<scan>{"scan", CallKind::upkeep},
-                                   CallType<set_workers>{"set_workers", CallKind::repeatable},
-                                   CallType<set_alerts>{"set_alerts", CallKind::repeatable},
-                                   CallType<pause>{"pause", CallKind::write},
-                                   CallType<resume>{"resume", CallKind::write},
-                                   CallType<move_primary>{"move_primary", CallKind::write},
-                                   CallType<pause_failover>{"pause_failover", CallKind::write},
-                                   CallType<resume_failover>{"resume_failover", CallKind::write}};
 
 }  // namespace godwit::node

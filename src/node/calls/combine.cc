@@ -196,7 +196,9 @@ void combine(ReviewPage& all, const ReviewPage& part) {
   using namespace combining;
   using T = ReviewPage;
   by_rules(all, part, kAppend(&T::items), matched(kFirst, std::identity())(&T::skipped));
-  std::ranges::sort(all.items, {}, &ReviewItem::id);
+  // Several nodes can have archived the same write.
+  std::ranges::stable_sort(all.items, {}, &ReviewItem::id);
+  all.items.erase(std::ranges::unique(all.items, {}, &ReviewItem::id).begin(), all.items.end());
 }
 
 void combine(std::vector<StoreProbe>& all, const std::vector<StoreProbe>& part) {
@@ -209,9 +211,59 @@ void combine(std::vector<ListEntry>& all, const std::vector<ListEntry>& part) {
   all = std::move(both);
 }
 
+void add_node(GroupStatus& all, const std::string& /*store*/, const Result<GroupStatus>& reply) {
+  using namespace combining;
+  using T = GroupStatus;
+  if (!reply) return;
+  kMax(&T::conflicts, &T::set_aside, &T::primary_holes).apply(all, *reply);
+  kSum(&T::removals_held).apply(all, *reply);
+  matched(kFirst, &ScrubStatus::store)(&T::scrubs).apply(all, *reply);
+  matched(kFirst, &BackgroundFailure::store, &BackgroundFailure::work)(&T::background_failures)
+      .apply(all, *reply);
+}
+
+void add_node(ReviewPage& all, const std::string& store, const Result<ReviewPage>& reply) {
+  combine(all, reply.value_or(ReviewPage{.skipped = {store}}));
+}
+
 }  // namespace godwit
 
 namespace godwit::node {
+
+void cut_to_page(ReviewPage& page, const ReviewQuery& query) {
+  page.items.resize(std::min(page.items.size(), query.most));
+}
+
+void cut_to_page(std::vector<ListEntry>& page, const ListRange& /*range*/,
+                 const ReadOptions& /*options*/) {
+  page.resize(std::min(page.size(), kListPageSize));
+}
+
+std::vector<std::pair<std::string, Event>> EventLogs::timeline() const {
+  std::map<std::string, std::vector<std::vector<Event>>> by_node;
+  for (const ShardLog& log : logs) by_node[log.node].push_back(log.events);
+  std::vector<std::pair<std::string, Event>> all;
+  for (const auto& [node, by_shard] : by_node) {
+    for (Event& event : EventMerger().merge(by_shard)) all.emplace_back(node, std::move(event));
+  }
+  // The numbers follow the time, and never go back with a node's clock.
+  std::ranges::stable_sort(all, {}, [](const auto& entry) { return entry.second.number; });
+  return all;
+}
+
+void combine(EventLogs& all, const EventLogs& part) {
+  using namespace combining;
+  using T = EventLogs;
+  by_rules(all, part, kAppend(&T::logs), matched(kFirst, std::identity())(&T::unreachable));
+}
+
+void add_node(EventLogs& all, const std::string& store, const Result<EventLogs>& reply) {
+  if (reply && reply->logs.size() == 1) {
+    all.logs.push_back({store, reply->logs.front().events});
+  } else {
+    all.unreachable.push_back(store);
+  }
+}
 
 Task<MoveReport> move_primaries(World& world, MovableShards shards, MoveOptions options) {
   if (shards.count == 1) co_return co_await shards.move(0, options);

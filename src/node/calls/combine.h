@@ -10,7 +10,7 @@
 #include "node/session/session.h"
 #include "world/signal.h"
 
-// Presents the shards of a group as one group, for the daemon and for its libraries.
+// Presents the shards and the nodes of a group as one group, for the daemon and for its libraries.
 namespace godwit {
 
 // Each function adds one shard's value to that of other shards. A result never overstates: states
@@ -24,13 +24,40 @@ void combine(RepairReport& all, const RepairReport& part);
 void combine(SyncAllReport& all, const SyncAllReport& part);
 void combine(ScanReport& all, const ScanReport& part);
 void combine(std::vector<StoreProbe>& all, const std::vector<StoreProbe>& part);
-// The caller cuts these sorted pages to the size that it has asked each shard for.
 void combine(ReviewPage& all, const ReviewPage& part);
 void combine(std::vector<ListEntry>& all, const std::vector<ListEntry>& part);
+
+// Each function adds the reply of the node of `store` to this node's value.
+/// Adds only the figures that nodes do not report to each other. Several nodes can have archived
+/// the same write, so those counts are lower bounds. `all` already shows an unreachable node.
+void add_node(GroupStatus& all, const std::string& store, const Result<GroupStatus>& reply);
+void add_node(ReviewPage& all, const std::string& store, const Result<ReviewPage>& reply);
 
 }  // namespace godwit
 
 namespace godwit::node {
+
+/// The number of entries in each page of a listing but the last.
+inline constexpr std::size_t kListPageSize = 1000;
+
+// These functions cut a combined page to the size that each part was asked for.
+void cut_to_page(ReviewPage& page, const ReviewQuery& query);
+void cut_to_page(std::vector<ListEntry>& page, const ListRange& range, const ReadOptions& options);
+
+/// The events of any number of shards and nodes. A node is named by a store, and this node by "".
+struct EventLogs {
+  struct ShardLog {
+    std::string node = {};
+    std::vector<Event> events = {};
+  };
+  std::vector<ShardLog> logs = {};
+  std::vector<std::string> unreachable = {};
+
+  /// Returns each event with its node, oldest first, and only once for all shards of that node.
+  [[nodiscard]] std::vector<std::pair<std::string, Event>> timeline() const;
+};
+void combine(EventLogs& all, const EventLogs& part);
+void add_node(EventLogs& all, const std::string& store, const Result<EventLogs>& reply);
 
 /// Runs `ask` for the shards 0 to `count` - 1 concurrently, and returns the results in that order.
 template <class T>
