@@ -195,9 +195,10 @@ TEST(Crc, known_answers_for_any_chunking) {
 TEST(Crc, a_long_input_has_the_crc_of_its_single_bytes) {
   std::string text;
   Crc32c by_byte;
-  for (std::size_t i = 0; i < 10'000; ++i) {
+  for (std::size_t i = 0; i < 21'000; ++i) {
     text += static_cast<char>(i * i / 7);
     by_byte.update(as_bytes(text).last(1));
+    if (i > 10'000 && i % 101 != 0) continue;
     ASSERT_EQ(crc32c(as_bytes(text)), by_byte.value()) << i;
   }
 }

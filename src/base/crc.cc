@@ -5,7 +5,7 @@
 #include <cstring>
 
 #ifdef __x86_64__
-#include <nmmintrin.h>
+#include <immintrin.h>
 #endif
 
 namespace godwit {
@@ -109,6 +109,53 @@ __attribute__((target("sse4.2"))) std::uint32_t run_lanes(std::uint32_t state, B
   }
   return run_sse42(state, bytes);
 }
+
+/// Returns x^exponent modulo the CRC-32C polynomial, in reflected form.
+consteval std::uint32_t power_of_x(std::size_t exponent) {
+  std::uint32_t power = 0x80000000;
+  for (; exponent > 0; --exponent) power = (power >> 1) ^ ((power & 1) * kCastagnoli);
+  return power;
+}
+
+/// Keeps two units of the processor busy. Carry-less multiplications fold the first half of each
+/// chunk into 128 bytes with the same CRC, while the CRC instruction runs over four further lanes.
+/// Source: Gopal et al., "Fast CRC Computation for Generic Polynomials Using PCLMULQDQ
+/// Instruction".
+__attribute__((target("sse4.2,avx2,vpclmulqdq"))) std::uint32_t run_fused(std::uint32_t state,
+                                                                          ByteSpan bytes) {
+  constexpr std::size_t kVector = sizeof(__m256i);
+  constexpr std::size_t kLanes = 4;
+  constexpr std::size_t kHalf = kLanes * kLane;
+  // These factors move the two words of each 16 bytes forward by one round of all vectors.
+  constexpr std::int64_t kFirst = power_of_x(8 * kLanes * kVector + 31);
+  constexpr std::int64_t kSecond = power_of_x(8 * kLanes * kVector - 33);
+  const __m256i factors{kFirst, kSecond, kFirst, kSecond};
+  for (; bytes.size() >= 2 * kHalf; bytes = bytes.subspan(2 * kHalf)) {
+    const std::byte* const chunk = bytes.data();
+    std::array<__m256i, kLanes> folded{};
+    std::array<std::uint64_t, kLanes> lanes{};
+    for (std::size_t at = 0; at < kLane; at += kVector) {
+#pragma unroll
+      for (std::size_t i = 0; i < kLanes; ++i) {
+        __m256i next{};
+        std::memcpy(&next, chunk + kLanes * at + i * kVector, kVector);
+        folded[i] = next ^ _mm256_clmulepi64_epi128(folded[i], factors, 0x00) ^
+                    _mm256_clmulepi64_epi128(folded[i], factors, 0x11);
+#pragma unroll
+        for (std::size_t word = 0; word < kVector; word += kStep)
+          lanes[i] = _mm_crc32_u64(lanes[i], load(chunk + kHalf + i * kLane + at + word));
+      }
+    }
+    const std::array<__m256i, kLanes> remainder = folded;  // lets `folded` stay in registers
+    std::uint64_t joined = state;
+    for (std::size_t i = 0; i < kLanes; ++i) joined = skip_lane(joined);
+    joined ^= run_sse42(0, std::as_bytes(std::span(remainder)));
+#pragma unroll
+    for (std::size_t i = 0; i < kLanes; ++i) joined = skip_lane(joined) ^ lanes[i];
+    state = static_cast<std::uint32_t>(joined);
+  }
+  return run_lanes(state, bytes);
+}
 #endif
 
 }  // namespace
@@ -116,8 +163,10 @@ __attribute__((target("sse4.2"))) std::uint32_t run_lanes(std::uint32_t state, B
 void Crc32c::update(ByteSpan bytes) {
 #ifdef __x86_64__
   static const bool has_sse42 = __builtin_cpu_supports("sse4.2") != 0;
+  static const bool can_fuse =
+      __builtin_cpu_supports("avx2") != 0 && __builtin_cpu_supports("vpclmulqdq") != 0;
   if (has_sse42) {
-    state_ = run_lanes(state_, bytes);
+    state_ = can_fuse ? run_fused(state_, bytes) : run_lanes(state_, bytes);
     return;
   }
 #endif
