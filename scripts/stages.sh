@@ -218,7 +218,7 @@ stage_optimised() {
   step lost_disks "${campaign[@]}" --with lost_disks --seeds 1 100
   step owners "${campaign[@]}" --with owners --seeds 1 8
   pytest_command release
-  step pytest "${pytest[@]}" --stage optimised
+  step pytest "${pytest[@]}" --stage optimised tests/e2e # The other folders need the Python package.
 }
 
 stage_fresh_seeds() {
