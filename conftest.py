@@ -52,6 +52,8 @@ def pytest_addoption(parser):
                      help="the number of keys in test_hostile_objects.py (default: 40)")
     parser.addoption("--full-programs", action="store_true",
                      help="use 20 kills and 50 jobs in test_library_programs.py")
+    parser.addoption("--power-cuts", type=int, default=50,
+                     help="the minimum total number of cuts in power_cuts.py (default: 50)")
     parser.addoption("--shards", type=int,
                      help="run only the tests with a daemon, and give its groups this many shards")
     parser.addoption("--no-servers", action="store_true",

@@ -10,6 +10,8 @@ function(godwit_export_public_names target)
     file(READ ${header} text)
     # Only the declarations at namespace scope begin in the first column.
     string(REPLACE "[[nodiscard]] " "" text "${text}")
+    # A nested namespace is exported as a whole.
+    string(REPLACE "\nnamespace godwit::" "\nclass " text "${text}")
     string(REGEX MATCHALL "\n(class|struct) [A-Za-z0-9]+ |\n[A-Za-z][^\n(=;/]* [a-z0-9_]+[(]"
            declarations "${text}")
     foreach(declaration IN LISTS declarations)

@@ -51,6 +51,9 @@ install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/README.md
 # Install the runbook and the pages that it links to, for operators without network access.
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md" PATTERN "*.svg"
         PATTERN decisions EXCLUDE)
+# The guides to the libraries quote these programs.
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples DESTINATION ${CMAKE_INSTALL_DOCDIR}
+        FILES_MATCHING PATTERN "*.cc" PATTERN "*.h" PATTERN "*.py" PATTERN "*.md")
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/pg/docs DESTINATION ${CMAKE_INSTALL_DOCDIR}/pg FILES_MATCHING PATTERN "*.md")
 install(FILES ${CMAKE_SOURCE_DIR}/pg/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/pg)
 

@@ -46,6 +46,12 @@ int run(const std::string& lab) {
   if (!manager.verify("nyc3", {}, sink).value().is_consistent()) return 1;
   std::cout << "Regions are synchronized\n";
 
+  const godwit::RetentionOptions dumps{.default_type = godwit::BackupType::full};
+  const auto decisions = manager.apply_retention({.last = 1}, dumps).value();
+  for (const auto& decision : decisions)
+    std::cout << (decision.is_kept() ? "Kept " : "Deleted ") << decision.backup.key << '\n';
+  if (std::filesystem::exists(lab + "/nyc3/monday.bak")) return 1;
+
   const auto kpis = manager.kpis({.queue = 10, .bytes_per_second = 10e6}).value();
   std::cout << "Replication lag: " << kpis.lag_seconds.value << " seconds\n";
   return store->close().value().drained ? 0 : 1;

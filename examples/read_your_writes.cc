@@ -1,26 +1,48 @@
-// Writes a row to a PostgreSQL primary and reads it back from a standby.
-#include <cstdio>
+// Writes a row to a PostgreSQL primary, reads it back from a standby, and checks the servers.
+// The arguments are the servers' URLs. The database needs `create table t (i int, v text)`.
+#include <chrono>
+#include <exception>
+#include <iostream>
 #include <string>
+#include <vector>
 
 #include "godwit/postgres.h"
+#include "scratch_directory.h"
+
+namespace {
+
+using godwit::postgres::Cluster;
+
+// Elements: B2 B4
+void write_and_read(Cluster& db) {
+  const auto written = db.write("insert into t values ($1, $2)", {"1", "tea"}).value();
+  // With the token, only a standby that has replayed the write serves the read.
+  const auto rows =
+      db.read("select v from t where i = $1", {"1"}, {.token = written.token}).value();
+  expect(rows.size() == 1);
+  std::cout << "Read: " << rows.at(0, 0).value_or("NULL") << '\n';
+}
+
+// Elements: B3 B5 B16
+void check_servers(Cluster& db) {
+  wait_until([&] { return db.is_synchronized(std::chrono::seconds(1)) && db.lag(); });
+  std::cout << "The standbys are synchronized\n";
+  wait_until([&] { return db.read("select pg_is_in_recovery()").value().at(0, 0) == "t"; });
+  std::cout << "A standby serves the reads\n";
+  for (const godwit::postgres::ServerStatus& server : db.health().servers)
+    std::cout << to_string(server.role) << ": " << to_string(server.health) << '\n';
+}
+
+}  // namespace
 
 int main(int argc, char** argv) {
-  using godwit::postgres::Cluster;
-  const std::string servers = argc > 1 ? argv[1] : "postgres://a,b,c/shop";
-
-  const auto db = Cluster::open({.servers = {servers}});
-  if (!db) {
-    std::fprintf(stderr, "%s\n", db.error().to_string().c_str());
+  try {
+    const auto db = Cluster::open({.servers = {argv + 1, argv + argc}}).value();
+    write_and_read(*db);
+    check_servers(*db);
+    return 0;
+  } catch (const std::exception& failure) {
+    std::cerr << failure.what() << '\n';
     return 1;
   }
-  const auto written = (*db)->write("insert into t values ($1, $2)", {"1", "tea"});
-  if (!written) {
-    std::fprintf(stderr, "%s (%s)\n", written.error().to_string().c_str(),
-                 std::string(to_string(written.error().outcome())).c_str());
-    return 1;
-  }
-  const auto rows = (*db)->read("select v from t where i = $1", {"1"}, {.token = written->token});
-  if (!rows || rows->size() != 1) return 1;
-  std::printf("%s\n", std::string(rows->at(0, 0).value_or("")).c_str());
-  return 0;
 }

@@ -15,8 +15,9 @@ if(NOT DEFINED Python_EXECUTABLE AND EXISTS /usr/bin/python3)
 endif()
 find_package(pybind11 2.10 REQUIRED)
 
-pybind11_add_module(godwit_python NO_EXTRAS native/answers.cc native/convert.cc native/errors.cc native/files.cc native/module.cc native/own_log.cc native/own_store.cc native/sigterm.cc)
+pybind11_add_module(godwit_python NO_EXTRAS native/answers.cc native/convert.cc native/errors.cc native/files.cc native/module.cc native/own_log.cc native/own_store.cc native/sigterm.cc native/single_store.cc native/tracing.cc)
 target_link_libraries(godwit_python PRIVATE godwit::static)
+target_sources(godwit_python PRIVATE native/databases.cc)
 # Do not export the symbols of the static libraries to other modules.
 target_link_options(godwit_python PRIVATE -Wl,--exclude-libs,ALL)
 set_target_properties(godwit_python PROPERTIES

@@ -11,12 +11,14 @@ from collections import defaultdict
 
 LOCK = "src/node/calls/fields.lock"
 # The headers that declare calls, and those that define the calls' types.
-CALLS = ["src/node/calls/calls.h", "src/node/session/admin.h", "src/daemon/service/shard_calls.h"]
+CALLS = ["src/node/calls/calls.h", "src/node/session/admin.h", "src/daemon/service/shard_calls.h",
+         "src/daemon/service/node_calls.h"]
 TYPES = ["include/godwit/*.h", "src/daemon/*/*.h", "src/*/interface/*.h", "src/base/severity.h",
          "src/node/calls/*.h", "src/objects/protocol/listing.h", "src/store/store.h",
-         "src/world/remote_clock.h"]
+         "src/world/remote_clock.h", "src/gateway/protocol/audit_record.h"]
 # These structs are named in CALLS, but never leave their process.
-LOCAL = {"Call", "CallInfo", "CallKind", "NodeLink", "ServedGroup", "ShardCall", "StoreConfig", "WritesKeys"}
+LOCAL = {"Call", "CallInfo", "CallKind", "NodeCall", "NodeLink", "ServedGroup", "ShardCall",
+         "StoreConfig", "WritesKeys"}
 
 
 def expand(patterns):

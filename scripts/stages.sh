@@ -8,7 +8,7 @@ sanitizer_stages=(sanitizers races)
 rotating_stages=(tools ceph patroni browser chaos shards simulation sanitizers_long races_long optimised containers)
 ci_seconds=$((75 * 60))
 # CI never runs these stages: they draw random inputs, have a time limit, or need the whole machine.
-other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation tidy debian12)
+other_stages=(fresh_seeds debian13 release fuzz disasters hostile programs starvation power_cuts tidy debian12)
 
 # A rotating stage runs directly after the sanitizers if these paths have changed since its last pass.
 declare -A paths_of_stage=(
@@ -124,6 +124,8 @@ stage_swarm() {
   step run "${campaign[@]}" --seeds 1 400
   step lost_disks "${campaign[@]}" --with lost_disks --seeds 1 50
   step owners "${campaign[@]}" --with owners --seeds 1 4
+  step one_store "${campaign[@]}" --with one_store --seeds 1 100
+  step local_targets "${campaign[@]}" --with local_targets --seeds 1 100
 }
 
 stage_e2e() {
@@ -207,8 +209,14 @@ stage_starvation() {
   step pytest "${pytest[@]}" tests/e2e/starved_sites.py
 }
 
+stage_power_cuts() {
+  step build build light godwit || return
+  workers=1 pytest_command light # each test keeps a daemon and four clients busy
+  step pytest env GODWIT_TEST_CORE=log "${pytest[@]}" --timeout 1800 tests/e2e/power_cuts.py
+}
+
 stage_simulation() {
-  step build build light godwit_sim catalog_trace library_test || return
+  step build build light godwit_sim catalog_trace library_test log_model_test || return
   run_ctest light --label-regex long
 }
 

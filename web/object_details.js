@@ -1,4 +1,4 @@
-// The panel for one object: preview, metadata, tags, regions and versions.
+// The panel for one object: preview, metadata, tags, regions, versions and changes.
 
 import {api, get, post, send, StaleError} from './api.js';
 import {Button} from './dialog.js';
@@ -13,6 +13,8 @@ const kMaxTextPreview = 64 * 1024;
 const kMaxImagePreview = 8 * 1024 ** 2;
 const kLocationInterval = 5000;
 const kVersionsPerPage = 20;
+const kChangesPerPage = 10;
+const kMaxChanges = 1000;
 const kMetadataHeader = 'x-godwit-meta-';
 /** Only raster formats are shown as images. SVG can contain scripts, and is shown as text. */
 const kImageName = /\.(png|jpe?g|gif|webp|avif)$/i;
@@ -49,6 +51,8 @@ export function ObjectDetails({folder: {group, bucket, link}, name}) {
           : html`<${Notice} tone="warn">This key has no current version.<//>`))}
         <h3>Versions</h3>
         <${Versions} group=${group} name=${name}/>
+        <h3>Changes</h3>
+        <${Changes} group=${group} name=${name}/>
       </div>
     </aside>`;
 }
@@ -120,7 +124,8 @@ function Locations({group, name}) {
 function Versions({group, name}) {
   const {canOperate} = useSession();
   const [limit, setLimit] = useState(kVersionsPerPage);
-  return loaded(useLoad(() => get(api`/groups/${group.name}/versions`, {key: name}), []), ({versions}) => html`
+  return loaded(useLoad(() => get(api`/groups/${group.name}/versions`, {key: name}), []), ({versions, unreachable}) => html`
+    ${unreachable && html`<${Notice} tone="warn">The primary ${unreachable} is unreachable, so the latest versions may be missing.<//>`}
     <ul id="versions">${versions.slice(0, limit).map((version) => html`
       <li key=${version.id} class="row">
         <p><${Time} at=${version.written}/> <span class="quiet">· ${bytes(version.size)}</span></p>
@@ -133,4 +138,43 @@ function Versions({group, name}) {
     </ul>
     ${versions.length > limit &&
       html`<button onClick=${() => setLimit(limit + kVersionsPerPage)}>Show older versions</button>`}`);
+}
+
+/** Returns a page of changes and a page of refused attempts as one page, newest first. */
+async function findChanges(group, key, limit) {
+  const path = api`/groups/${group.name}/audit`;
+  const [changes, refused] = await Promise.all([get(path, {key, limit}), get(path, {key, limit, kind: 'refused'})]);
+  const records = [...changes.records, ...refused.records].sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  return {records, next: changes.next ?? refused.next, nodes: changes.nodes};
+}
+
+/** Shows the audit records of all nodes for one key, and how far back they reach. */
+function Changes({group, name}) {
+  const [limit, setLimit] = useState(kChangesPerPage);
+  const found = useLoad(() => findChanges(group, name, limit), [limit]);
+  return html`<div id="changes" class="stack">${loaded(found, ({records, next, nodes}) => {
+    const latest = (kind) => nodes.flatMap(({since}) => since?.[kind] ?? []).sort().at(-1);
+    return html`
+      ${nodes.filter(({error}) => error).map(({node, error}) => html`
+        <${Notice} tone="warn">Records of the node ${node} are missing: ${error}<//>`)}
+      ${records.length === 0 ? html`<p class="quiet">No change is recorded.</p>`
+        : html`<ul>${records.map((record) => html`<${Change} record=${record}/>`)}</ul>`}
+      ${next && limit < kMaxChanges &&
+        html`<button onClick=${() => setLimit(limit * 10)}>Show older changes</button>`}
+      ${latest('write') && html`<small>Deletes are recorded since <${Time} at=${latest('deletion')}/>, and
+        writes since <${Time} at=${latest('write')}/>.</small>`}`;
+  })}</div>`;
+}
+
+function Change({record: {time, node, kind, operation, prefix, details, error, access_key: key, person, address, dropped}}) {
+  if (dropped) return html`<li><${Notice} tone="warn">The node ${node} has dropped ${dropped} records.<//></li>`;
+  const tone = error ? 'warn' : kind === 'deletion' ? 'bad' : 'plain';
+  return html`
+    <li>
+      <p><${Badge} tone=${tone}>${operation}${error && `: ${error}`}<//> by <b>${person ?? key ?? 'an unknown client'}</b></p>
+      <small>
+        <${Time} at=${time}/>${address && ` · from ${address}`} · at ${node}${prefix !== undefined && ` · for ${prefix}*`}
+        ${details && ` · ${details}`}
+      </small>
+    </li>`;
 }

@@ -9,7 +9,7 @@ import {MoveButtons} from './moves.js';
 import {NodeCards} from './node.js';
 import {RegionMap} from './region_map.js';
 import {href, useLoad, useSession} from './state.js';
-import {Card, Facts, html, PageHeader} from './ui.js';
+import {Badge, Card, Facts, html, PageHeader} from './ui.js';
 
 const kUsageInterval = 5000;
 const kChartRange = 900_000;
@@ -27,6 +27,7 @@ export function Overview({group}) {
     <${Figures} group=${group}/>
     <${RegionMap} group=${group} history=${history.data}/>
     <${Attention}/>
+    <${Incidents} incidents=${group.incidents}/>
     <${Shards} shards=${group.shards}/>
     <${NodeCards} group=${group}/>
     <${Charts} fields=${['lag_ms', 'bytes_per_second']} history=${history} events=${events} range=${kChartRange}/>`;
@@ -57,6 +58,21 @@ function Attention() {
         <li>
           <p><a href=${link}>${name}</a>: <strong>${target}</strong> ${message}</p>
           <p class="quiet">${capitalize(why)}. Suggested action: ${todo}</p>
+        </li>`)}
+      </ul>
+    <//>`;
+}
+
+/** Shows the records that `godwit status` and `godwit failover --history` print, newest first. */
+function Incidents({incidents}) {
+  const stepsOf = (steps) => steps.map(({text, command}) => [text, command].filter(Boolean).join(': ')).join('; ');
+  return incidents.length > 0 && html`
+    <${Card} title="Incidents" id="incidents">
+      <ul class="rows">${incidents.toReversed().map(({summary, state, when, cause, lost, risk, steps}) => html`
+        <li>
+          <p><strong>${summary}</strong> ${state === 'open' && html`<${Badge}>open<//>`}</p>
+          <${Facts} rows=${[['When', when], ['Cause', cause], ['Lost', lost], ['Risk', risk], ['Next step', stepsOf(steps)]]
+              .filter(([, text]) => text)}/>
         </li>`)}
       </ul>
     <//>`;

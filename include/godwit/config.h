@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -14,11 +15,23 @@
 #include "godwit/event_loop.h"
 #include "godwit/log.h"
 #include "godwit/merge.h"
-#include "godwit/store.h"
+#include "godwit/object.h"
 #include "godwit/types.h"
 #include "godwit/units.h"
 
 namespace godwit {
+
+class CustomStore;  // godwit/store.h
+struct RequestTrace;
+
+/// Receives each put, get, head, remove and page of a listing with its stages, and some background
+/// work (godwit/trace.h). Runs on the thread of the event loop before the call returns, so it must
+/// be quick, and must not call the store. An exception is logged.
+using RequestObserver = std::function<void(const RequestTrace&)>;
+
+/// Credentials of a store: `access_key`, `secret_key` and `session_token` for S3. If empty, they
+/// come from the environment, credential files or instance metadata. Never printed.
+using StoreSecrets = std::map<std::string, std::string>;
 
 /// The `max_staleness` with which a target also serves reads while it is cut off.
 inline constexpr Duration kUnboundedStaleness = Duration::max();
@@ -48,7 +61,7 @@ struct StoreConfig {
   std::string bandwidth = "off";
 
   StoreSecrets secrets = {};
-  std::shared_ptr<ItemStore> store = {};  ///< an application-defined store; replaces `url`
+  std::shared_ptr<CustomStore> store = {};  ///< an application-defined store; replaces `url`
   /// For a store that another node serves: the URL of that node's peer endpoint (its
   /// `NodeLink::listen`). Replaces `url`.
   std::string node = {};
@@ -149,13 +162,16 @@ struct GroupSettings {
 
   Duration call_timeout = std::chrono::minutes(5);  ///< default per-call timeout; 0: unlimited
   std::size_t max_pending_calls = 10'000;           ///< further concurrent calls are rejected
-  Duration slow_call{};  ///< log store calls that take longer than this; 0: disabled
+  /// A request is logged with its stages if it takes longer than this, plus a second for each MiB
+  /// of its body. 0: no request counts as slow.
+  Duration slow_request = std::chrono::seconds(1);
   /// Makes an overloaded directory store refuse excess writes as `throttled`, instead of letting
   /// them wait. The daemon sets this, because its clients retry.
   bool sheds_overload = false;
   std::string ca_file;                    ///< PEM file with additional CAs for HTTPS
   std::shared_ptr<EventLoop> event_loop;  ///< null: ReplicatedStore starts its own loop thread
   std::shared_ptr<LogSink> log;           ///< null: log lines are discarded
+  RequestObserver observer = {};          ///< optional
 };
 
 /// The configuration of one group, passed to `ReplicatedStore::open`.
@@ -181,6 +197,8 @@ struct ConnectConfig {
   std::string region = {};   ///< for ReadPreference::nearest; empty: the daemon's region
   Duration call_timeout = std::chrono::minutes(5);  ///< default per-call timeout; 0: unlimited
   std::shared_ptr<LogSink> log = {};                ///< null: log lines are discarded
+  Duration slow_request = std::chrono::seconds(1);  ///< see `GroupSettings::slow_request`
+  RequestObserver observer = {};                    ///< optional
 };
 
 /// Checks that the groups of one process use disjoint storage locations, so that no group can

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace godwit {
 
@@ -46,6 +47,7 @@ enum class Reason : std::uint8_t {
   server_error,         ///< The store has answered with HTTP 500.
   hole,                 ///< The object exists, but no reachable store can supply its data.
   metadata_lost,        ///< The store is a copy that lacks the metadata of its locks and settings.
+  condition_failed,     ///< The object is not in the state that a conditional write expects.
 };
 
 /// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.
@@ -137,8 +139,29 @@ class Error {
 [[nodiscard]] std::string_view to_string(Reason reason);
 [[nodiscard]] std::string_view to_string(Outcome outcome);
 
-/// A value or an error.
+/// A value or an error. `value()` throws an Exception if the result is an error.
 template <class T>
 using Result = std::expected<T, Error>;
 
+/// The exception of `Result::value()`: `error()` returns the Error, and `what()` its `to_string()`.
+using Exception = std::bad_expected_access<Error>;
+
 }  // namespace godwit
+
+/// Differs from the standard library's template only in `what()`, which describes the error.
+template <>
+class std::bad_expected_access<godwit::Error> : public std::bad_expected_access<void> {
+ public:
+  explicit bad_expected_access(godwit::Error error)
+      : error_(std::move(error)), what_(error_.to_string()) {}
+
+  [[nodiscard]] const char* what() const noexcept override { return what_.c_str(); }
+  [[nodiscard]] godwit::Error& error() & noexcept { return error_; }
+  [[nodiscard]] const godwit::Error& error() const& noexcept { return error_; }
+  [[nodiscard]] godwit::Error&& error() && noexcept { return std::move(error_); }
+  [[nodiscard]] const godwit::Error&& error() const&& noexcept { return std::move(error_); }
+
+ private:
+  godwit::Error error_;
+  std::string what_;
+};

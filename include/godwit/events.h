@@ -31,7 +31,8 @@ enum class EventType : std::uint8_t {
   primary_moved,       ///< `target` is the new primary; `message` lists writes that it lacks
   taken_over,          ///< another process now serves the store `target`
   problem_began,       ///< only in the daemon: `godwit status` has begun to report `problem`
-  problem_ended        ///< only in the daemon: `godwit status` no longer reports `problem`
+  problem_ended,       ///< only in the daemon: `godwit status` no longer reports `problem`
+  failover_command     ///< a command of FailoverConfig has ended; see `failed` and `message`
 };
 
 /// Returns the name used in logs and JSON, such as "target_healthy".
@@ -45,7 +46,7 @@ struct Event {
   std::string target;        ///< the store concerned (a target or the primary), or empty
   std::string key;           ///< the key concerned, or empty
   std::string message;       ///< human-readable details
-  bool failed = false;       ///< only for `sync_completed`: the sync was aborted
+  bool failed = false;       ///< only for `sync_completed` and `failover_command`
   std::string problem = {};  ///< only for `problem_began` and `problem_ended`: the kind
 };
 

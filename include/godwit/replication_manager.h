@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "godwit/backups.h"
 #include "godwit/replicated_store.h"
 #include "godwit/verification.h"
 
@@ -96,7 +97,7 @@ class ReplicationJob {
 };
 
 /// Maintenance operations on a ReplicatedStore: verify and repair targets, replicate objects that
-/// other tools wrote to the primary, and report KPIs. Intended for backups and mirrors.
+/// other tools wrote to the primary, expire backups, and report KPIs.
 ///
 /// The class is stateless, so any number of managers can share one store. All copies use the
 /// store's normal replication path. In a group without a primary, a target is compared with the
@@ -150,6 +151,28 @@ class ReplicationManager {
   [[nodiscard]] Result<ReplicationJob> replicate(std::string_view key,
                                                  Priority priority = Priority::normal);
 
+  /// Returns the primary's backups that match `query`, newest first.
+  /// Errors: limit_exceeded if the prefix has more than a million objects.
+  /// Cost: one listing, a HEAD for each object below the prefix, and a scan if others write.
+  [[nodiscard]] Result<std::vector<Backup>> list_backups(const BackupQuery& query = {});
+  /// Deletes a backup from every store, and waits for the targets that are not paused. Succeeds if
+  /// the key is absent. Does not check whether other backups depend on this one.
+  /// Errors: those of a Mode::sync write.
+  [[nodiscard]] Result<void> delete_backup(std::string_view key);
+  /// Deletes the backups that `plan_retention` does not keep, and returns all decisions. Runs
+  /// `sync_all` first, so that no target loses old backups while it lacks the new ones. Stops at
+  /// the first error, which leaves every remaining backup with its base; the call can be repeated.
+  /// Errors: invalid_argument if `policy` has no rule; precondition_failed if a target is paused or
+  /// has an object that the primary lacks; those of `sync_all`, `list_backups` and `delete_backup`.
+  [[nodiscard]] Result<std::vector<RetentionDecision>> apply_retention(
+      const RetentionPolicy& policy, const RetentionOptions& options = {});
+
+  /// Takes `target` out of the reads and listings, until `resume_reads` or until the process that
+  /// owns the group closes it. The target still receives writes, can be promoted, and serves reads
+  /// that name it in `ReadOptions::from`. Errors: unsupported in a group without a primary.
+  [[nodiscard]] Result<void> suspend_reads(std::string_view target);
+  /// Lets `target` serve reads again. Errors: as for `suspend_reads`.
+  [[nodiscard]] Result<void> resume_reads(std::string_view target);
   /// Sets the maximum number of concurrent copies to `target` until the store is closed. Copies in
   /// flight are not interrupted. Errors: invalid_argument, see `ReplicaTarget::workers`.
   [[nodiscard]] Result<void> set_workers(std::string_view target, std::size_t workers);

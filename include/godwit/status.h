@@ -8,6 +8,7 @@
 
 #include "godwit/error.h"
 #include "godwit/histogram.h"
+#include "godwit/incident.h"
 #include "godwit/types.h"
 #include "godwit/units.h"
 
@@ -121,9 +122,10 @@ struct TargetStatus {
   /// With a primary and several nodes, the smoothed round trip between the target's node and the
   /// primary's node. Otherwise from this node to the store's node, or to a local store. 0: unknown.
   Duration round_trip{};
-  std::uint64_t workers = 0;   ///< maximum number of concurrent copies
-  std::uint64_t active = 0;    ///< copies in flight
-  bool reads_locally = false;  ///< the store's node serves reads without asking another node
+  std::uint64_t workers = 0;     ///< maximum number of concurrent copies
+  std::uint64_t active = 0;      ///< copies in flight
+  bool reads_locally = false;    ///< the store's node serves reads without asking another node
+  bool reads_suspended = false;  ///< see `ReplicationManager::suspend_reads`
 
   /// Returns the end time of the last comparison of all keys, provided that the target now has
   /// everything that the comparison found missing.
@@ -144,18 +146,6 @@ struct Refusal {
 struct FailoverHold {
   std::string why;
   std::optional<WallTime> until;  ///< when a failover becomes possible; absent: unknown
-};
-
-/// The most recent change of the primary.
-struct LastMove {
-  MoveKind kind = MoveKind::failover;
-  std::string from;  ///< the former primary
-  WallTime at{};
-  /// The number of writes that only `from` held at that time. Absent if unknown to this node.
-  std::optional<std::uint64_t> at_risk = {};
-  bool is_fenced = false;  ///< `from` has not yet rejoined
-  /// False if the primary is known to hold every write that was acknowledged in the group's mode.
-  bool may_lack_commits = true;
 };
 
 /// An automatic return to the configured primary that has yet to happen.
@@ -226,8 +216,9 @@ struct GroupStatus {
   std::optional<std::size_t> copies_written;
   std::string coordinator_error;  ///< why this node cannot use etcd or the witness; usually empty
   std::vector<EtcdMember> etcd_members;  ///< empty without etcd
-  /// A node that started after the move reports only a failover whose old primary has not rejoined.
-  std::optional<LastMove> last_move;
+  /// The last eight outages, switchovers and failovers each, oldest first, and then the current
+  /// outages that are not recorded yet. Empty in a group without a primary.
+  std::vector<Incident> incidents;
   std::optional<PendingFailback> failback;
   /// This node, followed by the other nodes that have responded since this node started.
   std::vector<NodeVersion> nodes;
@@ -274,6 +265,14 @@ struct TargetMetrics {
   bool has_data = false;  ///< false until a write has finished; the rate is then meaningless
 };
 
+/// The calls of one operation to one of this node's stores, by clients and by background work.
+struct StoreCallMetrics {
+  std::string store;
+  std::string operation;     ///< such as "get", "put" or "list"
+  DurationHistogram time;    ///< includes retries; a get ends when its body starts
+  std::uint64_t errors = 0;  ///< faults of the store; a missing object, for example, is none
+};
+
 /// A group's metrics since it was opened. A write counts once per target, regardless of retries.
 struct ReplicationMetrics {
   std::uint64_t writes_to_primary = 0;
@@ -294,6 +293,7 @@ struct ReplicationMetrics {
   Bytes bytes_replicated = 0;
   Duration moving_time{};  ///< time during which at least one copy was in flight
   std::vector<TargetMetrics> targets;
+  std::vector<StoreCallMetrics> store_calls = {};
 };
 
 /// Serializes the metrics as a single-line JSON object: the fields above, `current_lag_ms` and

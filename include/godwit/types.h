@@ -155,6 +155,13 @@ struct FailoverConfig {
   /// it lacks was made more than this long before the primary's last write.
   Duration max_lag = std::chrono::seconds(60);
   Failback failback = Failback::manual;
+  /// A shell command that runs before every failover and switchover, automatic or not. Unless the
+  /// command succeeds, the primary stays. See docs/reference/failover-commands.md.
+  std::string before_command = {};
+  /// A shell command that runs at the new primary's node after every failover and switchover, for
+  /// example to change DNS. Is repeated until it succeeds, even after a restart.
+  std::string after_command = {};
+  Duration command_timeout = std::chrono::seconds(30);  ///< a slower command is killed, and fails
 };
 
 /// How to treat external changes: writes and deletes that other programs make directly at a

@@ -5,10 +5,31 @@
 groups:
   - name: godwit
     rules:
-      - alert: GodwitGone
-        # Fires for each daemon that is down, and once if Prometheus knows of no daemon.
+      # One lost site raises one page. The other paging rules stay silent about its symptoms.
+      - alert: GodwitIncident
+        # A failover pages at once, and an outage after two minutes.
         expr: >-
-          up{job="godwit"} == 0 or godwit_ready == 0
+          max without (instance, pod, shard, group, kind, summary, cause, lost, risk, next_step)
+          (godwit_incident{kind="failover"} or (godwit_incident and on (site) godwit_incident offset 2m))
+        labels: {severity: page}
+        annotations:
+          summary: >-
+            {{ with printf "godwit_incident{site=%q}" $labels.site | query | first -}}
+            {{ .Labels.group }}: {{ .Labels.summary }}{{ end }}
+          description: >-
+            {{ with printf "godwit_incident{site=%q}" $labels.site | query | first -}}
+            Cause: {{ .Labels.cause }}. Lost: {{ .Labels.lost }}.{{ with .Labels.risk }} Risk: {{ . }}.{{ end }}{{ end }}
+          action: >-
+            {{ with printf "godwit_incident{site=%q}" $labels.site | query | first -}}
+            {{ or .Labels.next_step "Find out why the former primary failed" }}{{ end }}.
+            `godwit status` has the details.
+      - alert: GodwitGone
+        # Fires for each daemon that is down without an incident, and once if Prometheus knows of no
+        # daemon. The label `instance` must be the node's name, as in the config of `godwit init`.
+        expr: >-
+          (up{job="godwit"} == 0 unless on (instance)
+            label_replace(godwit_incident, "instance", "$1", "site", "(.*)"))
+          or (godwit_ready == 0 unless on (instance) godwit_incident)
           or (absent(godwit_build_info) unless on() up{job="godwit"} == 0)
         for: 5m
         labels: {severity: page}
@@ -19,7 +40,7 @@ groups:
             they are replicated after the next start.
       # These two rules cover all problems and warnings of `godwit status`. Route them by `kind`.
       - alert: GodwitProblem
-        expr: max without (instance, pod, shard) (godwit_problem{severity="problem"})
+        expr: max without (instance, pod, shard) (godwit_problem{severity="problem",symptom=""})
         for: 2m
         labels: {severity: page}
         annotations:
@@ -31,7 +52,7 @@ groups:
             {{ range $i, $node := printf "max by (instance) (%s)" $series | query | sortByLabel "instance" -}}
             {{ if $i }}, {{ end }}{{ $node.Labels.instance }}{{ end }}
       - alert: GodwitWarning
-        expr: max without (instance, pod, shard) (godwit_problem{severity="warning"})
+        expr: max without (instance, pod, shard, symptom) (godwit_problem{severity="warning"})
         for: 30m
         labels: {severity: ticket}
         annotations:
@@ -39,17 +60,10 @@ groups:
           action: "`godwit status {{ $labels.group }}` shows the cause and the remedy. See also `{{ $labels.kind }}` in docs/reference/problems.md."
           nodes: *reporting_nodes
       # The other rules watch trends and limits, whatever their cause.
-      - alert: GodwitFailover
-        expr: max without (instance, pod, shard) (increase(godwit_failovers_total[15m])) > 0
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.group }}: the primary was replaced"
-          action: >-
-            `godwit failover --history --group {{ $labels.group }}` shows whether any write is missing.
-            Find out why the old primary failed.
-            Unless the failback is automatic, finish with `godwit switchover --back --group {{ $labels.group }}`.
       - alert: GodwitLag
-        expr: max without (instance, pod, shard) (godwit_lag_seconds) > 300
+        expr: >-
+          max without (instance, pod, shard) (godwit_lag_seconds) > 300
+          unless on (group, target) godwit_problem{severity="problem",symptom="true"}
         for: 1m
         labels: {severity: page}
         annotations:

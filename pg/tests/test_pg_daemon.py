@@ -136,7 +136,7 @@ def test_the_reference_and_the_example_config_are_current(godwit_pg, tmp_path):
 @pytest.mark.browser
 @pytest.mark.databases
 @pytest.mark.xdist_group("browser")
-def test_the_console_shows_servers_and_history(daemon, postgres_servers, etcd):
+def test_the_console_shows_servers_and_incidents(daemon, postgres_servers, etcd):
     pytest.importorskip("selenium")
     require("chromedriver")
     put_key(etcd, "config", {"ttl": 30})
@@ -150,7 +150,9 @@ def test_the_console_shows_servers_and_history(daemon, postgres_servers, etcd):
         page.visit()
         page.wait_text(f"{servers['a'].port} primary healthy")
         page.wait_text(f"{servers['b'].port} standby healthy 0")
-        page.wait_text("pg-nyc3 1 → 2 no recovery target specified 2026-01-0")
+        page.wait_text("1: the primary moved to pg-nyc3 Unknown, because no godwit-pg daemon")
+        page.wait_text("Incident 2: the cluster lost its primary, pg-nyc3 open")
+        page.wait_text("Lost Unknown until a member takes over.")
         with socket.create_connection(("127.0.0.1", port)) as client:
             # A connection becomes a session with its first message, here an SSLRequest.
             client.sendall(bytes.fromhex("00000008 04d2162f"))

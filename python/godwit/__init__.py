@@ -16,11 +16,12 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from datetime import timedelta
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar, overload
 
+from . import tracing
 from ._closing import CloseReport
-from .errors import GodwitError, InvalidArgumentError, NetworkError, NotFoundError, TimedOutError
-from .stores import Item, Store, get_store, register_store
+from .errors import ConflictError, GodwitError, InvalidArgumentError, NetworkError, NotFoundError, TimedOutError
+from .stores import Item, Store, StoreQuery, get_store, register_store
 from .stores.replication import (
     ReadPreference,
     ReplicaTarget,
@@ -35,6 +36,7 @@ __version__ = "0.1.0"
 # `open` is omitted so that `from godwit import *` does not shadow the built-in.
 __all__ = [
     "CloseReport",
+    "ConflictError",
     "GodwitError",
     "InvalidArgumentError",
     "Item",
@@ -44,11 +46,44 @@ __all__ = [
     "ReplicatedStore",
     "ReplicationConfig",
     "Store",
+    "StoreQuery",
     "TimedOutError",
     "connect",
     "get_store",
     "register_store",
+    "tracing",
 ]
+
+_T = TypeVar("_T")
+
+
+@overload
+def open(
+    primary: Any,
+    targets: Mapping[str, Any] | None = None,
+    *,
+    name: str = "",
+    data_dir: str | os.PathLike[str] = "",
+    mode: ReplicationMode | Literal["async", "semi_sync", "sync"] = "async",
+    min_sync_replicas: int = 1,
+    read_preference: ReadPreference | Literal["primary", "secondary", "nearest", "any"] = "primary",
+    keep_versions: timedelta | None = None,
+    read_only: bool = False,
+    item_type: type[_T],
+) -> ReplicatedStore[_T]: ...
+@overload
+def open(
+    primary: Any,
+    targets: Mapping[str, Any] | None = None,
+    *,
+    name: str = "",
+    data_dir: str | os.PathLike[str] = "",
+    mode: ReplicationMode | Literal["async", "semi_sync", "sync"] = "async",
+    min_sync_replicas: int = 1,
+    read_preference: ReadPreference | Literal["primary", "secondary", "nearest", "any"] = "primary",
+    keep_versions: timedelta | None = None,
+    read_only: bool = False,
+) -> ReplicatedStore[Any]: ...
 
 
 def open(
@@ -62,12 +97,14 @@ def open(
     read_preference: ReadPreference | Literal["primary", "secondary", "nearest", "any"] = "primary",
     keep_versions: timedelta | None = None,
     read_only: bool = False,
-) -> ReplicatedStore:
+    item_type: Any = None,
+) -> ReplicatedStore[Any]:
     """Returns a replicated store in which `primary` accepts writes and `targets` receive copies.
 
     Each store is a URL, a path, or a result of `get_store`. Target names are permanent, and the
     first store is named "primary". Overwritten and deleted items can be restored for the
-    `keep_versions` period. See `ReplicatedStore` for `read_only`, and `ReplicationConfig` for more options.
+    `keep_versions` period. See `ReplicatedStore` for `read_only` and `item_type`, and
+    `ReplicationConfig` for more options.
     """
     if not isinstance(targets or {}, Mapping):
         raise InvalidArgumentError('targets must be a dict of names and stores: {"west": store}')
@@ -81,4 +118,4 @@ def open(
             for target, store in (targets or {}).items()
         ],
     )
-    return ReplicatedStore(primary, config, name=name, data_dir=data_dir, read_only=read_only)
+    return ReplicatedStore(primary, config, name=name, data_dir=data_dir, read_only=read_only, item_type=item_type)

@@ -45,9 +45,8 @@ def close(owner: Lazy[Any], engine: ReplicatedStore | None, limit: float | None)
         owner.close()
 
 
-async def stop(owner: Lazy[ReplicatedStore], limit: float | None) -> CloseReport:
+async def stop(owner: Lazy[Any], engine: ReplicatedStore | None, limit: float | None) -> CloseReport:
     """Like `close`, but does not block the event loop. Cancellation ends the wait for copies."""
-    engine = owner.current
     stop_waiting: Callable[[], None] = engine.stop_waiting if engine else lambda: None
     atexit.register(stop_waiting)  # Ctrl-C can end an event loop without cancelling its tasks.
     try:

@@ -4,22 +4,31 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import contextvars
 import multiprocessing.util
 import os
 import signal
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
-from functools import partial
+from functools import partial, wraps
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from . import _native
 from .errors import GodwitError
 
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec
+
+    P = ParamSpec("P")
+
+S = TypeVar("S")
 T = TypeVar("T")
+
+_MOST_THREADS = 256  # of `cancellable`, per event loop; further calls wait for their turn
 
 
 def state_dir(name: str) -> str:
@@ -52,7 +61,8 @@ def _begin(call: Callable[[], Any], done: Callable[[Any, BaseException | None], 
         else:
             done(result, None)
 
-    threading.Thread(target=run, name="godwit-call", daemon=True).start()
+    caller = contextvars.copy_context()  # has the current span
+    threading.Thread(target=caller.run, args=[run], name="godwit-call", daemon=True).start()
 
 
 class _Inbox:
@@ -62,6 +72,7 @@ class _Inbox:
         self._loop = weakref.ref(loop)
         self._answers: list[tuple[asyncio.Future[Any], Any, Any]] = []
         self._is_coming = False
+        self.threads = asyncio.Semaphore(_MOST_THREADS)
 
     def put(self, answer: asyncio.Future[Any], result: Any, error: Any) -> None:
         """Queues a result or error for the future `answer`. Thread-safe."""
@@ -81,11 +92,24 @@ class _Inbox:
                 continue
             if error is None:
                 answer.set_result(result)
+            elif isinstance(error, StopIteration):  # A future refuses it; see PEP 479.
+                replacement = RuntimeError("the call raised StopIteration")
+                replacement.__cause__ = error
+                answer.set_exception(replacement)
             else:
                 answer.set_exception(error)
 
 
 _inboxes: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Inbox] = weakref.WeakKeyDictionary()
+
+
+def _inbox() -> _Inbox:
+    loop = asyncio.get_running_loop()
+    if loop not in _inboxes:
+        for ended in [other for other in list(_inboxes) if other.is_closed()]:
+            _inboxes.pop(ended, None)  # A semaphore can keep its loop alive.
+        _inboxes[loop] = _Inbox(loop)
+    return _inboxes[loop]
 
 
 def answered(start: Callable[[Callable[[Any, Any], None]], None]) -> asyncio.Future[Any]:
@@ -94,10 +118,8 @@ def answered(start: Callable[[Callable[[Any, Any], None]], None]) -> asyncio.Fut
     The operation calls `done(result, error)` on any thread. Cancelling the future does not cancel
     the operation.
     """
-    loop = asyncio.get_running_loop()
-    inbox = _inboxes.get(loop) or _inboxes.setdefault(loop, _Inbox(loop))
-    answer: asyncio.Future[Any] = loop.create_future()
-    start(partial(inbox.put, answer))
+    answer: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
+    start(partial(_inbox().put, answer))
     return answer
 
 
@@ -105,6 +127,50 @@ async def in_background(call: Callable[[], T]) -> T:
     """Returns the result of `call`, which runs on a thread that does not delay the program's exit."""
     result: T = await answered(partial(_begin, call))
     return result
+
+
+async def cancellable(call: Callable[[], T]) -> T:
+    """Like `in_background`, but bounds the threads, and passes the task's cancellation to `call`.
+
+    After a cancellation, `call` ends at its next native call, or in its current one if that waits.
+    """
+    threads, cancellation = _inbox().threads, _native.Cancellation()
+
+    def run() -> T:
+        cancellation.bind()
+        return call()
+
+    def release(ended: asyncio.Future[T]) -> None:
+        threads.release()
+        ended.exception()  # Nobody awaits the error of a cancelled call.
+
+    await threads.acquire()
+    try:
+        answer: asyncio.Future[T] = answered(partial(_begin, run))
+    except BaseException:
+        threads.release()
+        raise
+    answer.add_done_callback(release)
+    try:
+        await asyncio.wait([answer])
+    finally:
+        cancellation.cancel()
+    return answer.result()
+
+
+def awaitable(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], Coroutine[Any, Any, T]]:
+    """Derives a coroutine method from a blocking method: `save_async = awaitable(save)`."""
+    name = method.__name__
+
+    @wraps(method)
+    async def twin(self: Any, /, *args: Any, **kwargs: Any) -> Any:
+        for lazy in [each for each in vars(self).values() if isinstance(each, Lazy)]:
+            await lazy.awaited()  # Other calls share the open, so this call must not cancel it.
+        return await cancellable(partial(getattr(self, name), *args, **kwargs))
+
+    twin.__name__, twin.__qualname__ = f"{name}_async", f"{method.__qualname__}_async"
+    twin.__doc__ = f"Like `{name}`, but does not block the event loop, and can be cancelled."
+    return cast("Callable[Concatenate[S, P], Coroutine[Any, Any, T]]", twin)
 
 
 class _SigtermWatch:

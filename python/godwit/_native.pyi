@@ -12,6 +12,14 @@ from typing import Any, Literal, Protocol, TypedDict
 
 from .errors import GodwitError
 
+class Cancellation:
+    """Ends the native calls of the thread that has called `bind`, which then raise."""
+
+    def bind(self) -> None: ...
+    def cancel(self) -> None: ...
+    @staticmethod
+    def check() -> None: ...  # raises if this thread's call has been cancelled
+
 class OwnStore(Protocol):
     """A key-value store implemented in Python (see `godwit.stores`)."""
 
@@ -27,6 +35,17 @@ class ObjectInfo(TypedDict):
     etag: str
     modified: float  # Unix time
     metadata: dict[str, str]  # empty in listings
+    revision: str  # for `expected`: the version in a group, otherwise the ETag; not for listings
+    written: float  # like `modified`, but equal at all stores of a group
+
+class Backup(TypedDict):
+    key: str
+    size: int
+    created: float
+    type: str
+    base: str
+    series: str
+    metadata: dict[str, str]
 
 class Receipt(TypedDict):
     version: str
@@ -123,6 +142,9 @@ class GroupSpec(TypedDict, total=False):
     health_check_interval: float
     health_check_timeout: float
     automatic_failover: bool
+    before_failover_command: str
+    after_failover_command: str
+    failover_command_timeout: float
     others_write: bool  # replicate what other tools write to the primary
     call_timeout: float
     late_write_window: float
@@ -133,8 +155,12 @@ class Store:
     def __init__(self, url: str, secrets: Mapping[str, str] = ...) -> None: ...
     @property
     def url(self) -> str: ...  # printable, with secrets removed
-    def put(self, key: str, body: bytes, metadata: Mapping[str, str] = ...) -> None: ...
-    def get(self, key: str) -> tuple[bytes, ObjectInfo]: ...  # raises NotFoundError
+    # `expected` is the revision that the key must have, or "" if the key must not exist.
+    def put(self, key: str, body: bytes, metadata: Mapping[str, str] = ..., *, expected: str | None = None) -> None: ...
+    # `read(n)` returns at most n bytes, and none at the end. An exception aborts the put.
+    def put_from(self, key: str, read: Callable[[int], bytes], metadata: Mapping[str, str]) -> None: ...
+    # `span` is the offset and the size of a part of the body. Raises NotFoundError.
+    def get(self, key: str, *, span: tuple[int, int] | None = None) -> tuple[bytes, ObjectInfo]: ...
     def head(self, key: str) -> ObjectInfo: ...  # raises NotFoundError
     # Transfer files of any size. `progress` is called periodically with the number of bytes
     # transferred. An exception from `progress`, or Ctrl-C, aborts the transfer.
@@ -167,9 +193,12 @@ class ReplicatedStore:
         region: str = "",
         time: float | None = None,
         merge: bool = False,
+        *,
+        expected: str | None = None,
     ) -> Receipt: ...
+    def put_from(self, key: str, read: Callable[[int], bytes], metadata: Mapping[str, str]) -> None: ...
     def get(
-        self, key: str, preference: str = "", timeout: float = 0, store: str = ""
+        self, key: str, preference: str = "", timeout: float = 0, store: str = "", *, span: tuple[int, int] | None = None
     ) -> tuple[bytes, ObjectInfo]: ...
     def head(self, key: str, preference: str = "", timeout: float = 0) -> ObjectInfo: ...
     def remove(self, key: str, mode: str = "", timeout: float = 0, region: str = "") -> Receipt: ...
@@ -201,6 +230,13 @@ class ReplicatedStore:
     def remove_target(self, target: str) -> None: ...
     def full_sync(self, target: str, timeout: float = 3600) -> dict[str, Any]: ...  # SyncReport
     def set_workers(self, target: str, workers: int) -> None: ...
+    def suspend_reads(self, target: str) -> None: ...
+    def resume_reads(self, target: str) -> None: ...
+
+    # Backups. The dicts have the fields of BackupQuery, and of RetentionPolicy and RetentionOptions.
+    def list_backups(self, query: dict[str, Any]) -> builtins.list[Backup]: ...
+    def delete_backup(self, key: str) -> None: ...
+    def apply_retention(self, retention: dict[str, Any]) -> builtins.list[tuple[Backup, builtins.list[str]]]: ...
 
     # Switchover and failover. Returns the fields of MoveReport.
     def move_primary(
@@ -223,6 +259,8 @@ class ReplicatedStore:
         self, target: str, level: Literal["listing", "checksum", "content"] = "checksum", timeout: float = 3600
     ) -> tuple[str, builtins.list[tuple[str, str]]]: ...  # VerifyReport; (kind, key) of each finding
 
+    def multi_master(self) -> MultiMasterDB: ...  # the C++ MultiMasterDB::attach
+
     # Status and monitoring.
     def status(self) -> str: ...  # the C++ GroupStatus as JSON
     # Checks every store, and returns the error of each store or None. Takes up to 10 s.
@@ -230,6 +268,7 @@ class ReplicatedStore:
     def metrics(self) -> str: ...  # the C++ ReplicationMetrics as JSON
     def prometheus(self, alias: str = "") -> str: ...  # the result of the C++ to_prometheus
     def replication_status(self) -> str: ...  # ReplicationStatus as JSON; also works after close()
+    def kpis(self, lag: float, success_rate: float, queue: int, bytes_per_second: float, /) -> str: ...
     def events(self) -> builtins.list[str]: ...  # Event
     def on_event(self, handler: Callable[[str], None]) -> int: ...  # runs on a dedicated thread
     def remove_handler(self, handler: int) -> None: ...
@@ -243,8 +282,29 @@ class Job:
     def status(self) -> str: ...  # the C++ JobStatus as JSON
     def wait(self, timeout: float = 300) -> str: ...  # raises if the job failed
 
+class MultiMasterDB:
+    """The C++ MultiMasterDB. `node` is the node to try first, or ""."""
+
+    def write(self, key: str, body: bytes, metadata: Mapping[str, str], node: str, time: float | None, /) -> Receipt: ...
+    def remove(self, key: str, node: str, /) -> Receipt: ...
+    def merge(self, key: str, state: bytes, node: str, /) -> None: ...
+    def restore(self, id: str, key: str, node: str, /) -> None: ...
+    def read(self, key: str, /) -> tuple[bytes, ObjectInfo] | None: ...
+    def keys(self, prefix: str, /) -> list[str]: ...
+
+# The classes of godwit/crdt.h, with the same methods. States and values are JSON text.
+GCounter: Any
+PNCounter: Any
+Max: Any
+Min: Any
+GSet: Any
+ORSet: Any
+LWWRegister: Any
+MVRegister: Any
+
 def defer_sigterm() -> int | None:
     """Returns a pipe that the next SIGTERM makes readable, or None if the signal has a handler."""
 
+def set_observed(is_observed: bool) -> None: ...  # see godwit.tracing
 def close_all() -> None:
     """Closes every ReplicatedStore of this process, and refuses all later calls."""

@@ -41,6 +41,13 @@ class NotFoundError(GodwitError, LookupError):
     code = "not_found"
 
 
+class ConflictError(GodwitError):
+    """Another writer has changed the item, so a conditional save or a read cannot go on."""
+
+    code = "precondition_failed"
+    reason = "condition_failed"
+
+
 class NetworkError(GodwitError):
     """A store is unreachable or is throttling requests. Retry later. Also a `ConnectionError`."""
 
@@ -95,7 +102,7 @@ def make(
     code: str, text: str, hint: str, retry: bool, outcome: str, reason: str, service_code: str
 ) -> GodwitError:
     """Builds the exception for an error from the C++ engine. `text` already includes the hint."""
-    error = _KINDS.get(code, GodwitError)(text)
+    error = ConflictError(text) if reason == ConflictError.reason else _KINDS.get(code, GodwitError)(text)
     error.code, error.hint, error.retry, error.outcome = code, hint, retry, outcome
     error.reason, error.service_code = reason, service_code
     return error

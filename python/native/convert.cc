@@ -144,6 +144,27 @@ py::dict to_dict(const ObjectInfo& info) {
   dict["etag"] = info.etag;
   dict["modified"] = to_seconds(info.modified);
   dict["metadata"] = info.metadata.user;
+  dict["revision"] = info.etag;
+  dict["written"] = dict["modified"];
+  return dict;
+}
+
+py::dict to_dict(const Head& head) {
+  py::dict dict = to_dict(head.info);
+  dict["revision"] = head.version.to_text();
+  if (head.version.time != HybridTime()) dict["written"] = to_seconds(head.version.time.wall());
+  return dict;
+}
+
+py::dict to_dict(const Backup& backup) {
+  py::dict dict;
+  dict["key"] = backup.key;
+  dict["size"] = backup.size;
+  dict["created"] = to_seconds(backup.created);
+  dict["type"] = to_string(backup.type);
+  dict["base"] = backup.base;
+  dict["series"] = backup.series;
+  dict["metadata"] = backup.metadata;
   return dict;
 }
 
@@ -286,11 +307,48 @@ ReplicationConfig config_of(const py::dict& spec) {
   from.take_seconds("health_check_interval", config.health_check_interval);
   from.take_seconds("health_check_timeout", config.health_check_timeout);
   from.take("automatic_failover", config.failover.automatic);
+  from.take("before_failover_command", config.failover.before_command);
+  from.take("after_failover_command", config.failover.after_command);
+  from.take_seconds("failover_command_timeout", config.failover.command_timeout);
   from.take("others_write", config.detection.others_write);
   from.take_seconds("call_timeout", config.call_timeout);
   from.take_seconds("late_write_window", config.late_write_window);
   from.end();
   return config;
+}
+
+BackupQuery backup_query_of(const py::dict& spec) {
+  BackupQuery query;
+  Fields from("", spec);
+  from.take("prefix", query.prefix);
+  std::optional<std::string> type;
+  from.take("backup_type", type);
+  if (type) query.type = value_of(parse_backup_type(*type));
+  std::optional<double> time;
+  from.take("since", time);
+  query.since = std::exchange(time, std::nullopt).transform(to_wall_time);
+  from.take("until", time);
+  query.until = time.transform(to_wall_time);
+  from.end();
+  return query;
+}
+
+std::pair<RetentionPolicy, RetentionOptions> retention_of(const py::dict& spec) {
+  RetentionPolicy policy;
+  RetentionOptions options;
+  Fields from("", spec);
+  from.take("last", policy.last);
+  from.take("hourly", policy.hourly);
+  from.take("daily", policy.daily);
+  from.take("weekly", policy.weekly);
+  from.take("monthly", policy.monthly);
+  from.take("yearly", policy.yearly);
+  from.take_seconds("within", policy.within);
+  from.take("prefix", options.prefix);
+  from.take("dry_run", options.dry_run);
+  from.take_word("default_type", options.default_type, parse_backup_type);
+  from.end();
+  return {policy, options};
 }
 
 RestoreOptions restore_options_of(const py::dict& spec) {

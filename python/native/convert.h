@@ -4,9 +4,11 @@
 #include <pybind11/pybind11.h>
 
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "godwit/backups.h"
 #include "godwit/config.h"
 #include "godwit/error.h"
 #include "godwit/replicated_store.h"
@@ -54,10 +56,18 @@ class CallsPython {
   bool before_;
 };
 
+/// The offset and the size of a part of a body, or nullopt for the whole body.
+using Span = std::optional<std::pair<Bytes, Bytes>>;
+[[nodiscard]] inline std::optional<ByteRange> range_of(const Span& span) {
+  return span ? std::optional(ByteRange{span->first, span->second}) : std::nullopt;
+}
+
 [[nodiscard]] Duration to_duration(double seconds);
 /// Converts Unix time in seconds.
 [[nodiscard]] WallTime to_wall_time(double seconds);
 [[nodiscard]] py::dict to_dict(const ObjectInfo& info);
+[[nodiscard]] py::dict to_dict(const Head& head);
+[[nodiscard]] py::dict to_dict(const Backup& backup);
 [[nodiscard]] py::dict to_dict(const ListEntry& entry);
 [[nodiscard]] py::dict to_dict(const Receipt& receipt);
 [[nodiscard]] py::dict to_dict(const ReviewPage& page);
@@ -71,6 +81,8 @@ class CallsPython {
 // InvalidArgumentError.
 [[nodiscard]] ReplicaTarget target_of(const py::dict& spec);
 [[nodiscard]] ReplicationConfig config_of(const py::dict& spec);
+[[nodiscard]] BackupQuery backup_query_of(const py::dict& spec);
+[[nodiscard]] std::pair<RetentionPolicy, RetentionOptions> retention_of(const py::dict& spec);
 [[nodiscard]] RestoreOptions restore_options_of(const py::dict& spec);
 
 }  // namespace godwit::python

@@ -6,10 +6,11 @@
 #include <memory>
 #include <system_error>
 
+#include "calls.h"
+
 namespace godwit::python {
 namespace {
 
-namespace py = pybind11;
 namespace fs = std::filesystem;
 
 constexpr auto kPause = std::chrono::milliseconds(100);
@@ -42,12 +43,21 @@ void ProgressReporter::note(Bytes bytes) {
   next_ = now + kPause;
   const py::gil_scoped_acquire gil;
   if (PyErr_CheckSignals() != 0) throw py::error_already_set();
+  Cancellation::check();
   if (!progress_.is_none()) progress_(bytes);
 }
 
 void ProgressReporter::end(Bytes bytes) {
   next_ = {};
   note(bytes);
+}
+
+ReplicatedStore::Source source_of(const py::object& read) {
+  return [&read](std::span<std::byte> into) -> Result<std::size_t> {
+    const py::gil_scoped_acquire gil;
+    const py::bytes piece = read(into.size());
+    return std::string_view(piece).copy(reinterpret_cast<char*>(into.data()), into.size());
+  };
 }
 
 Result<Receipt> put_file(ReplicatedStore& store, const std::string& path, const std::string& key,
@@ -73,7 +83,7 @@ Result<Receipt> put_file(ReplicatedStore& store, const std::string& path, const 
 }
 
 Result<void> get_file(ReplicatedStore& store, const std::string& key, const std::string& path,
-                      ProgressReporter& reporter) {
+                      const ReadOptions& options, ProgressReporter& reporter) {
   const std::string beside = path + ".godwit-part";
   File file(std::fopen(beside.c_str(), "wbe"));
   if (!file) return failed(path);
@@ -86,7 +96,7 @@ Result<void> get_file(ReplicatedStore& store, const std::string& key, const std:
     moved += piece.size();
     return {};
   };
-  auto got = store.get(key, write);
+  auto got = store.get(key, write, options);
   if (!got) return std::unexpected(std::move(got).error());
   if (std::fclose(file.release()) != 0) return failed(path);
   if (std::rename(beside.c_str(), path.c_str()) != 0) return failed(path);

@@ -9,8 +9,8 @@
 /// Streams object bodies to and from files without holding the GIL.
 namespace godwit::python {
 
-/// Periodically reports transfer progress to Python and checks for Ctrl-C. Python exceptions
-/// propagate from `note`. Construct with the GIL held, and use without the GIL.
+/// Periodically reports transfer progress to Python and checks for Ctrl-C and cancellation.
+/// Python exceptions propagate from `note`. Construct with the GIL held, and use without the GIL.
 class ProgressReporter {
  public:
   /// `progress` is a callable, or None.
@@ -27,6 +27,10 @@ class ProgressReporter {
   std::chrono::steady_clock::time_point next_{};
 };
 
+/// Adapts `read(size) -> bytes`, which must outlive the result. Call the result without the GIL.
+/// Python exceptions propagate from the result.
+[[nodiscard]] ReplicatedStore::Source source_of(const pybind11::object& read);
+
 // Blocking transfers. Errors come from the store or from the file.
 
 [[nodiscard]] Result<Receipt> put_file(ReplicatedStore& store, const std::string& path,
@@ -34,6 +38,7 @@ class ProgressReporter {
                                        ProgressReporter& reporter);
 /// Downloads an object and atomically replaces the file.
 [[nodiscard]] Result<void> get_file(ReplicatedStore& store, const std::string& key,
-                                    const std::string& path, ProgressReporter& reporter);
+                                    const std::string& path, const ReadOptions& options,
+                                    ProgressReporter& reporter);
 
 }  // namespace godwit::python

@@ -1,12 +1,7 @@
 // godwit._native: Python bindings of the C++ engine. The interface is documented in
 // python/godwit/_native.pyi.
-#include <pthread.h>
 #include <pybind11/stl.h>
-#include <unistd.h>
 
-#include <atomic>
-#include <cstdio>
-#include <cstdlib>
 #include <future>
 #include <limits>
 #include <memory>
@@ -18,223 +13,21 @@
 #include <utility>
 
 #include "answers.h"
+#include "calls.h"
 #include "convert.h"
+#include "databases.h"
 #include "files.h"
 #include "godwit/replication_manager.h"
 #include "own_log.h"
 #include "sigterm.h"
+#include "single_store.h"
+#include "tracing.h"
 
 namespace godwit::python {
 namespace {
 
 /// Interval at which a blocked call checks for a Ctrl-C that was delivered to another thread.
 constexpr PY_TIMEOUT_T kSignalPollInterval = 50'000;  // microseconds
-
-/// Detects use after fork() of an object that owns threads, which the child does not inherit.
-class OneProcess {
- public:
-  OneProcess() {
-    static const int watches = ::pthread_atfork(nullptr, nullptr, begin_child);
-    (void)watches;
-  }
-  [[nodiscard]] bool is_here() const { return forks_before_ == forks_; }
-  void check() const {
-    if (is_here()) return;
-    raise(Error(Code::precondition_failed, "the store was opened before a fork")
-              .with_hint("open the store in the process that uses it"));
-  }
-
-  /// Makes this process skip C++ static destructors at exit.
-  static void leave_out_end() {
-    (void)::on_exit(
-        [](int status, void* /*unused*/) {
-          (void)std::fflush(nullptr);
-          ::_exit(status);
-        },
-        nullptr);
-  }
-
- private:
-  /// Runs in a forked child, which would otherwise hang at exit joining RocksDB's missing threads.
-  static void begin_child() {
-    ++forks_;
-    CallbackQueue::forget_unfinished();
-    leave_out_end();
-  }
-
-  static inline int forks_ = 0;  ///< forks between the original process and this process
-  int forks_before_ = forks_;
-};
-
-/// Counts a call in flight. Interpreter shutdown waits for these calls, because their threads could
-/// not reacquire the GIL afterwards.
-class InFlightCall {
- public:
-  InFlightCall() {
-    // A forked child has none of the threads whose calls were counted.
-    [[maybe_unused]] static const int watches =
-        ::pthread_atfork(nullptr, nullptr, [] { count_ = 0; });
-    check();
-    ++count_;
-  }
-  InFlightCall(InFlightCall&&) = delete;
-  ~InFlightCall() { --count_; }
-  static void check() {
-    if (is_over_) raise(Error(Code::precondition_failed, "the interpreter is shutting down"));
-  }
-  [[nodiscard]] static int count() { return count_; }
-  /// Marks the interpreter as shutting down, so `refused` returns true. Both require the GIL.
-  static void refuse() { is_over_ = true; }
-  [[nodiscard]] static bool refused() { return is_over_; }
-  /// Counts a long call as in flight again before it reacquires the GIL. Never returns if the
-  /// interpreter has shut down in the meantime.
-  static void come_back() {
-    ++count_;
-    if (!is_over_) return;
-    --count_;
-    while (true) ::pause();
-  }
-  static void came_back() { --count_; }
-
- private:
-  static inline std::atomic<int> count_ = 0;
-  static inline std::atomic<bool> is_over_ = false;
-};
-
-/// Runs `work` with the GIL released and returns the result.
-template <class F>
-auto without_gil(F work) {
-  const InFlightCall call;
-  auto result = [&] {
-    const py::gil_scoped_release released;
-    return work();
-  }();
-  return value_of(std::move(result));
-}
-
-int long_calls = 0;  ///< number of running calls that may take minutes; guarded by the GIL
-
-/// Like `without_gil`, for calls that may take minutes. Interpreter shutdown does not wait for
-/// them.
-template <class F>
-auto at_length(F work) {
-  InFlightCall::check();
-  ++long_calls;
-  auto result = [&] {
-    const py::gil_scoped_release released;
-    auto opened = work();
-    InFlightCall::come_back();
-    return opened;
-  }();
-  InFlightCall::came_back();
-  --long_calls;
-  return value_of(std::move(result));
-}
-
-/// Bodies of at least this size are copied with the GIL released.
-constexpr std::size_t kLargeBody = 1 << 20;
-
-template <class F>
-void copy_body(std::size_t size, F copy) {
-  if (size < kLargeBody || InFlightCall::refused()) return copy();
-  const InFlightCall call;
-  const py::gil_scoped_release released;
-  copy();
-}
-
-py::bytes to_bytes(std::string body) {
-  py::bytes bytes(nullptr, body.size());
-  char* into = PyBytes_AS_STRING(bytes.ptr());
-  copy_body(body.size(), [&] {
-    const std::string from = std::move(body);  // freeing a large body is slow, too
-    (void)from.copy(into, from.size());
-  });
-  return bytes;
-}
-
-std::string copy_of(const py::bytes& body) {
-  const std::string_view bytes(body);
-  std::string copy;
-  copy_body(bytes.size(), [&] { copy = bytes; });
-  return copy;
-}
-
-class NativeStore {
- public:
-  NativeStore(const std::string& url, const StoreSecrets& secrets)
-      : store_(value_of(ObjectStore::open(url, secrets))) {}
-  NativeStore(NativeStore&&) = delete;
-  ~NativeStore() {
-    quietly([this] { close(); });
-  }
-
-  std::string url() { return store()->url(); }
-  void put(const std::string& key, const py::bytes& body, const UserMetadata& metadata) {
-    const std::string_view bytes(body);
-    const auto store = this->store();
-    without_gil([&] { return store->put(key, bytes, {.user = metadata}); });
-  }
-  py::tuple get(const std::string& key) {
-    const auto store = this->store();
-    StoredObject object = without_gil([&] { return store->get(key); });
-    return py::make_tuple(to_bytes(std::move(object.body)), to_dict(object.info));
-  }
-  py::dict head(const std::string& key) {
-    const auto store = this->store();
-    return to_dict(without_gil([&] { return store->head(key); }));
-  }
-  void upload(const std::string& path, const std::string& key, const UserMetadata& metadata,
-              const py::object& progress) {
-    const auto store = this->store();
-    ProgressReporter reporter(progress);
-    Bytes moved = 0;
-    const auto tell = [&](Bytes bytes) { reporter.note(moved = bytes); };
-    without_gil([&] { return store->upload(path, key, {.user = metadata}, tell); });
-    reporter.end(moved);
-  }
-  void download(const std::string& key, const std::string& path, const py::object& progress) {
-    const auto store = this->store();
-    ProgressReporter reporter(progress);
-    Bytes moved = 0;
-    const auto tell = [&](Bytes bytes) { reporter.note(moved = bytes); };
-    without_gil([&] { return store->download(key, path, tell); });
-    reporter.end(moved);
-  }
-  void remove(const std::string& key) {
-    const auto store = this->store();
-    without_gil([&] { return store->remove(key); });
-  }
-  py::list list(const std::string& prefix, const std::string& start_after, std::size_t most) {
-    const auto store = this->store();
-    py::list entries;
-    for (const ListEntry& entry :
-         without_gil([&] { return store->list(prefix, start_after, most); })) {
-      entries.append(to_dict(entry));
-    }
-    return entries;
-  }
-  void close() {
-    std::shared_ptr<ObjectStore> closed = std::exchange(store_, nullptr);
-    if (!process_.is_here()) {  // forked child: the threads are gone, so leak the store
-      (void)new std::shared_ptr<ObjectStore>(std::move(closed));
-    }
-    if (!closed || InFlightCall::refused()) return;  // This thread might not get the GIL back.
-    const InFlightCall call;
-    const py::gil_scoped_release released;
-    closed.reset();
-  }
-
- private:
-  /// Returns a reference that keeps the store alive during a call, even if the store is closed.
-  std::shared_ptr<ObjectStore> store() {
-    process_.check();
-    if (!store_) raise(Error(Code::precondition_failed, "the store is closed"));
-    return store_;
-  }
-
-  OneProcess process_;
-  std::shared_ptr<ObjectStore> store_;
-};
 
 class NativeJob {
  public:
@@ -264,6 +57,7 @@ class NativeReplicatedStore {
   template <class Config, class Open>
   NativeReplicatedStore(Config config, Open open) {
     config.log = make_own_log(*answers_);
+    config.observer = make_observer(*answers_);
     store_ = at_length([&] {
       // The config's log refers to `answers_`, so the config must be destroyed first.
       auto opened = open(std::exchange(config, {}));
@@ -320,20 +114,31 @@ class NativeReplicatedStore {
 
   py::dict put(const std::string& key, const py::bytes& body, const UserMetadata& metadata,
                const std::string& mode, double timeout, const std::string& region,
-               std::optional<double> time, bool merge) {
+               std::optional<double> time, bool merge, const std::optional<std::string>& expected) {
     WriteOptions options = write_options(mode, timeout);
     options.metadata.user = metadata;
     options.region = region;
     options.merge = merge;
+    if (expected) options.expected.emplace();
+    if (expected && !expected->empty())
+      options.expected->version = value_of(Version::parse(*expected));
     if (time) options.time = to_wall_time(*time);
     return to_dict(wait_for<Receipt>([&](auto answer) {
       return store().put_async(key, copy_of(body), std::move(options), std::move(answer));
     }));
   }
+  void put_from(const std::string& key, const py::object& read, const UserMetadata& metadata) {
+    ReplicatedStore& store = this->store();
+    const ReplicatedStore::Source source = source_of(read);
+    const WriteOptions options{.metadata = {.user = metadata},
+                               .traceparent = current_traceparent()};
+    without_gil([&] { return store.put(key, source, std::nullopt, options); });
+  }
   py::tuple get(const std::string& key, const std::string& preference, double timeout,
-                const std::string& from) {
+                const std::string& from, const Span& span) {
     ReadOptions options = read_options(preference, timeout);
     options.from = from;
+    options.range = range_of(span);
     return to_python(wait_for<Object>([&](auto answer) {
       return store().get_async(key, std::move(options), std::move(answer));
     }));
@@ -351,12 +156,13 @@ class NativeReplicatedStore {
     const Head head = wait_for<Head>([&](auto answer) {
       return store().head_async(key, std::move(options), std::move(answer));
     });
-    return to_dict(head.info);
+    return to_dict(head);
   }
   py::list list(const std::string& prefix, const std::string& start_after, std::size_t most,
                 double timeout, const std::string& from) {
     ReplicatedStore& store = this->store();
-    const ReadOptions options{.from = from, .timeout = to_duration(timeout)};
+    const ReadOptions options{
+        .from = from, .timeout = to_duration(timeout), .traceparent = current_traceparent()};
     std::vector<ListEntry> found;
     ProgressReporter reporter(py::none{});
     const auto take = [&](const ListEntry& entry) {
@@ -375,13 +181,15 @@ class NativeReplicatedStore {
                   const py::object& progress) {
     ReplicatedStore& store = this->store();
     ProgressReporter reporter(progress);
-    const WriteOptions options{.metadata = {.user = metadata}};
+    const WriteOptions options{.metadata = {.user = metadata},
+                               .traceparent = current_traceparent()};
     return to_dict(without_gil([&] { return put_file(store, path, key, options, reporter); }));
   }
   void download(const std::string& key, const std::string& path, const py::object& progress) {
     ReplicatedStore& store = this->store();
     ProgressReporter reporter(progress);
-    without_gil([&] { return get_file(store, key, path, reporter); });
+    const ReadOptions options{.traceparent = current_traceparent()};
+    without_gil([&] { return get_file(store, key, path, options, reporter); });
   }
 
   void put_async(const std::string& key, const py::bytes& body, const py::object& done,
@@ -471,6 +279,35 @@ class NativeReplicatedStore {
     ReplicationManager manager(store());
     without_gil([&] { return manager.set_workers(target, workers); });
   }
+  void suspend_reads(const std::string& target) {
+    ReplicationManager manager(store());
+    without_gil([&] { return manager.suspend_reads(target); });
+  }
+  void resume_reads(const std::string& target) {
+    ReplicationManager manager(store());
+    without_gil([&] { return manager.resume_reads(target); });
+  }
+  py::list list_backups(const py::dict& spec) {
+    ReplicationManager manager(store());
+    const BackupQuery query = backup_query_of(spec);
+    py::list found;
+    for (const Backup& backup : without_gil([&] { return manager.list_backups(query); }))
+      found.append(to_dict(backup));
+    return found;
+  }
+  void delete_backup(const std::string& key) {
+    ReplicationManager manager(store());
+    without_gil([&] { return manager.delete_backup(key); });
+  }
+  py::list apply_retention(const py::dict& spec) {
+    ReplicationManager manager(store());
+    const auto [policy, options] = retention_of(spec);
+    const auto apply = [&] { return manager.apply_retention(policy, options); };
+    py::list decisions;
+    for (const auto& [backup, reasons] : without_gil(apply))
+      decisions.append(py::make_tuple(to_dict(backup), reasons));
+    return decisions;
+  }
   NativeJob replicate(const std::string& key, bool urgent) {
     ReplicationManager manager(store());
     const Priority priority = urgent ? Priority::urgent : Priority::normal;
@@ -499,6 +336,16 @@ class NativeReplicatedStore {
     return py::make_tuple(to_json(report), findings);
   }
 
+  py::object multi_master() {
+    return attach_multi_master(store(), [this](const std::function<void()>& work) {
+      process_.check();
+      without_gil([&] {
+        work();
+        return Result<void>();
+      });
+    });
+  }
+
   // Status and monitoring.
 
   std::string status() {
@@ -521,6 +368,11 @@ class NativeReplicatedStore {
     ReplicatedStore& store = this->store();
     const GroupStatus group = without_gil([&] { return store.status(); });
     return to_prometheus(group, without_gil([&] { return store.metrics(); }), alias);
+  }
+  std::string kpis(double lag, double success_rate, std::uint64_t queue, double bytes_per_second) {
+    ReplicationManager manager(store());
+    const KpiLimits limits{to_duration(lag), success_rate, queue, bytes_per_second};
+    return to_json(without_gil([&] { return manager.kpis(limits); }));
   }
   std::string replication_status() {
     process_.check();
@@ -616,13 +468,14 @@ class NativeReplicatedStore {
     return *store_;
   }
   static WriteOptions write_options(const std::string& mode, double timeout) {
-    WriteOptions options{.timeout = to_duration(timeout)};
+    WriteOptions options{.timeout = to_duration(timeout), .traceparent = current_traceparent()};
     if (!mode.empty()) options.mode = value_of(parse_mode(mode));
     return options;
   }
   static ReadOptions read_options(const std::string& preference, double timeout) {
     ReadOptions options{.max_bytes = std::numeric_limits<Bytes>::max(),
-                        .timeout = to_duration(timeout)};
+                        .timeout = to_duration(timeout),
+                        .traceparent = current_traceparent()};
     if (!preference.empty()) options.preference = value_of(parse_read_preference(preference));
     return options;
   }
@@ -634,7 +487,7 @@ class NativeReplicatedStore {
               .with_hint("use listing, checksum or content"));
   }
 
-  /// Waits for the operation that `start` begins. Ctrl-C interrupts the wait but not the operation.
+  /// Waits for the operation that `start` begins. Ctrl-C and cancellation end only the wait.
   template <class T, class F>
   static T wait_for(F start) {
     struct Answer {
@@ -642,6 +495,7 @@ class NativeReplicatedStore {
       std::unique_ptr<void, void (*)(void*)> lock{PyThread_allocate_lock(), PyThread_free_lock};
       std::optional<Result<T>> result;
     };
+    Cancellation::check();
     const auto answer = std::make_shared<Answer>();
     PyThread_acquire_lock(answer->lock.get(), NOWAIT_LOCK);
     value_of(start([answer](Result<T> result) {
@@ -655,6 +509,7 @@ class NativeReplicatedStore {
     };
     while (!is_there()) {
       if (PyErr_CheckSignals() != 0) throw py::error_already_set();
+      Cancellation::check();
     }
     return value_of(*std::move(answer->result));
   }
@@ -677,7 +532,7 @@ class NativeReplicatedStore {
   }
   static py::dict to_python(const Receipt& receipt) { return to_dict(receipt); }
   static py::tuple to_python(Object object) {
-    return py::make_tuple(to_bytes(std::move(object.body)), to_dict(object.head.info));
+    return py::make_tuple(to_bytes(std::move(object.body)), to_dict(object.head));
   }
   /// Adapts `done` to an engine callback. `used` is kept alive until the operation completes.
   template <class T>
@@ -703,28 +558,9 @@ class NativeReplicatedStore {
   std::unique_ptr<ReplicatedStore> store_;
 };
 
-}  // namespace
-
-PYBIND11_MODULE(_native, module) {
+void bind_group(py::module_& module) {
   using namespace py::literals;  // NOLINT(google-build-using-namespace): "name"_a
   const UserMetadata none;
-  py::class_<NativeStore>(module, "Store")
-      .def(py::init<const std::string&, const StoreSecrets&>(), "url"_a, "secrets"_a = none)
-      .def_property_readonly("url", &NativeStore::url)
-      .def("put", &NativeStore::put, "key"_a, "body"_a, "metadata"_a = none)
-      .def("get", &NativeStore::get, "key"_a)
-      .def("head", &NativeStore::head, "key"_a)
-      .def("upload", &NativeStore::upload, "path"_a, "key"_a, "metadata"_a = none,
-           "progress"_a = py::none())
-      .def("download", &NativeStore::download, "key"_a, "path"_a, "progress"_a = py::none())
-      .def("remove", &NativeStore::remove, "key"_a)
-      .def("list", &NativeStore::list, "prefix"_a = "", "start_after"_a = "", "most"_a = 1000)
-      .def("close", &NativeStore::close);
-
-  py::class_<NativeJob>(module, "Job")
-      .def("status", &NativeJob::status)
-      .def("wait", &NativeJob::wait, "timeout"_a = 300.0);
-
   using Group = NativeReplicatedStore;
   constexpr double kHour = 3600;
   py::class_<Group>(module, "ReplicatedStore")
@@ -732,8 +568,11 @@ PYBIND11_MODULE(_native, module) {
       .def_static("connect", &Group::connect, "daemons"_a, "group"_a, "token"_a, "ca_file"_a,
                   "region"_a, "call_timeout"_a)
       .def("put", &Group::put, "key"_a, "body"_a, "metadata"_a = none, "mode"_a = "",
-           "timeout"_a = 0.0, "region"_a = "", "time"_a = py::none(), "merge"_a = false)
-      .def("get", &Group::get, "key"_a, "preference"_a = "", "timeout"_a = 0.0, "store"_a = "")
+           "timeout"_a = 0.0, "region"_a = "", "time"_a = py::none(), "merge"_a = false,
+           py::kw_only(), "expected"_a = py::none())
+      .def("put_from", &Group::put_from, "key"_a, "read"_a, "metadata"_a)
+      .def("get", &Group::get, "key"_a, "preference"_a = "", "timeout"_a = 0.0, "store"_a = "",
+           py::kw_only(), "span"_a = py::none())
       .def("head", &Group::head, "key"_a, "preference"_a = "", "timeout"_a = 0.0)
       .def("remove", &Group::remove, "key"_a, "mode"_a = "", "timeout"_a = 0.0, "region"_a = "")
       .def("list", &Group::list, "prefix"_a = "", "start_after"_a = "", "most"_a = 1000,
@@ -753,6 +592,11 @@ PYBIND11_MODULE(_native, module) {
       .def("remove_target", &Group::remove_target, "target"_a)
       .def("full_sync", &Group::full_sync, "target"_a, "timeout"_a = kHour)
       .def("set_workers", &Group::set_workers, "target"_a, "workers"_a)
+      .def("suspend_reads", &Group::suspend_reads, "target"_a)
+      .def("resume_reads", &Group::resume_reads, "target"_a)
+      .def("list_backups", &Group::list_backups, "query"_a)
+      .def("delete_backup", &Group::delete_backup, "key"_a)
+      .def("apply_retention", &Group::apply_retention, "retention"_a)
       .def("move_primary", &Group::move_primary, "kind"_a, "to"_a = "", "dry_run"_a = false)
       .def("review", &Group::review, "kind"_a = "", "store"_a = "", "start_after"_a = "",
            "most"_a = 1000)
@@ -768,14 +612,34 @@ PYBIND11_MODULE(_native, module) {
       .def("metrics", &Group::metrics)
       .def("prometheus", &Group::prometheus, "alias"_a = "")
       .def("replication_status", &Group::replication_status)
+      .def("kpis", &Group::kpis)
+      .def("multi_master", &Group::multi_master, py::keep_alive<0, 1>())
       .def("events", &Group::events)
       .def("on_event", &Group::on_event, "handler"_a)
       .def("remove_handler", &Group::remove_handler, "handler"_a)
       .def("stop_waiting", &Group::stop_waiting)
       .def("close", &Group::close, "drain_for"_a = py::none());
+}
 
+}  // namespace
+
+PYBIND11_MODULE(_native, module) {
+  using namespace py::literals;  // NOLINT(google-build-using-namespace): "name"_a
+  bind_single_store(module);
+  py::class_<Cancellation>(module, "Cancellation")
+      .def(py::init<>())
+      .def("bind", &Cancellation::bind)
+      .def("cancel", &Cancellation::cancel)
+      .def_static("check", &Cancellation::check);
+
+  py::class_<NativeJob>(module, "Job")
+      .def("status", &NativeJob::status)
+      .def("wait", &NativeJob::wait, "timeout"_a = 300.0);
+  bind_group(module);
+  bind_databases(module);
   module.def("defer_sigterm", [] { return value_of(defer_sigterm()); });
-  module.def("close_all", &Group::close_all);
+  module.def("set_observed", &set_observed, "is_observed"_a);
+  module.def("close_all", &NativeReplicatedStore::close_all);
   py::module_::import("atexit").attr("register")(module.attr("close_all"));
 }
 

@@ -39,7 +39,7 @@ class OwnStore final : public ItemStore {
   Result<void> remove(const std::string& id) override {
     return ask<void>([&] { store_.attr("remove")(id); });
   }
-  Result<std::vector<std::string>> ids() override {
+  Result<std::vector<std::string>> ids(const std::string& /*prefix*/) override {
     using Ids = std::vector<std::string>;
     return ask<Ids>([&] { return py::list(store_.attr("keys")()).cast<Ids>(); });
   }

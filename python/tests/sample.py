@@ -1,6 +1,7 @@
 """A sample user program, which must pass `mypy --strict`."""
 
 import asyncio
+from dataclasses import dataclass
 from datetime import timedelta
 
 import godwit
@@ -38,6 +39,22 @@ def undo(folder: str) -> list[str]:
             store.resolve(item, "retry")
         store.restore("plan", version=store.versions("plan")[1])
         return [step.key for step in store.restore(prefix=folder, at=timedelta(hours=2))]
+
+
+@dataclass
+class Order:
+    id: str
+    total: int
+
+
+async def typed(store: godwit.ReplicatedStore[Order]) -> int:
+    """Strict mode reports an ignored error that does not occur, so these lines prove the hints."""
+    await store.save_async({"id": "o1"})  # type: ignore[arg-type]
+    await store.count_async(limit=3)  # type: ignore[call-arg]
+    (await store.update_async("o1", lambda order: order)).totl  # type: ignore[attr-defined]
+    get_store("memory", item_type=Order).get("o1").totl  # type: ignore[attr-defined]
+    ReplicatedStore("one", item_type=Order).get("o1").totl  # type: ignore[attr-defined]
+    return sum(order.total for order in await store.query_async(godwit.StoreQuery(limit=3)))
 
 
 def write_late(nodes: dict[str, str]) -> list[str]:

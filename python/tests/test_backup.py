@@ -85,6 +85,7 @@ async def test_overwritten_object_in_the_secondary_awaits_review(manager, primar
     assert (await manager.review(), nyc3.backups()) == ([], {"dump": b"ours"})
 
 
+# Elements: C1 C3 C4
 async def test_backup_round_trip_and_checksum_verification(primary, sgp1, dump, home):
     backups = BackupManager(primary)
     backup = await backups.create_backup(dump, {"database": "orders"})
@@ -102,6 +103,7 @@ async def test_backup_round_trip_and_checksum_verification(primary, sgp1, dump, 
     assert copy.read_bytes() == b"all orders"
 
 
+# Elements: C2
 async def test_listing_spans_pages_and_has_checksums(primary, sgp1):
     await asyncio.gather(*(primary.upload(b"%d" % n, f"{n:04}") for n in range(1001)))
     other = sgp1.put("other", b"of another tool")
@@ -119,6 +121,7 @@ async def test_new_backup_is_replicated_automatically(manager, primary, nyc3, du
     assert nyc3.backups() == {backup.key: b"all orders"}
 
 
+# Elements: C6
 async def test_queue_survives_a_restart(manager, primary, nyc3):
     # Cut the link before the manager starts. A PUT interrupted by the cut would block its key for a
     # minute, because its outcome would be unknown.
@@ -207,6 +210,7 @@ async def test_lag_over_the_threshold_is_logged(make_manager, primary, nyc3, cap
     eventually(lambda: any("nyc3 lags" in line for line in logged(caplog, "godwit.backup")))
 
 
+# Elements: C16
 async def test_concurrency_can_be_changed_while_running(manager, primary):
     manager.max_concurrent_replications = 2
     await manager.start()
@@ -262,6 +266,7 @@ async def test_loss_of_the_primary_is_reported(manager, sgp1, caplog):
     assert "the primary sgp1 is unhealthy" in status["last_error"]
 
 
+# Elements: C19 C24
 async def test_failover_and_failback(manager, primary, secondary, sgp1, nyc3):
     manager._config["late_write_window"] = 1  # Seconds that a lost write blocks its key.
     await primary.upload(b"1", "one")

@@ -37,6 +37,7 @@ def manager(variables):
     asyncio.run(manager.stop(0))
 
 
+# Elements: C14 C23
 def test_variables_fill_in_omitted_arguments(monkeypatch):
     for name, value in (("MAX_WORKERS", "7"), ("LAG_THRESHOLD", "1.5"), ("RETRY_MAX", "2")):
         monkeypatch.setenv(f"REPLICATION_{name}", value)
@@ -100,6 +101,7 @@ async def test_reverse_sync_keeps_the_roles_in_an_outage_and_works_right_after_i
     assert await manager.review() == []
 
 
+# Elements: C22
 async def test_metrics_have_the_queried_series_and_never_restart_the_manager(manager):
     def queried():
         series = re.findall(r"^genesis_replication_(\w+)\{.*\} (\S+)$", manager.prometheus_metrics(), re.MULTILINE)
@@ -108,6 +110,16 @@ async def test_metrics_have_the_queried_series_and_never_restart_the_manager(man
     eventually(lambda: queried() == QUERIED)
     await manager.stop()
     assert manager.prometheus_metrics() == ""
+
+
+# Elements: C21
+async def test_kpis_are_measured_and_judged(manager):
+    report = await manager.get_kpis()
+    assert report["all_met"] and report["success_rate_percent"]["value"] == 100
+    manager._store().pause("nyc3")
+    manager._store().put("waiting", b"1")
+    report = await manager.get_kpis(queue=0)
+    assert (report["all_met"], report["queue"]["met"], report["queue"]["value"]) == (False, False, 1)
 
 
 @pytest.mark.tools

@@ -1,6 +1,7 @@
 """Tests `godwit.crdt`: the types themselves, and merging them in databases."""
 
 import itertools
+import pickle
 import random
 import threading
 
@@ -71,6 +72,7 @@ def test_guide_program_gives_the_same_results_with_godwit():
     assert ours["results"] == theirs["results"]
 
 
+# Elements: B11
 @pytest.mark.parametrize("kind", CHANGES)
 def test_merge_order_does_not_matter(kind):
     for seed in range(30):
@@ -134,6 +136,17 @@ def test_registers_keep_the_latest_or_all_concurrent_values():
     one.set("both")
     two.merge(one)
     assert two.value() == ["both"]
+
+
+def test_values_keep_their_order_and_precision_or_are_refused():
+    register, elements = LWWRegister(), GSet()
+    register.set({"steps": [3, 1, 1], "id": 2**63 + 1}, "a")
+    elements.add([2, 1])
+    assert pickle.loads(pickle.dumps(register)).value() == {"steps": [3, 1, 1], "id": 2**63 + 1}
+    assert GSet(elements.to_dict()).value() == [[2, 1]]
+    for value in (2**64, float("nan"), {1}, "\ud800"):
+        with pytest.raises(InvalidArgumentError):
+            elements.add(value)
 
 
 def test_partitioned_regions_lose_no_update(nodes):

@@ -11,6 +11,7 @@ from support.wait import DEFAULT_TIMEOUT
 LAST_LINES = {
     "replicated_store.py": "us-west-2 holds ['run-1']\neu-west-1 holds ['run-1']\n",
     "backups.py": "Total backups: 1, failed: 0\nRegions are synchronized\n",
+    "service.py": "3 bought, 2 sold out\nbought in the west: 7 rice, 0 tea\n",
     "database.py": "wins: coffee\nQuorum write: True\nQuorum read: 41\nMerged counter: 3\n",
 }
 

@@ -77,7 +77,7 @@ def test_package_and_sample_pass_mypy_strict():
     options = ["--strict", "--cache-dir", os.devnull, "--python-version", oldest_supported]
     env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     result = subprocess.run(
-        ["mypy", *options, "godwit", "tests/sample.py"],
+        ["mypy", *options, "godwit", "tests/sample.py", "../examples/service.py"],
         cwd=ROOT / "python",
         env=env,
         capture_output=True,

@@ -133,6 +133,7 @@ def test_guide_program_gives_the_same_results_with_godwit(cleanup):
         eventually(lambda: our_node.get("greeting")[0] == their_node.get("greeting")[0])
 
 
+# Elements: B1 B8 B9 B10
 def test_dead_node_is_tolerated_and_catches_up(open_db):
     nodes = [Node(), Node(), Node()]
     db = open_db(*nodes)
@@ -176,6 +177,13 @@ def test_values_round_trip(open_db):
         db.write("k", [{1}])
     with pytest.raises(InvalidArgumentError, match="must be a str"):
         db.write("k", {1: 2})
+
+
+async def test_calls_can_be_awaited(open_db):
+    db = open_db()
+    assert (await db.write_async("k", 1)).applied
+    assert (await db.read_async("k"), await db.keys_async()) == (1, ["k"])
+    assert (await db.stop()).drained
 
 
 def test_late_write_does_not_replace_a_newer_write(open_db):

@@ -208,17 +208,15 @@ def test_ctrl_c_interrupts_a_blocked_put(home):
         import os, threading
         from godwit import _native
         release = threading.Event()
-        class BlockingStore:
+        class BlockingStore(dict):
             url = "blocking:"
             def put(self, key, body):
                 if key == "k" and not release.is_set():
                     os.kill(os.getpid(), signal.SIGINT)
                     release.wait()
-            def get(self, key):
-                return None
-            remove = get
-            def keys(self):
-                return []
+                self[key] = body
+            def remove(self, key):
+                self.pop(key, None)
         spec = {group_spec(home, mode="sync", call_timeout=FOREVER)!r}
         target = dict(name="t", store=BlockingStore(), region="t", sync_timeout={FOREVER})
         store = _native.ReplicatedStore(spec | dict(targets=[target]))

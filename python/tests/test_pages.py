@@ -53,7 +53,9 @@ def check_page(text, home):
         )
 
 
-@pytest.mark.parametrize("page", ["docs/getting-started/python.md", "docs/guides/python-databases.md"])
+@pytest.mark.parametrize("page", [
+    "docs/getting-started/python.md", "docs/guides/python-databases.md", "docs/guides/python-items.md",
+    "docs/guides/tracing.md"])
 def test_page_on_directories(home, page):
     check_page((ROOT / page).read_text(encoding="utf-8"), home)
 

@@ -95,6 +95,7 @@ def test_guide_program_gives_the_same_results_with_godwit(cleanup):
     assert ours["values_read"] == [record and record.value for record in theirs["values_read"]]
 
 
+# Elements: B1 B13 B14 B15
 @pytest.mark.parametrize("dead", range(3))
 def test_one_dead_node_is_tolerated(open_db, dead):
     nodes = [Node(), Node(), Node()]
@@ -107,6 +108,7 @@ def test_one_dead_node_is_tolerated(open_db, dead):
     assert db.read("k") is None
 
 
+# Elements: B13 B14
 @pytest.mark.slow  # This test waits for one of godwit's built-in timeouts.
 def test_two_dead_nodes_fail_writes_and_reads(open_db):
     nodes = [Node(), Node(), Node()]
@@ -141,6 +143,7 @@ def test_values_with_a_timestamp_keep_their_attributes(open_db):
         db.write("k", Record({1}))
 
 
+# Elements: B12
 def test_weak_or_impossible_quorums_are_refused(open_db):
     nodes = [Node(), Node(), Node()]
     for r, w, words in ((1, 2, "may miss a write"), (0, 3, "from 1 to 3"), (2, 4, "from 1 to 3")):

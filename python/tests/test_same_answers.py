@@ -87,6 +87,9 @@ def test_status_events_and_review_cover_all_nodes(sites):
         lambda library: fields([library.status()], "primary", "conflicts"),
         lambda cli: fields(cli("status"), "primary", "conflicts"),
     ) == [("a", 4)]
+    # Prometheus sums the nodes' metrics, so each node counts only its own conflicts.
+    for site, count in zip(sites, (0, 4)):
+        assert f'godwit_conflicts{{group="g"}} {count}\n' in site.daemon.request("GET", "/metrics")[1].decode()
     assert sorted(item[:2] for item in review(sites)) == [(key, "b") for key in KEYS]
     events = agreed(
         sites,
@@ -127,3 +130,39 @@ def test_versions_come_from_the_primary_while_a_target_is_paused(sites):
     ) == [(9,), (4,)]
     a.library.resume("b")
     eventually(lambda: (b.daemon.home / "b" / KEYS[0]).read_text() == "only at a")
+
+    a.daemon.kill()
+    assert fields(b.library.versions(KEYS[0]), "size")[0] == (9,)
+    assert fields(b.cli("ls", "--versions", f"g:{KEYS[0]}"), "size")[0] == (9,)
+    assert "The primary a is unreachable" in b.daemon.cli("ls", "--versions", f"g:{KEYS[0]}").stderr
+
+
+def test_listings_plans_and_changes_cover_all_shards_and_are_audited(sites):
+    a, b = sites
+    assert agreed(
+        sites,
+        lambda library: fields(library.list(), "key", "size"),
+        lambda cli: fields(cli("ls", "-r", "g:"), "key", "size"),
+    ) == [(key, 4) for key in KEYS]
+    b.library.remove(KEYS[1])
+    b.library.put(KEYS[2], b"from a library")
+    b.library.move_primary("switchover", "b", dry_run=True)
+    eventually(lambda: b.library.move_primary("switchover", "b"), ignoring=Exception)
+    assert agreed(
+        sites,
+        lambda library: fields([library.status()], "primary"),
+        lambda cli: fields(cli("status"), "primary"),
+    ) == [("b",)]
+
+    def audit(*arguments):
+        return fields(a.cli("audit", *arguments)[:-1], "operation", "node", "address", "error")
+
+    assert audit(KEYS[1])[:-1] == [("library remove", "b", "127.0.0.1", None)]
+    assert audit(KEYS[2])[:-1] == [("library put", "b", "127.0.0.1", None)]
+    # Each shard has moved once.
+    assert audit("--kind", "admin").count(("library move_primary", "b", "127.0.0.1", None)) == 4
+
+    # The target's node runs this job in its four shards.
+    b.cli("jobs", "verify", "a")
+    assert fields(a.cli("jobs", "list"), "id", "at", "state") == [(1, None, "completed")]
+    assert fields(b.cli("jobs", "list"), "id", "at", "state") == [(1, "g/a", "completed")]

@@ -300,6 +300,7 @@ def guide(home, sgp1, nyc3, monkeypatch):
     asyncio.run(guide.manager.stop(0))
 
 
+# Elements: C5
 async def test_all_snippets_run_in_order(guide, caplog):
     guide.names["backup_metadata"] = guide.names["backup"] = await guide.back_up()
     guide.names["avg_size_mb"] = 1
@@ -308,6 +309,7 @@ async def test_all_snippets_run_in_order(guide, caplog):
     assert "a queued placeholder does not name a backup" in logged(caplog)[0]
 
 
+# Elements: C7 C8 C9
 async def test_queued_backup_reaches_the_secondary(guide, nyc3):
     guide.names["backup_metadata"] = backup = await guide.back_up(body=b"x" * (3 << 20))
     await guide.run("Automatic Replication")
@@ -317,6 +319,7 @@ async def test_queued_backup_reaches_the_secondary(guide, nyc3):
     assert nyc3.backups() == {backup.key: b"x" * (3 << 20)}
 
 
+# Elements: C10
 async def test_sync_counts_add_up(guide, sgp1, nyc3):
     await guide.run("Manual Sync")
     guide.assert_printed("Total backups: 0")
@@ -329,6 +332,7 @@ async def test_sync_counts_add_up(guide, sgp1, nyc3):
     guide.assert_printed("Total backups: 3", "Replicated: 0", "Skipped (already exists): 3")
 
 
+# Elements: C11
 async def test_verification_names_missing_backups(guide):
     await guide.manager.sync_all_backups()  # Otherwise the initial sync copies the backup.
     backup = await guide.back_up()
@@ -339,6 +343,7 @@ async def test_verification_names_missing_backups(guide):
     guide.assert_printed("Regions are synchronized")
 
 
+# Elements: C12
 async def test_status_counts_and_times_replicated_backups(guide):
     # A new region counts as lagging until it has been compared with the primary once.
     await guide.manager.sync_all_backups()
@@ -356,12 +361,14 @@ async def test_status_counts_and_times_replicated_backups(guide):
     assert "Throughput: " in guide.output.getvalue()
 
 
+# Elements: C14
 async def test_retry_loop_ends_when_the_backup_has_arrived(guide, nyc3):
     guide.names["backup"] = backup = await guide.back_up()
     await guide.run("Exponential Backoff")
     assert list(nyc3.backups()) == [backup.key]
 
 
+# Elements: C15
 async def test_backup_put_into_the_queue_is_replicated(guide, nyc3):
     backup = await guide.back_up()
     manager = guide.manager
@@ -374,6 +381,7 @@ async def test_backup_put_into_the_queue_is_replicated(guide, nyc3):
     assert manager.max_concurrent_replications == 3
 
 
+# Elements: C17
 async def test_compressed_file_reaches_both_regions(guide, sgp1, nyc3, home):
     await guide.run("Compression")
     path = Path(home, "orders.sql")
@@ -384,6 +392,7 @@ async def test_compressed_file_reaches_both_regions(guide, sgp1, nyc3, home):
     assert sgp1.backups() == nyc3.backups()
 
 
+# Elements: C18
 async def test_only_missing_backups_need_replication(guide):
     await guide.run("Incremental Replication")
     backup = await guide.back_up()
@@ -409,18 +418,21 @@ async def test_backups_survive_the_loss_of_the_primary_region(guide, sgp1, nyc3,
     assert sgp1.backups() == nyc3.backups()
 
 
+# Elements: C20
 async def test_monthly_test_verifies_the_copy_and_cleans_up(guide, sgp1, nyc3):
     await guide.run("2. Test Regularly")
     assert await guide.names["test_replication"]()
     assert (sgp1.backups(), nyc3.backups()) == ({}, {})
 
 
+# Elements: C13
 async def test_high_lag_raises_an_alert(guide, caplog):
     guide.names["status"] = {"replication_lag_seconds": 301}
     await guide.run("1. Monitor Continuously")
     assert "High replication lag detected" in logged(caplog, level=logging.ERROR)[0]
 
 
+# Elements: C20
 async def test_retry_outlasts_a_network_outage(guide, sgp1, nyc3):
     await guide.run("3. Handle Network Issues")
     backup = await guide.back_up()

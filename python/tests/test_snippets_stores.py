@@ -327,6 +327,7 @@ def test_all_snippets_run(page):
     page.run_up_to(PAGE[-1])
 
 
+# Elements: A30 A31 A32 A33 A34
 def test_metrics_report_what_was_recorded(page):
     page.run_up_to(METRICS)
     expected = {

@@ -105,6 +105,7 @@ def test_file_round_trip(home, body):
     assert (home / "back").read_bytes() == body
 
 
+# Elements: A35
 def test_custom_store_kind_can_be_registered():
     register_store("mine", lambda path: CustomStore())
     assert isinstance(get_store("Mine", path="x"), CustomStore)
@@ -135,6 +136,7 @@ def test_store_usage_errors_suggest_a_fix():
 # Replication.
 
 
+# Elements: A1 A38
 def test_sync_write_is_on_all_targets_when_it_returns(open_store, directory):
     a, b = directory("a"), get_store("memory")
     with open_store(a, b, mode=ReplicationMode.SYNC) as store:
@@ -145,6 +147,7 @@ def test_sync_write_is_on_all_targets_when_it_returns(open_store, directory):
         assert store.metrics.writes_to_primary == 2
 
 
+# Elements: A2
 def test_close_drains_pending_writes(open_store, directory):
     copy = directory("copy")
     store = open_store(copy)
@@ -154,6 +157,7 @@ def test_close_drains_pending_writes(open_store, directory):
     assert len(copy.list_ids()) == 50
 
 
+# Elements: A14 A20
 def test_paused_target_catches_up_after_a_restart(open_store, directory):
     copy = directory("copy")
     store = open_store(copy)
@@ -172,6 +176,7 @@ def test_paused_target_catches_up_after_a_restart(open_store, directory):
     eventually(lambda: copy.list_ids() == ["new", "newer"])
 
 
+# Elements: A39
 def test_full_sync_repairs_a_target(open_store, directory):
     copy = directory("copy")
     store = open_store(copy, mode=ReplicationMode.SYNC)
@@ -202,6 +207,7 @@ def test_open_database_can_become_a_target(home, open_store):
     assert copy.list_ids() == ["by others", "x"]
 
 
+# Elements: A13 A24 A37
 def test_failing_target_becomes_unhealthy_and_catches_up(open_store):
     custom = CustomStore()
     original_save, custom.save = custom.save, mock.Mock(side_effect=OSError("the disk is gone"))
@@ -214,6 +220,7 @@ def test_failing_target_becomes_unhealthy_and_catches_up(open_store):
     eventually(lambda: target.health is ReplicaHealth.HEALTHY)
 
 
+# Elements: A6
 @pytest.mark.parametrize("missing", [KeyError, type("ItemNotFoundError", (Exception,), {})])
 def test_custom_stores_replicate(open_store, missing):
     primary, copy = CustomStore(missing), CustomStore(missing)
@@ -300,6 +307,7 @@ def test_event_handler_may_close_the_store(home, open_store):
     assert store.list_ids() == ["x", "y"]
 
 
+# Elements: A40
 def test_events_reach_all_handlers_even_if_one_raises(open_store, directory, caplog):
     store = open_store(directory("copy"))
     events = []
@@ -313,6 +321,7 @@ def test_events_reach_all_handlers_even_if_one_raises(open_store, directory, cap
     assert "replication_success" in [event["event_type"] for event in history]
 
 
+# Elements: A15 A17
 def test_manual_health_mark_lasts_until_the_next_update(open_store, directory):
     target = ReplicaTarget("copy", directory("copy"), "r")
     target.mark_degraded(lag_ms=5000)
@@ -320,8 +329,8 @@ def test_manual_health_mark_lasts_until_the_next_update(open_store, directory):
     store = open_store(target)
     store.save({"id": "x"})
     eventually(lambda: target.health is ReplicaHealth.HEALTHY and target.replication_lag_ms == 0)
-    target.mark_unhealthy()
-    assert target.health == ReplicaHealth.UNHEALTHY
+    target.mark_degraded()
+    assert target.health == ReplicaHealth.DEGRADED
     target.pause()
     assert (target.health, target.state) == (ReplicaHealth.HEALTHY, ReplicaState.PAUSED)
     store.save({"id": "y"})
@@ -337,6 +346,7 @@ def test_godwit_open_replicates(home):
         assert file.read() == b"body"
 
 
+# Elements: A10
 @pytest.mark.parametrize("choice", OnInsufficientAcks)
 def test_on_insufficient_acks_decides_whether_a_save_fails(open_store, choice):
     custom = CustomStore()
@@ -376,6 +386,7 @@ def test_target_can_be_replaced(home, open_store):
     assert os.path.exists(f"{home}/new/r1")
 
 
+# Elements: A5 A21 A22
 def test_configuration_errors_suggest_a_fix(home, open_store):
     a, b = ReplicaTarget("a", f"{home}/a", "r"), ReplicaTarget("b", f"{home}/b", "r")
     semi = ReplicationMode.SEMI_SYNC
@@ -409,6 +420,7 @@ def test_configuration_errors_suggest_a_fix(home, open_store):
 # Concurrency and interruption.
 
 
+# Elements: A4
 async def test_async_saves_do_not_block_the_event_loop(open_store, directory):
     gated = GatedStore()
     async with open_store(directory("copy"), gated, mode=ReplicationMode.SYNC) as store:
@@ -478,6 +490,7 @@ def test_ctrl_c_interrupts_a_blocked_save(home):
     assert (result.returncode, result.stdout) == (0, "interrupted None\n"), result.stderr
 
 
+# Elements: A8
 def test_the_primary_has_a_priority_and_a_bandwidth_as_a_target(open_store, home):
     first = ReplicaTarget("west", f"{home}/west", "r", priority=0, bandwidth="1KiB")
     store = open_store(f"{home}/t0", f"{home}/t1", primary=first)

@@ -186,6 +186,15 @@ std::string to_hex(ByteSpan bytes) {
   return text;
 }
 
+std::optional<std::string> from_hex(std::string_view hex) {
+  if (hex.size() % 2 != 0 || hex.find_first_not_of("0123456789abcdef") != std::string_view::npos)
+    return std::nullopt;
+  std::string bytes;
+  for (; !hex.empty(); hex.remove_prefix(2))
+    bytes += static_cast<char>(hex_value(hex[0]) * 16 + hex_value(hex[1]));
+  return bytes;
+}
+
 Md5Digest md5_from_hex(std::string_view hex) {
   Md5Digest digest{};
   GODWIT_ASSERT(hex.size() == 2 * digest.size());

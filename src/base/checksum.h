@@ -86,6 +86,8 @@ class Sha {
 
 /// Encodes as lower-case hexadecimal.
 [[nodiscard]] std::string to_hex(ByteSpan bytes);
+/// Decodes the result of `to_hex`. Returns nullopt for any other text.
+[[nodiscard]] std::optional<std::string> from_hex(std::string_view hex);
 /// Decodes an MD5 digest. REQUIRES: `hex` consists of 32 hexadecimal digits.
 [[nodiscard]] Md5Digest md5_from_hex(std::string_view hex);
 /// Returns the value of a hexadecimal digit (either case), or -1 for any other character.

@@ -27,6 +27,7 @@ BOOST_DESCRIBE_ENUM(LogLevel, debug, info, warning, error)
 BOOST_DESCRIBE_ENUM(ExternalChange, none, own_write, written, removed, kept, held)
 BOOST_DESCRIBE_ENUM(Ack, acknowledged, pending, excluded)
 BOOST_DESCRIBE_ENUM(MoveKind, switchover, failover)
+BOOST_DESCRIBE_ENUM(IncidentKind, outage, switchover, failover)
 BOOST_DESCRIBE_ENUM(ComparedBy, sync, verify, repair, scan)
 BOOST_DESCRIBE_ENUM(FindingKind, missing, extra, different, metadata_only, unreadable)
 BOOST_DESCRIBE_ENUM(JobState, pending, in_progress, completed, failed)
@@ -36,6 +37,6 @@ BOOST_DESCRIBE_ENUM(EventType, target_healthy, target_degraded, target_unhealthy
                     queue_exceeded, write_replicated, write_failed, insufficient_acks,
                     conflict_detected, sync_started, sync_completed, removals_undone, removals_held,
                     primary_healthy, primary_unhealthy, failover_triggered, failover_failed,
-                    primary_moved, taken_over, problem_began, problem_ended)
+                    primary_moved, taken_over, problem_began, problem_ended, failover_command)
 
 }  // namespace godwit

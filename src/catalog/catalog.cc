@@ -6,6 +6,7 @@
 #include "base/packing.h"
 #include "catalog/prefetcher.h"
 #include "world/bulkhead.h"
+#include "world/trace.h"
 
 namespace godwit::catalog {
 namespace {
@@ -52,6 +53,7 @@ std::unexpected<Error> unresponsive(const kv::Database& database, Code code) {
 template <class F>
 asio::awaitable<std::invoke_result_t<F&>> run_read(const Context& context, const Bulkhead& threads,
                                                    const kv::Database& database, F work) {
+  const StageTimer reading(context, StageKind::catalog);
   auto result = co_await threads.run(context, {}, std::move(work));
   if (result || result.error().code() != Code::timed_out) co_return result;
   co_return unresponsive(database, Code::timed_out);
@@ -181,6 +183,7 @@ void Catalog::write_behind(Step step, OnCommit on_commit) {
 }
 
 Task<void> Catalog::wait_for(const Context& context, Batch& batch) {
+  const StageTimer stage(context, StageKind::catalog);
   wake_.notify_one();
   while (!batch.is_done) {
     std::ignore = co_await batch.done.wait(endless_, world_.mono_now() + kContextCheckInterval);

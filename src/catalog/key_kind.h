@@ -3,7 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
+
+#include "godwit/units.h"
 
 /// The kinds of keys in a group, and how each kind is treated. Code asks for a property of
 /// `kind_of(key)` and never tests a prefix, so a new kind only needs a row in the table.
@@ -102,5 +106,34 @@ inline constexpr std::string_view kRevocationKeys = ".godwit/system/keys/.revoke
   const KeyKind& kind = kind_of(key);
   return kind.is_addressable && &kind == &kind_of(prefix);
 }
+
+/// The number and total size of user objects.
+struct Usage {
+  std::uint64_t objects = 0;
+  Bytes bytes = 0;
+
+  void add(const Usage& other) {
+    objects += other.objects;
+    bytes += other.bytes;
+  }
+  void subtract(const Usage& other) {
+    objects -= other.objects;
+    bytes -= other.bytes;
+  }
+  bool operator==(const Usage&) const = default;
+};
+
+/// The number of leading characters that the upload IDs of one bucket share.
+inline constexpr std::size_t kUploadIdPrefixLength = 8;
+/// Returns the prefixes of `key` for which the catalog sums the overhead: those of all older
+/// versions and of a first segment's, or those of a bucket's parts and of an upload's.
+[[nodiscard]] std::vector<std::string_view> overhead_prefixes(std::string_view key);
+/// Returns `key` up to and including its first slash, or "" if `key` has no slash.
+[[nodiscard]] inline std::string_view first_segment(std::string_view key) {
+  return key.substr(0, key.find('/') + 1);
+}
+/// Returns a name that sorts by `key`, and then from the newest version to the oldest: the key, a
+/// NUL, and `id` with inverted digits. The keys of older versions do not sort this way.
+[[nodiscard]] std::string history_name(std::string_view key, std::string_view id);
 
 }  // namespace godwit::catalog

@@ -281,18 +281,6 @@ Usage overhead_of(std::string_view key, const Entry& entry) {
   return {.objects = 0, .bytes = is_overhead && exists ? entry.stored.size : 0};
 }
 
-std::vector<std::string_view> overhead_prefixes(std::string_view key) {
-  const KeyKind& kind = kind_of(key);
-  if (!kind.has_draft && !kind.is_in_history) return {};
-  const std::size_t start = kind.prefix.size();
-  const std::string_view outer =
-      key.substr(0, start + (kind.has_draft ? kUploadIdPrefixLength : 0));
-  const std::string_view inner = key.substr(
-      0, kind.has_draft ? key.find('.', start) : start + first_segment(client_key_of(key)).size());
-  if (inner.size() <= outer.size()) return {outer};
-  return {outer, inner};
-}
-
 std::string usage_key(std::string_view segment) { return std::string("u").append(segment); }
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string exposure_key(std::string_view key) { return std::string("e").append(key); }
@@ -303,16 +291,6 @@ std::string hole_key(std::string_view key) { return std::string("x").append(key)
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }
 std::string removed_key(FeedPosition position) { return numbered('t', position); }
-
-std::string history_name(std::string_view key, std::string_view id) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string name = std::string(key) + '\0';
-  for (const char digit : id) {
-    const std::size_t value = kDigits.find(digit);
-    name += value == std::string_view::npos ? digit : kDigits[kDigits.size() - 1 - value];
-  }
-  return name;
-}
 
 std::string alias_prefix(std::string_view key, std::string_view alias) {
   // UTF-8 never contains the byte 0xff, so these names follow those of all keys.

@@ -40,22 +40,6 @@ namespace godwit::catalog {
 /// increment the version and add a step to migrations.cc.
 inline constexpr std::uint32_t kFormat = 9;
 
-/// The number and total size of user objects.
-struct Usage {
-  std::uint64_t objects = 0;
-  Bytes bytes = 0;
-
-  void add(const Usage& other) {
-    objects += other.objects;
-    bytes += other.bytes;
-  }
-  void subtract(const Usage& other) {
-    objects -= other.objects;
-    bytes -= other.bytes;
-  }
-  bool operator==(const Usage&) const = default;
-};
-
 /// A position in the change feed. The upper 48 bits are the time of the change (HybridTime), so a
 /// position also gives the change's age.
 using FeedPosition = std::uint64_t;
@@ -200,18 +184,9 @@ struct Entry {
 
 /// Returns the contribution of a key to the usage counts. Older S3 versions add only their size.
 [[nodiscard]] Usage usage_of(std::string_view key, const Entry& entry);
-/// The number of leading characters that the upload IDs of one bucket share.
-inline constexpr std::size_t kUploadIdPrefixLength = 8;
 /// Returns the *overhead* of a key: the size of a copy of `keep_versions` or of an upload's part.
 /// Only quotas count these bytes.
 [[nodiscard]] Usage overhead_of(std::string_view key, const Entry& entry);
-/// Returns the prefixes of `key` for which the catalog sums the overhead: those of all older
-/// versions and of a first segment's, or those of a bucket's parts and of an upload's.
-[[nodiscard]] std::vector<std::string_view> overhead_prefixes(std::string_view key);
-/// Returns `key` up to and including its first slash, or "" if `key` has no slash.
-[[nodiscard]] inline std::string_view first_segment(std::string_view key) {
-  return key.substr(0, key.find('/') + 1);
-}
 
 /// A write-ahead record of a store write: the change to apply to the catalog if the write succeeds.
 struct Intent {
@@ -254,9 +229,6 @@ inline const std::string kScrubKey = "p";
 inline const std::string kRenouncedKey = "n";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string exposure_key(std::string_view key);
-/// Returns a name that sorts by `key`, and then from the newest version to the oldest: the key, a
-/// NUL, and `id` with inverted digits. The keys of older versions do not sort this way.
-[[nodiscard]] std::string history_name(std::string_view key, std::string_view id);
 /// Returns the prefix of the names under which Catalog::walk_history finds the older versions of
 /// `key` that have an *alias*, newest first. An alias is "null", or the ID of an imported version.
 [[nodiscard]] std::string alias_prefix(std::string_view key, std::string_view alias);

@@ -36,6 +36,8 @@ struct FeedPage {
   std::optional<Timeline> timeline = {};
   /// In a `sync` or `semi_sync` group, the stores that must apply these changes as a cut.
   std::vector<std::string> cut_followers = {};
+  /// Between nodes: empty, or for each offer the `traceparent` of its write, which may be empty.
+  std::vector<std::string> traceparents = {};
 };
 
 /// A write sent to the store. `stored_dot` is the new version's ID, absent once the write ends.

@@ -5,8 +5,8 @@ godwit_add_library(cli
           key_commands.cc link_command.cc locations.cc object_commands.cc output.cc
           progress_line.cc prune_command.cc reference.cc review_command.cc review_view.cc service_client.cc service_commands.cc
           service_view.cc session.cc sync_commands.cc upkeep_commands.cc version_commands.cc
-          move_catalogs_command.cc bucket_commands.cc
-          store_doctor.cc
+          audit_command.cc move_catalogs_command.cc bucket_commands.cc
+          debug_command.cc store_doctor.cc trace_command.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
-       config daemon cli_common
+       log config daemon cli_common
   TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc review_view_test.cc service_view_test.cc)

@@ -42,8 +42,8 @@ constexpr const char* kExitCodesTopic = R"(Exit codes:
 constexpr std::pair<const char*, const char*> kHelpSections[] = {
     {"Run a service", "serve init run recover config"},
     {"S3 endpoint", "bucket key"},
-    {"Operate", "status doctor targets failover switchover review jobs"},
-    {"Data", "ls cp cat rm sync verify restore prune"}};
+    {"Operate", "status doctor trace targets failover switchover review jobs"},
+    {"Data", "ls cp cat rm sync verify audit restore prune"}};
 
 /// Returns the text of `godwit --help`, which must fit one screen.
 std::string help_overview(const CLI::App& app) {
@@ -93,12 +93,15 @@ int run_command(const std::vector<std::string>& arguments, const Streams& stream
   add_service_commands(app, chosen);
   add_upkeep_commands(app, chosen);
   add_review_command(app, chosen);
+  add_trace_command(app, chosen);
+  add_audit_command(app, chosen);
   add_object_commands(app, chosen);
   add_sync_commands(app, chosen);
   add_restore_command(app, chosen);
   add_purge_command(add_prune_command(app, chosen), chosen);
   add_completions_command(app, chosen);
   add_reference_command(app, chosen);
+  add_debug_command(app, chosen);
   // Set these last, because a new subcommand inherits them. Only the reference shows the footer.
   app.footer(fmt::format("{}\n{}", kLocationsTopic, kExitCodesTopic));
   app.formatter_fn([](const CLI::App* root, const std::string& /*name*/,

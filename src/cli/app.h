@@ -31,7 +31,9 @@ void add_key_command(CLI::App& app, ChosenCommand& chosen);
 void add_service_commands(CLI::App& app, ChosenCommand& chosen);
 /// Adds `doctor jobs`.
 void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen);
+void add_trace_command(CLI::App& app, ChosenCommand& chosen);
 void add_review_command(CLI::App& app, ChosenCommand& chosen);
+void add_audit_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds `ls cat rm`.
 void add_object_commands(CLI::App& app, ChosenCommand& chosen);
 /// Adds `cp sync verify`.
@@ -43,6 +45,8 @@ CLI::App& add_prune_command(CLI::App& app, ChosenCommand& chosen);
 void add_purge_command(CLI::App& parent, ChosenCommand& chosen);
 /// Adds `--completions` and the hidden command `complete`.
 void add_completions_command(CLI::App& app, ChosenCommand& chosen);
+/// Adds the hidden command `debug`.
+void add_debug_command(CLI::App& app, ChosenCommand& chosen);
 /// Adds the hidden command `reference`.
 void add_reference_command(CLI::App& app, ChosenCommand& chosen);
 

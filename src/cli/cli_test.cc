@@ -234,7 +234,7 @@ TEST(App, help_and_version_exit_0) {
   EXPECT_TRUE(run({"--version"}).out.starts_with("godwit "));
 }
 
-TEST(App, help_fits_one_screen_and_lists_all_22_commands_with_serve_first) {
+TEST(App, help_fits_one_screen_and_lists_all_24_commands_with_serve_first) {
   const std::string help = run({"--help"}).out;
   EXPECT_LE(std::ranges::count(help, '\n'), 40);
   std::vector<std::string> listed;
@@ -242,9 +242,9 @@ TEST(App, help_fits_one_screen_and_lists_all_22_commands_with_serve_first) {
     EXPECT_LE(line.size(), 100) << line;
     if (line.starts_with("  ")) listed.emplace_back(line.substr(2, line.find(' ', 2) - 2));
   }
-  ASSERT_EQ(listed.size(), 22);
+  ASSERT_EQ(listed.size(), 24);
   EXPECT_EQ(listed.front(), "serve");
-  EXPECT_EQ(std::ranges::count(run({"complete", "--", ""}).out, '\n'), 22) << "none is unlisted";
+  EXPECT_EQ(std::ranges::count(run({"complete", "--", ""}).out, '\n'), 24) << "none is unlisted";
   for (const std::string& command : listed) {
     const std::string page = run({command, "--help"}).out;
     EXPECT_TRUE(page.contains("Usage: godwit " + command) && page.contains("Examples:")) << page;

@@ -12,15 +12,11 @@
 #include "store/objects.h"
 #include "transfer/filter.h"
 #include "transfer/gc.h"
-#include "transfer/modified.h"
 #include "transfer/retention.h"
 #include "world/signal.h"
 
 namespace godwit::cli {
 namespace {
-
-using transfer::Retained;
-using transfer::Retention;
 
 /// Number of concurrent HEAD requests.
 constexpr std::size_t kConcurrentHeads = 16;
@@ -31,19 +27,10 @@ struct PruneArguments {
   std::vector<std::string> include;
   std::string within;
   std::string older_than = "24h";
-  Retention retention;
+  RetentionPolicy retention;
   bool yes = false;
   bool dry_run = false;
 };
-
-/// Returns a backup's creation time: when godwit wrote it, or the source file's mtime if earlier.
-/// The store's Last-Modified is not used, because a copy made years later would look new.
-std::optional<WallTime> creation_time(std::string_view version, std::string_view modified) {
-  const auto kept = transfer::parse_modified(modified);
-  const auto written = Version::parse(version);
-  if (!written) return kept;
-  return std::min(written->time.wall(), kept.value_or(WallTime::max()));
-}
 
 /// Lists the objects directly under the store's root, without recursing.
 Task<std::vector<ListEntry>> list_backups(Session& session, Store& store) {
@@ -62,30 +49,32 @@ Task<std::vector<ListEntry>> list_backups(Session& session, Store& store) {
 struct HeadQueue {
   const Context& context;
   Store& store;
-  std::vector<ListEntry>& all;
+  const std::vector<ListEntry>& all;
+  std::vector<Backup> backups = {};
   std::size_t next = 0;
   Result<void> result{};
 };
 
 asio::awaitable<void> head_worker(HeadQueue& queue) {
   while (queue.result && queue.next < queue.all.size()) {
-    ListEntry& backup = queue.all[queue.next++];
-    Result<ObjectInfo> info = co_await queue.store.head(queue.context, backup.key);
+    const std::string& key = queue.all[queue.next++].key;
+    Result<ObjectInfo> info = co_await queue.store.head(queue.context, key);
     if (info) {
-      auto& user = info->metadata.user;
+      info->key = key;
       // A group hides godwit's metadata, and reports the version as the label.
       const bool is_group = queue.store.identity().scheme == "group";
-      backup.modified =
-          creation_time(is_group ? info->label : user[kVersionMetadata], user[kModifiedMetadata])
-              .value_or(info->modified);
+      const auto version =
+          Version::parse(is_group ? info->label : info->metadata.user[kVersionMetadata]);
+      const auto written = version ? std::optional(version->time.wall()) : std::nullopt;
+      queue.backups.push_back(transfer::backup_of(*info, written, BackupType::full));
     } else {
       queue.result = std::unexpected(info.error());
     }
   }
 }
 
-/// Returns the backups that match `filter`, with `modified` set to their creation time.
-Task<std::vector<ListEntry>> find(Session& session, Store& store, const transfer::Filter& filter) {
+/// Returns the backups that match `filter`.
+Task<std::vector<Backup>> find(Session& session, Store& store, const transfer::Filter& filter) {
   GODWIT_CO_TRY(std::vector<ListEntry> all, co_await list_backups(session, store));
   std::erase_if(all, [&](const ListEntry& entry) { return !filter.takes_key(entry.key); });
   HeadQueue queue{.context = session.context(), .store = store, .all = all};
@@ -94,11 +83,11 @@ Task<std::vector<ListEntry>> find(Session& session, Store& store, const transfer
   co_await tasks.join();
   // Fail if any age is unknown, instead of risking the deletion of a recent backup.
   if (!queue.result) co_return std::unexpected(std::move(queue.result).error());
-  co_return all;
+  co_return std::move(queue.backups);
 }
 
-Result<Retention> retention_of(const PruneArguments& a) {
-  Retention retention = a.retention;
+Result<RetentionPolicy> retention_of(const PruneArguments& a) {
+  RetentionPolicy retention = a.retention;
   if (!a.within.empty()) {
     GODWIT_TRY(retention.within, parse_duration(a.within));
   }
@@ -116,11 +105,11 @@ Result<transfer::Filter> filter_of(const PruneArguments& a) {
 }
 
 /// Prints the result for one backup. `verdict` is "keep", "would_delete" or "deleted".
-void print_verdict(Session& session, const Retained& decision, const char* verdict) {
-  const ListEntry& backup = decision.backup;
+void print_verdict(Session& session, const RetentionDecision& decision, const char* verdict) {
+  const Backup& backup = decision.backup;
   if (wants_json(session)) {
     const nlohmann::ordered_json json{{"key", backup.key},
-                                      {"modified", format_time(backup.modified)},
+                                      {"modified", format_time(backup.created)},
                                       {"size", backup.size},
                                       {"verdict", verdict},
                                       {"reasons", decision.reasons}};
@@ -130,19 +119,19 @@ void print_verdict(Session& session, const Retained& decision, const char* verdi
   }
   const std::string reasons =
       decision.reasons.empty() ? "" : fmt::format("  ({})", fmt::join(decision.reasons, ", "));
-  session.output().line(fmt::format("{}  {}  {}{}", verdict, format_time(backup.modified),
+  session.output().line(fmt::format("{}  {}  {}{}", verdict, format_time(backup.created),
                                     escape_key(backup.key), reasons));
 }
 
 Task<int> run_prune(Session& session, const PruneArguments& a) {
-  GODWIT_CO_TRY(const Retention retention, retention_of(a));
+  GODWIT_CO_TRY(const RetentionPolicy retention, retention_of(a));
   GODWIT_CO_TRY(const transfer::Filter filter, filter_of(a));
   GODWIT_CO_CHECK(check_consent(a.yes, a.dry_run, "prune removes old backups in " + a.location));
   GODWIT_CO_CHECK(check_api_options(session, a.service, a.location));
   GODWIT_CO_TRY(const auto backups, open_folder(session, a.service, a.location, Role::source));
-  GODWIT_CO_TRY(std::vector<ListEntry> all, co_await find(session, *backups, filter));
+  GODWIT_CO_TRY(std::vector<Backup> all, co_await find(session, *backups, filter));
   int exit_code = kDone;
-  for (const Retained& decision : transfer::apply(retention, std::move(all))) {
+  for (const RetentionDecision& decision : plan_retention(retention, std::move(all))) {
     if (!decision.reasons.empty() || a.dry_run) {
       print_verdict(session, decision, decision.reasons.empty() ? "would_delete" : "keep");
       continue;
@@ -154,6 +143,7 @@ Task<int> run_prune(Session& session, const PruneArguments& a) {
     } else {
       session.output().error(removed.error());
       exit_code = kPartial;
+      if (decision.backup.type == BackupType::incremental) break;  // its base must stay too
     }
   }
   co_return exit_code;
@@ -240,7 +230,8 @@ A backup is kept if any rule keeps it, and the newest backup is always kept. Per
 UTC. Periods without a backup do not count, so pruning stops when backups stop. Subfolders of
 LOCATION are ignored. The age of a backup comes from its metadata (rclone's mtime or godwit's
 version), otherwise from the store's modification time. For a bucket-to-bucket copy, that is
-the time of the copy, so prune the original.
+the time of the copy, so prune the original. If objects have backup-type metadata, the base
+of a kept incremental backup is kept too, and so is a backup of an unknown type.
 
 Exit codes: 3 if some backups could not be removed.
 

@@ -42,6 +42,14 @@ class StatusLine {
   return word == "rm" ? "remove" : word;
 }
 
+struct GroupKey {
+  std::string group;
+  std::string key;
+};
+
+/// Splits "[GROUP:]KEY". The text before a colon is a group only if the daemon has such a group.
+[[nodiscard]] Task<GroupKey> split_group(ServiceClient& client, const std::string& text);
+
 /// Prints the versions of [GROUP:]KEY, for `ls --versions`.
 [[nodiscard]] Task<int> list_versions(Session& session, const ServiceOptions& service,
                                       const std::string& text);

@@ -129,13 +129,11 @@ Task<int> run_targets(Session& session, const ServiceArguments& a) {
   co_return kDone;
 }
 
-/// Prints the recorded changes of primary and failed failovers.
-Task<int> print_moves(Session& session, ServiceClient& client, const std::string& group) {
-  const std::string path = group_path(group, "/events?writes=false");
-  GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
-  for (const ServiceJson& event : list_of(found, "events")) {
-    if (is_move(event)) print_event(session, event.dump());
-  }
+/// Prints the group's incidents.
+Task<int> print_history(Session& session, ServiceClient& client, const std::string& group) {
+  GODWIT_CO_TRY(const ServiceJson status, co_await client.get(group_path(group, "")));
+  const ServiceJson& incidents = list_of(status, "incidents");
+  print_result(session, {{"incidents", incidents}}, history_view(incidents));
   co_return kDone;
 }
 
@@ -154,7 +152,7 @@ Task<int> set_failover(Session& session, ServiceClient& client, const std::strin
 Task<int> run_move(Session& session, const ServiceArguments& a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
-  if (a.history) co_return co_await print_moves(session, client, group);
+  if (a.history) co_return co_await print_history(session, client, group);
   if (a.pause) co_return co_await set_failover(session, client, group, "pause");
   if (a.resume) co_return co_await set_failover(session, client, group, "resume");
   ServiceCall call{.method = "POST",
@@ -276,8 +274,7 @@ void add_moves(CLI::App& app, ChosenCommand& chosen) {
       auto* const resume = command.add_flag("--resume", a->resume, "resume automatic failover");
       auto* const history =
           command.add_flag("--history", a->history,
-                           "list completed and failed primary changes, including those before "
-                           "the last restart");
+                           "list recent failovers, switchovers and outages, and what they lost");
       pause->excludes(resume)->excludes(history);
       resume->excludes(history);
     }

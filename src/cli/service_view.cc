@@ -412,9 +412,20 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
                                         to));
 }
 
-bool is_move(const ServiceJson& event) {
-  const std::string name = text_of(event, "event");
-  return name.starts_with("failover_") || name == "primary_moved" || name == "taken_over";
+std::string history_view(const ServiceJson& incidents) {
+  std::string text;
+  for (const ServiceJson& each : incidents) {
+    const std::string kind = text_of(each, "kind");
+    const std::string store = text_of(each, "store");
+    if (!each.contains("began")) continue;
+    text += kind == "outage"
+                ? fmt::format("{}  outage  {}\n", text_of(each, "began"), store)
+                : fmt::format("{}  primary_moved  {}  {} from {}\n", text_of(each, "moved"),
+                              text_of(each, "successor"), kind, store);
+    text += kind == "switchover" ? labelled_lines(each, {"cause"})
+                                 : labelled_lines(each, {"cause", "lost", "ended"});
+  }
+  return text.empty() ? "No incident has been recorded.\n" : text;
 }
 
 }  // namespace godwit::cli

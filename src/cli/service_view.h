@@ -20,7 +20,7 @@ namespace godwit::cli {
 
 /// Formats the plan or result of a change of primary. `group` is the status before the change.
 [[nodiscard]] std::string move_view(const ServiceJson& report, const ServiceJson& group);
-/// Returns true for an event about a change of primary or a failover attempt.
-[[nodiscard]] bool is_move(const ServiceJson& event);
+/// Formats a group's incidents, oldest first. The text is the same at every node.
+[[nodiscard]] std::string history_view(const ServiceJson& incidents);
 
 }  // namespace godwit::cli

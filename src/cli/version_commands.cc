@@ -33,27 +33,6 @@ struct PurgeArguments {
   bool dry_run = false;
 };
 
-struct GroupKey {
-  std::string group;
-  std::string key;
-};
-
-/// Splits "[GROUP:]KEY". The text before a colon is a group only if the daemon has such a group.
-Task<GroupKey> split_group(ServiceClient& client, const std::string& text) {
-  const std::size_t colon = text.find(':');
-  GroupKey found{.group = text.substr(0, colon), .key = text};
-  if (colon != std::string::npos) {
-    GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
-    for (const ServiceJson& group : groups) {
-      if (group["name"] != found.group) continue;
-      found.key.erase(0, colon + 1);
-      co_return found;
-    }
-  }
-  GODWIT_CO_TRY(found.group, co_await client.group());
-  co_return found;
-}
-
 Result<void> check_restore(const VersionArguments& a) {
   if (a.key.empty() != a.prefix.has_value()) {
     return usage_error("specify either a key or --prefix", "godwit restore --help");
@@ -223,6 +202,21 @@ Task<int> run_purge(Session& session, const PurgeArguments& a) {
 
 }  // namespace
 
+Task<GroupKey> split_group(ServiceClient& client, const std::string& text) {
+  const std::size_t colon = text.find(':');
+  GroupKey found{.group = text.substr(0, colon), .key = text};
+  if (colon != std::string::npos) {
+    GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
+    for (const ServiceJson& group : groups) {
+      if (group["name"] != found.group) continue;
+      found.key.erase(0, colon + 1);
+      co_return found;
+    }
+  }
+  GODWIT_CO_TRY(found.group, co_await client.group());
+  co_return found;
+}
+
 Task<int> list_versions(Session& session, const ServiceOptions& service, const std::string& text) {
   if (service.group.empty() && text.contains("://") && is_store_url(text))
     co_return usage_error("--versions applies only to a group", "write GROUP:KEY");
@@ -231,6 +225,11 @@ Task<int> list_versions(Session& session, const ServiceOptions& service, const s
   const std::string path = group_path(named.group, "/versions?key=" + url_encode(named.key));
   GODWIT_CO_TRY(const ServiceJson found, co_await client.get(path));
   const ServiceJson& versions = list_of(found, "versions");
+  if (found.contains("unreachable")) {
+    session.streams().err << fmt::format(
+        "The primary {} is unreachable, so the latest versions may be missing.\n",
+        text_of(found, "unreachable"));
+  }
   if (versions.empty()) {
     const char* const of_folder = "versions are listed per key; specify a key in the folder";
     session.output().error(

@@ -19,8 +19,8 @@
 namespace godwit::config {
 namespace {
 
-const std::vector<std::string> kSections = {"node", "nodes",  "api",    "s3",
-                                            "log",  "stores", "groups", "identity"};
+const std::vector<std::string> kSections = {"node",   "nodes",  "api",      "s3",   "log",
+                                            "stores", "groups", "identity", "trace"};
 
 template <class T, class Less>
 std::vector<std::string> names_of(const std::map<std::string, T, Less>& by_name) {
@@ -101,7 +101,7 @@ class Reader : private TableReader {
 
   /// Reads the [nodes.NAME] tables, which may be absent.
   [[nodiscard]] Result<std::map<std::string, NodeEntry>> read_nodes(const toml::table& root);
-  /// Reads [node], [api], [log] and [stores], and rejects unknown sections.
+  /// Reads [node], [api], [log], [trace] and [stores], and rejects unknown sections.
   [[nodiscard]] Result<void> read(const toml::table& root, const Overrides& overrides);
   /// Call after `read`.
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
@@ -152,7 +152,8 @@ Result<void> Reader::read(const toml::table& root, const Overrides& overrides) {
   GODWIT_CHECK(check_sections(root, kSections));
   const std::vector<BoundTable> sections = {{"node", node_keys(), config_.node},
                                             {"api", api_keys(), config_.api},
-                                            {"log", log_keys(), config_.log}};
+                                            {"log", log_keys(), config_.log},
+                                            {"trace", trace_keys(), config_.trace}};
   GODWIT_CHECK(read_sections(kGodwit, root, overrides, sections));
   return read_named(root.get("stores"), "stores", &Reader::read_store);
 }
@@ -339,7 +340,6 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   group.region = config_.node.region;
   group.data_dir = fmt::format("{}/{}", config_.node.data_dir, name);
   group.ca_file = config_.node.ca_file;
-  group.slow_call = config_.log.slow_threshold;
   group.sheds_overload = true;
   GODWIT_CHECK(read_members(table, draft));
   GODWIT_CHECK(read_node_link(table, draft));
@@ -684,6 +684,7 @@ std::vector<SectionInfo> config_sections() {
           info_of("s3.webhooks.NAME", webhook_keys()),
           info_of("identity.ISSUER", provider_keys()),
           info_of("log", log_keys()),
+          info_of("trace", trace_keys()),
           info_of("stores.NAME", store_keys()),
           info_of("groups.NAME", group_keys()),
           info_of("groups.NAME.targets", target_keys())};
@@ -740,7 +741,8 @@ std::vector<std::string> ineffective_keys(const Config& config, const GroupConfi
   for (const char* const key :
        {"on_insufficient_acks", "diverged_writes", "read_preference", "enable_failover",
         "failover_check_timeout", "failover_detection_window", "failover_cooldown", "failback",
-        "max_failovers_per_day", "max_failover_lag", "max_staleness"}) {
+        "max_failovers_per_day", "max_failover_lag", "max_staleness", "before_failover_command",
+        "after_failover_command", "failover_command_timeout"}) {
     if (config.settings.contains(path + key)) ineffective.emplace_back(key);
   }
   return ineffective;

@@ -24,6 +24,18 @@ struct NodeConfig {
   std::string ca_file;
   std::string cluster_secret;                         ///< never printed
   Duration drain_timeout = std::chrono::seconds(20);  ///< time for targets to catch up at exit
+  std::string audit_size = "256MiB";                  ///< see `parse_bytes`
+};
+
+/// [trace]: the log of slow requests, and the export of spans.
+struct TraceConfig {
+  Duration slow_request = std::chrono::seconds(1);
+  std::string otlp_endpoint;        ///< empty: no spans are exported
+  std::string otlp_headers;         ///< "NAME=VALUE,..."; never printed
+  std::size_t sample_one_in = 100;  ///< of the requests without a `traceparent`; 0: none
+
+  /// Parses `otlp_headers`. Errors: invalid_argument, without any of the values.
+  [[nodiscard]] Result<std::map<std::string, std::string>> headers() const;
 };
 
 /// [s3]: the endpoint for S3 clients.
@@ -71,6 +83,7 @@ struct Layout {
 /// The parsed godwit.toml, with secrets resolved.
 struct Config : CommonConfig {
   NodeConfig node;
+  TraceConfig trace;
   /// The names in [nodes], if none was chosen. The config is then that of the first valid node.
   std::vector<std::string> unchosen_nodes;
   Layout layout;

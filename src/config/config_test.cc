@@ -436,6 +436,7 @@ TEST(ServiceConfig, the_keys_have_no_unit_in_their_names) {
   }
 }
 
+// Elements: C23
 TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {
   FakeWorld world;
   Config config;

@@ -7,7 +7,9 @@
 #include <iterator>
 #include <sstream>
 
+#include "base/bytes.h"
 #include "base/ip_range.h"
+#include "base/percent.h"
 #include "base/suggest.h"
 #include "base/text.h"
 #include "clock/version.h"
@@ -26,11 +28,27 @@ Result<void> check_node_entry(const NodeEntry& node) {
   return {};
 }
 
+Result<void> check_otlp_endpoint(const TraceConfig& trace) {
+  if (!trace.otlp_endpoint.empty()) GODWIT_CHECK(http::parse_url(trace.otlp_endpoint));
+  return {};
+}
+
+Result<void> check_otlp_headers(const TraceConfig& trace) {
+  GODWIT_CHECK(trace.headers());
+  return {};
+}
+
 Result<void> check_store_region(const StoreDraft& store) { return check_region(store.region); }
 
 Result<void> check_data_dir(const NodeConfig& node) {
   if (!node.data_dir.empty()) return {};
   return fail(Error(Code::invalid_argument, "is empty").with_hint("such as /var/lib/godwit"));
+}
+
+Result<void> check_audit_size(const NodeConfig& node) {
+  GODWIT_TRY(const Bytes size, parse_bytes(node.audit_size));
+  if (size >= kMiB && size <= 4 * kGiB) return {};
+  return fail(Code::invalid_argument, "must be between 1MiB and 4GiB");
 }
 
 Result<void> check_trusted_proxies(const S3Config& s3) {
@@ -308,6 +326,14 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   keys.push_back(
       key("max_failover_lag", GODWIT_FIELD(config.failover.max_lag),
           "an async target that lacks a longer period of writes is not promoted automatically"));
+  keys.push_back(key("before_failover_command", GODWIT_FIELD(config.failover.before_command),
+                     "a [shell command](failover-commands.md) that must succeed before any "
+                     "failover or switchover"));
+  keys.push_back(key("after_failover_command", GODWIT_FIELD(config.failover.after_command),
+                     "a shell command that runs after any failover or switchover, until it "
+                     "succeeds; for example, to change DNS"));
+  keys.push_back(key("failover_command_timeout", GODWIT_FIELD(config.failover.command_timeout),
+                     "a slower command is killed, and counts as failed"));
 }
 
 }  // namespace
@@ -325,6 +351,9 @@ Keys<NodeConfig> node_keys() {
           "region of this node, for `read_preference = \"nearest\"` (default with [nodes]: the "
           "region of the node's store)"),
       with_check(data_dir, check_data_dir),
+      with_check(key("audit_size", GODWIT_FIELD(audit_size),
+                     "maximum size of the audit log in `data_dir`, from 1MiB to 4GiB"),
+                 check_audit_size),
       key("ca_file", GODWIT_FIELD(ca_file),
           "PEM file of additional CA certificates, for https to stores, other nodes, webhooks and "
           "identity "
@@ -429,6 +458,42 @@ Keys<objects::BucketLocation> bucket_keys() {
   return {key("group", GODWIT_FIELD(group), "the group that holds the bucket's objects"),
           key("prefix", GODWIT_FIELD(prefix),
               "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};
+}
+
+Result<std::map<std::string, std::string>> TraceConfig::headers() const {
+  std::map<std::string, std::string> all;
+  for (std::string_view pair : split(otlp_headers, ',')) {
+    const std::string name(trim(take_until(pair, '=')));
+    std::string value(trim(pair));
+    if (!http::is_field_name(name) || value.empty() || !percent_decode(value) ||
+        !http::is_field_value(value)) {
+      return fail(Error(Code::invalid_argument, "is not a list of HTTP headers")
+                      .with_hint("write NAME=VALUE,NAME=VALUE, and percent-encode the values"));
+    }
+    all[name] = std::move(value);
+  }
+  return all;
+}
+
+Keys<TraceConfig> trace_keys() {
+  using T = TraceConfig;
+  Keys<T> keys = {
+      key("slow_request", GODWIT_FIELD(slow_request),
+          "a request is [logged with its stages](../guides/tracing.md) if it takes longer than "
+          "this, plus a second for each MiB of its body; 0: never; can be reloaded"),
+      with_check(
+          key("otlp_endpoint", GODWIT_FIELD(otlp_endpoint),
+              "URL of an OTLP/HTTP collector, such as `http://localhost:4318`; a URL without "
+              "a path gets `/v1/traces` (default: no spans are exported); can be reloaded"),
+          check_otlp_endpoint),
+      key("sample_one_in", GODWIT_FIELD(sample_one_in),
+          "one in this many requests without a `traceparent` is exported, besides slow requests "
+          "and server errors; 0: none; can be reloaded")};
+  add_secret(keys, "otlp_headers", GODWIT_FIELD(otlp_headers),
+             "headers for the collector, as `NAME=VALUE,...` in the syntax of "
+             "`OTEL_EXPORTER_OTLP_HEADERS`; can be reloaded");
+  keys.back() = with_check(keys.back(), check_otlp_headers);
+  return keys;
 }
 
 Keys<objects::Webhook> webhook_keys() {

@@ -52,6 +52,7 @@ struct AccessKeyDraft : objects::AccessKey {
 [[nodiscard]] Keys<NodeConfig> node_keys();
 [[nodiscard]] Keys<NodeEntry> node_entry_keys();
 [[nodiscard]] Keys<ApiConfig> api_keys();
+[[nodiscard]] Keys<TraceConfig> trace_keys();
 [[nodiscard]] Keys<S3Config> s3_keys();
 [[nodiscard]] Keys<AccessKeyDraft> access_key_keys();
 [[nodiscard]] Keys<objects::BucketLocation> bucket_keys();

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include <vector>
+#include "coordination/incident_log.h"
 #include "godwit/types.h"
 #include "world/context.h"
 
@@ -84,6 +85,7 @@ struct GroupState {
   FailoverVeto veto = {};
   /// Tells apart the deployments whose markers have the same names. 0 if the markers hold no state.
   WallTime created{};
+  IncidentLog incidents = {};  ///< merged whatever the order of two states
 
   [[nodiscard]] bool has(const std::string& store) const;
   /// Returns the member `store`. A store that is not listed counts as joining.

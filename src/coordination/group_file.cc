@@ -10,17 +10,55 @@ namespace godwit {
 NLOHMANN_JSON_SERIALIZE_ENUM(Standing, {{Standing::behind, "behind"},
                                         {Standing::in_sync, "in_sync"},
                                         {Standing::joining, "joining"}})
+NLOHMANN_JSON_SERIALIZE_ENUM(IncidentKind, {{IncidentKind::outage, "outage"},
+                                            {IncidentKind::switchover, "switchover"},
+                                            {IncidentKind::failover, "failover"}})
 
 namespace {
 
 using Json = nlohmann::json;
 
-constexpr TextKind kKind{.name = "godwit-group", .format = 8};
+constexpr TextKind kKind{.name = "godwit-group", .format = 9};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
 
+Json to_json(const std::optional<WallTime>& time) { return time ? to_json(*time) : Json(); }
+std::optional<WallTime> to_optional_time(const Json& json) {
+  return json.is_null() ? std::nullopt : std::optional(to_time(json));
+}
+
+Json to_json(const Incident& incident) {
+  return {{"kind", incident.kind},
+          {"store", incident.store},
+          {"began_ns", to_json(incident.began)},
+          {"ended_ns", to_json(incident.ended)},
+          {"cause", incident.cause},
+          {"successor", incident.successor},
+          {"moved_ns", to_json(incident.moved)},
+          {"epoch", incident.epoch},
+          {"is_lossless", incident.is_lossless},
+          {"lost_writes", incident.lost_writes},
+          {"recovery_point_ns", to_json(incident.recovery_point)}};
+}
+
+Incident to_incident(const Json& json) {
+  return {.kind = json.at("kind").get<IncidentKind>(),
+          .store = json.at("store").get<std::string>(),
+          .began = to_time(json.at("began_ns")),
+          .ended = to_optional_time(json.at("ended_ns")),
+          .cause = json.at("cause").get<std::string>(),
+          .successor = json.at("successor").get<std::string>(),
+          .moved = to_time(json.at("moved_ns")),
+          .epoch = json.at("epoch").get<std::uint32_t>(),
+          .is_lossless = json.at("is_lossless").get<bool>(),
+          .lost_writes = json.at("lost_writes").get<std::uint64_t>(),
+          .recovery_point = to_optional_time(json.at("recovery_point_ns"))};
+}
+
 Json to_json(const GroupState& state) {
+  Json incidents = Json::array();
+  for (const Incident& incident : state.incidents) incidents.push_back(to_json(incident));
   Json members = Json::object();
   for (const MemberState& member : state.members) {
     members[member.name] = {
@@ -37,6 +75,7 @@ Json to_json(const GroupState& state) {
             {"that_day", state.failovers.that_day}}},
           {"failbacks",
            {{"last_ns", to_json(state.failbacks.last)}, {"relapses", state.failbacks.relapses}}},
+          {"incidents", std::move(incidents)},
           {"failover_is_paused", state.failover_is_paused},
           {"created_ns", to_json(state.created)},
           {"lease", state.lease},
@@ -80,6 +119,8 @@ GroupState to_state(const Json& json) {
   json.at("forced_epoch").get_to(state.forced_epoch);
   json.at("may_lack_commits").get_to(state.may_lack_commits);
   json.at("is_forced").get_to(state.is_forced);
+  for (const Json& each : json.at("incidents"))
+    merge_incidents(state.incidents, {{to_incident(each)}});
   return state;
 }
 

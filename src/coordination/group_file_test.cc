@@ -57,7 +57,7 @@ TEST(GroupFile, another_format_is_reported_before_the_checksum_is_checked) {
   const auto newer = decode_group("godwit-group 99 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);
-  EXPECT_NE(newer.error().message().find("format 8"), std::string::npos);
+  EXPECT_NE(newer.error().message().find("format 9"), std::string::npos);
   EXPECT_EQ(decode_group("godwit-group 2 00000000\n").error().code(), Code::unsupported);
 }
 

@@ -15,13 +15,15 @@ godwit_add_library(daemon
           monitoring/attention.cc monitoring/doctor.cc monitoring/drill.cc
           monitoring/event_webhook.cc monitoring/exposure.cc monitoring/history.cc
           monitoring/metrics_text.cc monitoring/node_state.cc monitoring/problem_tracker.cc
-          monitoring/problems.cc
+          monitoring/incidents.cc monitoring/problems.cc
+          monitoring/otlp.cc monitoring/span_exporter.cc monitoring/trace_hub.cc api/trace.cc
           resources/groups.cc resources/jobs.cc resources/node_monitor.cc resources/reload.cc
           resources/s3_endpoint.cc resources/served_shard.cc
           service/api.cc service/forwarding.cc service/schemas.cc service/service.cc
           service/group_view.cc service/router.cc service/scopes.cc service/shard_calls.cc
-          service/dispatcher.cc
+          service/audit.cc service/dispatcher.cc service/node_calls.cc
           service/shapes.cc service/sign_on.cc
+          api/audit.cc
           api/buckets.cc api/console.cc api/doctor.cc api/groups.cc api/hooks.cc api/jobs.cc
           api/objects.cc api/review.cc api/system.cc api/targets.cc api/versions.cc
           daemon.cc setup.cc surroundings.cc
@@ -32,7 +34,7 @@ godwit_add_library(daemon
         monitoring/event_webhook_test.cc monitoring/history_test.cc monitoring/node_state_test.cc
         monitoring/problems_test.cc
         service/api_test.cc service/event_record_test.cc service/rate_limit_test.cc
-        service/group_view_test.cc
+        service/audit_log_test.cc service/dispatcher_test.cc service/group_view_test.cc
         service/request_test.cc service/routes_test.cc service/service_test.cc
         api/console_test.cc api/objects_test.cc api/review_test.cc api/versions_test.cc)
 if(GODWIT_TESTS)

@@ -10,7 +10,7 @@ godwit_add_library(gateway
           calls/routes.cc calls/tag_calls.cc calls/token_service.cc calls/upload_calls.cc
           calls/version_calls.cc calls/web_calls.cc
           adoption/bucket_importer.cc adoption/import_plan.cc
-          forwarder.cc gateway.cc
+          audit.cc forwarder.cc gateway.cc
   DEPS base world http store store_s3 transfer group objects identity
   LINK nlohmann_json::nlohmann_json
   TESTS protocol/auth_test.cc protocol/chunk_decoder_test.cc

@@ -74,6 +74,7 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const Route& route,
                                         std::string view) {
   http::Exchange& exchange = call.exchange;
   Payload raw(call.world, exchange);
+  raw.trace_in(*call.id.trace());
   transfer::Incoming incoming{.body = &raw, .size = exchange.body_size(), .s3_etag = true};
   if (!has_request_body(exchange)) incoming.size = 0;
   GODWIT_CO_TRY(const AdmissionControl::Share share,
@@ -93,11 +94,11 @@ S3Task<std::optional<Error>> send_whole(const Call& call, const Route& route,
   // As in `get_object`, the deadline of a read applies only to the first byte.
   const bool is_write = kind == RequestKind::write;
   if (!is_write) exchange.set_response_deadline(target.operation_context().deadline());
-  const CancelScope scope(target.context.with_permit(exchange.permit()),
+  const CancelScope scope(target.context.with_permit(exchange.permit()).with_trace(call.id.trace()),
                           is_write ? CancelToken() : exchange.abandoned());
   ViewBody buffered(as_bytes(body->begun));
   ChainedBody streamed(as_bytes(body->begun), raw);
-  const http::Envelope envelope{exchange.head(), exchange.body_size(), pack(view, call.id)};
+  const http::Envelope envelope{exchange.head(), exchange.body_size(), pack(view, call.id.text())};
   const group::WholeRequest request{
       .kind = kind,
       .head = envelope.encode(),

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/described.h"
+#include "gateway/audit.h"
 #include "gateway/calls/form_upload.h"
 #include "gateway/calls/forwarded_exchange.h"
 #include "gateway/calls/web_calls.h"
@@ -67,6 +68,14 @@ S3Result<void> authenticate_again(Authenticator& authenticator, const Call& call
   return {};
 }
 
+std::string_view traceparent_in(const http::RequestHead& head) {
+  return head.headers.find(kTraceparentHeader).value_or("");
+}
+
+bool is_server_fault(const AccessRecord& record) {
+  return record.status >= 500 && !record.error.empty() && record.status != kNotImplemented.status;
+}
+
 /// Returns true if `reply` states that a bucket, an object or all listed objects are absent.
 bool is_miss(const Route& route, const S3Result<http::ServerResponse>& reply) {
   if (reply) return route.name.starts_with("List") && !reply->body.contains("<Key>");
@@ -97,6 +106,10 @@ http::ServerResponse refusal_response(World& world, unsigned status, const std::
 
 /// What is known about a request before its operation starts.
 struct Gateway::Visitor {
+  explicit Visitor(std::shared_ptr<Trace> trace) : id(std::move(trace)) {}
+
+  const RequestId id;
+  StageTimer admission{id.trace().get(), StageKind::admission};
   Request request;
   Authenticated authenticated;  ///< has no key until the authentication succeeds
   std::shared_ptr<const BucketSettings> settings;
@@ -137,7 +150,9 @@ Result<void> Gateway::listen(http::ServerOptions options, const http::ServerFact
   GODWIT_TRY(server_, make_server(world_, std::move(options),
                                   [this](http::Exchange& exchange) { return handle(exchange); }));
   registry_.start();
-  expiry_.start();
+  expiry_.start([this](const std::string& bucket, const auto&... expired) {
+    audit_(audit_expiry(registry_.buckets().location_of(bucket), expired...));
+  });
   notifier_.start();
   set_forwarded_handler(std::bind_front(&Gateway::handle_forwarded, this));
   return {};
@@ -174,15 +189,18 @@ asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   AccessRecord record{
       .time = world_.wall_now(), .request_id = new_request_id(world_), .address = head.peer};
   http::Headers headers;
-  Visitor visitor;
+  Visitor visitor(tracer_->begin({record.request_id, traceparent_in(head)}));
   S3Result<http::ServerResponse> reply = co_await serve(exchange, visitor, record, headers);
+  visitor.admission.end();
   co_await respond(exchange, std::move(reply), record, headers);
   record.duration = world_.mono_now() - begun;
   count(record);
+  audit_request(visitor.request, record, registry_.buckets(), audit_);
+  finish_trace(visitor, record);
   if (observer_) observer_(record);
 }
 
-/// Executes a request for another node, which counts it and writes the access log.
+/// Executes a request for another node, which counts it and writes the logs.
 asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::string head,
                                                 std::shared_ptr<WritePermit> permit) {
   std::optional<http::Envelope> envelope = http::Envelope::decode(head);
@@ -192,12 +210,15 @@ asio::awaitable<void> Gateway::handle_forwarded(http::Exchange& link, std::strin
   ++forwarded_;
   ForwardedExchange exchange(link, *std::move(envelope), std::move(permit), grace_ended_.token());
   http::Headers headers;
-  Visitor visitor;
+  Visitor visitor(tracer_->begin(
+      {record.request_id, traceparent_in(link.head()), RequestOrigin::Sender::node}));
   S3Result<http::ServerResponse> reply =
       co_await serve(exchange, visitor, record, headers, &forwarded);
+  visitor.admission.end();
   if (forwarded.is_accepted) {
     co_await respond(exchange, std::move(reply), record, headers);
     co_await exchange.finish(record);
+    finish_trace(visitor, record);
   }
   --forwarded_;
   forwarded_ended_.notify_all();
@@ -316,7 +337,7 @@ S3Task<void> Gateway::admit(http::Exchange& exchange, Visitor& visitor, AccessRe
   if (!logged_in) co_return refuse(kSlowDown, logged_in.error().message());
   GODWIT_CO_CHECK(settings);  // the unknown settings may hold a Deny
   GODWIT_CO_TRY(visitor.settings,
-                co_await registry_.buckets().settings_in_force(request.bucket, record.request_id));
+                co_await registry_.buckets().settings_in_force(request.bucket, visitor.id));
   co_return S3Result<void>();
 }
 
@@ -346,13 +367,14 @@ Reply Gateway::serve(http::Exchange& exchange, Visitor& visitor, AccessRecord& r
   if (forwarded == nullptr) GODWIT_CO_CHECK(admission_.for_request(key));
   GODWIT_CO_TRY(const auto payload,
                 Payload::open(world_, exchange, request, visitor.authenticated));
+  payload->trace_in(*visitor.id.trace());
   Call call{world_,
             registry_.config(),
             registry_.buckets(),
             uploads_,
             admission_,
             exchange,
-            record.request_id,
+            visitor.id,
             request,
             key,
             *payload,
@@ -387,6 +409,7 @@ Reply Gateway::execute(Call& call, const Route& route, Visitor& visitor) {
   if (!is_read) GODWIT_CO_CHECK(co_await authorize_route(call, route));
   if (!is_read && !visitor.upload && !is_anonymous(call.signer))
     call.confirm_signer = [this, &call] { return authenticate_again(authenticator(), call); };
+  visitor.admission.end();
   call.may_be_local = may_read_locally(call, route, registry_.keys());
   if (!call.is_forwarded && !visitor.upload) {
     GODWIT_CO_TRY(const bool is_done, co_await forwarder_.forward(call, route));
@@ -409,22 +432,13 @@ Reply Gateway::execute(Call& call, const Route& route, Visitor& visitor) {
 S3Task<OpenSource> Gateway::open_source_for(http::EnvelopeExchange& exchange,
                                             std::optional<ByteRange> range,
                                             http::Headers& headers) {
-  Visitor visitor;
+  Visitor visitor(std::make_shared<Trace>(exchange.route()));
   GODWIT_CO_CHECK(co_await identify(exchange, visitor));
   Payload unused(world_, exchange);
   AccessRecord record{.request_id = exchange.route()};
-  Call call{world_,
-            registry_.config(),
-            registry_.buckets(),
-            uploads_,
-            admission_,
-            exchange,
-            record.request_id,
-            visitor.request,
-            *visitor.authenticated.key,
-            unused,
-            record,
-            headers};
+  Call call{
+      world_,     registry_.config(), registry_.buckets(),        uploads_, admission_, exchange,
+      visitor.id, visitor.request,    *visitor.authenticated.key, unused,   record,     headers};
   call.origin = client_origin_of(exchange.head());
   co_return co_await open_copy_source(call, range);
 }
@@ -432,9 +446,7 @@ S3Task<OpenSource> Gateway::open_source_for(http::EnvelopeExchange& exchange,
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.
 void Gateway::log_request(const http::RequestHead& head, const AccessRecord& record,
                           const std::string& cause) {
-  const bool is_server_fault =
-      record.status >= 500 && !record.error.empty() && record.status != kNotImplemented.status;
-  const LogLevel level = is_server_fault ? LogLevel::warning : LogLevel::debug;
+  const LogLevel level = is_server_fault(record) ? LogLevel::warning : LogLevel::debug;
   if (!log_.wants(level)) return;
   log_.write(level, "s3 request",
              {{"method", head.method},
@@ -450,7 +462,25 @@ void Gateway::log_request(const http::RequestHead& head, const AccessRecord& rec
 RequestMetrics Gateway::metrics() const {
   RequestMetrics all = metrics_;
   notifier_.count(all);
+  for_each_name<StageKind>([&](std::string_view name, StageKind kind) {
+    const DurationHistogram& times = stage_times_[std::to_underlying(kind)];
+    if (times.count() > 0) all.stages.emplace(name, times);
+  });
   return all;
+}
+
+void Gateway::finish_trace(Visitor& visitor, const AccessRecord& record) {
+  if (record.operation == "HealthCheck") return;
+  Trace& trace = *visitor.id.trace();
+  tracer_->finish(trace, {.operation = record.operation,
+                          .key = record.object,
+                          .bytes = record.bytes_received + record.bytes_sent,
+                          .bucket = record.bucket,
+                          .status = record.status,
+                          .error = record.error,
+                          .is_fault = is_server_fault(record)});
+  for (const Stage& stage : trace.stages())
+    stage_times_[std::to_underlying(stage.kind)].add(stage.duration);
 }
 
 void Gateway::count(const AccessRecord& record) {

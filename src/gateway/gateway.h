@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <string>
@@ -11,9 +12,11 @@
 #include "gateway/calls/other_shards.h"
 #include "gateway/calls/token_service.h"
 #include "gateway/forwarder.h"
+#include "gateway/protocol/audit_record.h"
 #include "godwit/log.h"
 #include "objects/registry.h"
 #include "objects/tasks/expiry.h"
+#include "world/tracer.h"
 
 namespace godwit::gateway {
 
@@ -55,6 +58,12 @@ class Gateway {
   void observe(std::function<void(const AccessRecord&)> observer) {
     observer_ = std::move(observer);
   }
+  /// Makes requests collect their stages, and reports the requests to `listener`.
+  void trace_with(std::shared_ptr<TraceListener> listener) {
+    tracer_.emplace(world_, log_, std::move(listener));
+  }
+  /// Sets a function that receives each change, on the gateway's executor. Call before `listen`.
+  void audit(AuditSink sink) { audit_ = std::move(sink); }
   /// Sets the function that decides MinIO's readiness checks, on the gateway's executor.
   void set_readiness(std::function<bool()> is_ready) { is_ready_ = std::move(is_ready); }
   [[nodiscard]] RequestMetrics metrics() const;
@@ -86,6 +95,7 @@ class Gateway {
   void log_request(const http::RequestHead& head, const AccessRecord& record,
                    const std::string& cause);
   void count(const AccessRecord& record);
+  void finish_trace(Visitor& visitor, const AccessRecord& record);
 
   World& world_;
   LogSink& log_;
@@ -102,9 +112,12 @@ class Gateway {
   ConditionVariable forwarded_ended_;
   CancelSource grace_ended_;
   RequestMetrics metrics_;
+  std::optional<Tracer> tracer_{std::in_place, world_, log_, nullptr};
+  std::array<DurationHistogram, kStageKinds> stage_times_;
   Expiry expiry_{world_, registry_, uploads_, log_, metrics_.expired};
   Notifier notifier_{registry_};
   std::function<void(const AccessRecord&)> observer_;
+  AuditSink audit_ = [](const AuditRecord& /*record*/) {};
   std::function<bool()> is_ready_;
   std::unique_ptr<http::Server> server_;
   std::unique_ptr<OtherShards> shards_;

@@ -87,7 +87,8 @@ class GatewayWebTest : public GatewayTest {
     ASSERT_TRUE(run(edit_record(bucket, change)));
   }
   Task<void> edit_record(const std::string& bucket, const Buckets::Edit& change) {
-    co_return to_result(co_await gateway_->registry().buckets().edit(bucket, "", change));
+    co_return to_result(
+        co_await gateway_->registry().buckets().edit(bucket, std::string(), change));
   }
   /// Returns a form for the key "up/a.txt", which the admin has signed.
   S3Request form(const std::string& file, std::string_view conditions = "", FormFields fields = {},
@@ -615,7 +616,7 @@ TEST_F(GatewayWebTest, reencryption_does_not_authenticate_a_planted_value) {
   };
   // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its calls.
   const auto edit = [&]() -> Task<void> {
-    co_return objects::to_result(co_await registry.buckets().edit("data", "", plant));
+    co_return objects::to_result(co_await registry.buckets().edit("data", std::string(), plant));
   };
   ASSERT_TRUE(run(edit()));
   ASSERT_TRUE(run(registry.reencrypt(objects::LostAcls::keep, "")));

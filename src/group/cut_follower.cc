@@ -144,7 +144,11 @@ Task<catalog::FeedPage> CutFollower::read_feed(const Context& context,
       may_close ? peer_.read_cut(context, request) : peer_.read_feed(context, after, kFeedPageSize);
   GODWIT_CO_TRY(catalog::FeedPage page, co_await std::move(reading));
   listed_epoch_ = epoch;
-  is_listed_ = is_listed_in(page.cut_followers);
+  // A peer following cuts offers keys ahead of the last cut, and may report an outdated standing
+  // for the member. Without a timeline, the member could never set such keys aside.
+  const bool may_be_ahead = peer_.name() != core_.roles.primary &&
+                            std::ranges::count(page.cut_followers, peer_.name()) > 0;
+  is_listed_ = is_listed_in(page.cut_followers) || may_be_ahead;
   complete_contexts(page);
   co_return page;
 }

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "godwit/log.h"
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "group/member.h"
 #include "group/stored_names.h"
 

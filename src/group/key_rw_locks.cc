@@ -1,5 +1,7 @@
 #include "group/key_rw_locks.h"
 
+#include "world/trace.h"
+
 namespace godwit::group {
 
 Task<KeyRwLocks::Held> KeyRwLocks::lock_shared(const Context& context, const std::string& key) {
@@ -14,7 +16,10 @@ Task<KeyRwLocks::Held> KeyRwLocks::lock_shared(const Context& context, const std
 
 Task<KeyRwLocks::Held> KeyRwLocks::lock_exclusive(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(KeyLocks::Held held, co_await exclusive_.acquire(context, key));
-  while (shared_.contains(key)) GODWIT_CO_CHECK(co_await shared_released_.wait(context));
+  while (shared_.contains(key)) {
+    const StageTimer waiting(context, StageKind::lock);
+    GODWIT_CO_CHECK(co_await shared_released_.wait(context));
+  }
   co_return Held(std::move(held));
 }
 

@@ -56,6 +56,7 @@ struct Member {
   bool is_stopping = false;         ///< no new copies to this replica may start
   bool is_removed = false;          ///< removed from the group; in-flight calls may still use it
   bool is_paused_by_group = false;  ///< see MemberState::is_paused
+  bool reads_suspended = false;     ///< see ReplicationManager::suspend_reads
   // The next three fields belong to primary::MarkerKeeper.
   bool is_held = false;      ///< the group's state is uncertain, so nothing may be replicated
   bool is_excluded = false;  ///< the primary's marker may list this store in MarkerNote::excluded

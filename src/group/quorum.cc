@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/duration.h"
+#include "world/trace.h"
 
 namespace godwit::group {
 namespace {
@@ -150,7 +151,9 @@ asio::awaitable<void> AckCollector::hedge(std::shared_ptr<AckCollector> acks, Ta
 asio::awaitable<void> AckCollector::send_next(std::shared_ptr<AckCollector> acks, Context context) {
   while (acks->should_send_another()) {
     const Request& request = acks->requests_[acks->next_++];
+    StageTimer stage(context, StageKind::target, request.store);
     const auto sent = co_await acks->send(context, request);
+    stage.end(sent);
     if (sent) {
       acks->acknowledged_.push_back(request.store);
       break;

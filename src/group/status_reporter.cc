@@ -81,7 +81,8 @@ TargetStatus StatusReporter::status_of(const Member& member, WallTime now) const
       .last_comparison = trust.last_comparison(),
       .voided_cuts = member.voided_cuts,
       .round_trip = member.round_trip.value,
-      .workers = member.limits.workers};
+      .workers = member.limits.workers,
+      .reads_suspended = member.reads_suspended};
   // A call that never returns reports no error, and the next health check may only read.
   if (status.last_error.empty() && member.progress->stall() >= options_.health_check_timeout) {
     status.last_error = "a call to the store has made no progress for at least " +
@@ -125,13 +126,14 @@ void StatusReporter::add_backlog(const Member& member, WallTime now, TargetStatu
     const bool is_from_target =
         member.replica->is_target() && follower->peer().name() != replicas_.roles().primary;
     if (is_from_target && replicas_.is_unavailable(follower->peer())) continue;
-    const bool is_committed = follower->peer().uncommitted_writes() == 0;
-    status.caught_up = status.caught_up && is_committed && follower->has_all();
+    // A write is acknowledged a moment before it appears in the change feed.
+    const std::uint64_t uncommitted = follower->peer().uncommitted_writes();
+    status.caught_up = status.caught_up && uncommitted == 0 && follower->has_all();
     // Take the maximum, not the sum: the queues from different peers mostly hold the same keys.
     status.active = std::max(status.active, follower->queue().active());
     // The backlog from a paused peer does not count as this store's lag.
     if (follower->peer().self().is_paused) continue;
-    status.tasks = std::max(status.tasks, follower->backlog());
+    status.tasks = std::max({status.tasks, follower->backlog(), uncommitted});
     const std::optional<Error>& error = follower->last_error();
     if (error && status.last_error.empty()) status.last_error = error->to_string();
     if (follower->queue().is_store_full()) status.is_full = true;

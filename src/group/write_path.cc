@@ -7,6 +7,7 @@
 
 #include "base/suggest.h"
 #include "replica/copy/hole_bodies.h"
+#include "world/trace.h"
 
 namespace godwit::group {
 namespace {
@@ -159,7 +160,9 @@ Task<Receipt> WritePath::execute(const Context& context, const std::vector<Membe
       auto acks = await_acks(context, *order[i], key, *std::move(written), options);
       auto tracked =
           counts ? commits_.track(context, *order[i], key, std::move(acks)) : std::move(acks);
+      StageTimer stage(context, StageKind::commit);
       auto receipt = co_await std::move(tracked);
+      stage.end(receipt);
       if (is_put) counts_.write_time.add(world_.mono_now() - begun);
       co_return receipt;
     }

@@ -9,6 +9,7 @@
 #include "base/packing.h"
 #include "base/reason.h"
 #include "world/signal.h"
+#include "world/trace.h"
 
 namespace godwit::http {
 namespace {
@@ -59,6 +60,16 @@ Task<std::string> read_result(const Response& response) {
   co_return fail(decode_error(std::string_view(payload).substr(begin + 1)));
 }
 
+/// Lets the node continue the trace of a request that waits for the call.
+void add_trace(const Context& context, Headers& headers) {
+  const Trace* const trace = context.trace().get();
+  if (trace == nullptr || !trace->is_collecting()) return;
+  // A library's caller chooses any text as the ID.
+  if (!trace->id().empty() && trace->id().size() <= kKiB && is_field_value(trace->id()))
+    headers.set(kRequestIdHeader, trace->id());
+  if (!trace->traceparent().empty()) headers.set(kTraceparentHeader, trace->traceparent());
+}
+
 }  // namespace
 
 Request RpcClient::request_of(const std::string& call, Body& body, Bytes size) const {
@@ -95,6 +106,7 @@ Task<Response> RpcClient::begin(const Context& context, const std::string& call,
                                 const std::string& arguments) const {
   ViewBody body(as_bytes(arguments));
   Request request = request_of(call, body, arguments.size());
+  add_trace(context, request.headers);
   GODWIT_CO_TRY(Response response, co_await transport_.send(context, request));
   GODWIT_CO_CHECK(co_await check_status(response, call));
   co_return response;
@@ -111,6 +123,7 @@ Task<Response> RpcClient::stream(const Context& context, const std::string& call
                                  Expect expect) const {
   Request request = request_of(call, body, size);
   request.expect = expect;
+  add_trace(context, request.headers);
   request.headers.set(kArgumentsHeader, to_base64(as_bytes(arguments)));
   GODWIT_CO_TRY(Response response, co_await transport_.send(context, request));
   auto taken = co_await check_status(response, call);

@@ -5,6 +5,8 @@
 namespace godwit {
 
 Shape shape_of(const Event& event) {
+  const bool may_fail =
+      event.type == EventType::sync_completed || event.type == EventType::failover_command;
   return {"Event",
           {{"number", event.number},
            {"event", event.type},
@@ -14,8 +16,8 @@ Shape shape_of(const Event& event) {
            {"target", if_any(event.target)},
            {"key", if_any(event.key)},
            {"message", if_any(event.message)},
-           {"failed", only_if(event.type == EventType::sync_completed, event.failed),
-            "sync_completed only: the sync was aborted"}}};
+           {"failed", only_if(may_fail, event.failed),
+            "sync_completed and failover_command only: the sync or the command failed"}}};
 }
 
 std::string to_json(const Event& event) { return shape_of(event).text(); }

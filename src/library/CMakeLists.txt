@@ -3,11 +3,13 @@ set_directory_properties(PROPERTIES LABELS extended)
 godwit_add_library(library
   SOURCES object_store.cc pipe.cc read_only.cc replicated_store.cc replication_manager.cc
           attachment.cc call_client.cc object_calls.cc owner.cc sharded_calls.cc store_impl.cc update_relay.cc
-  DEPS base world kv http store store_schemes store_layers transfer node
+          caller.cc crdt.cc database.cc fiber.cc node_order.cc
+  DEPS base world kv crdt http store store_schemes store_layers transfer node
   LINK nlohmann_json::nlohmann_json
   TESTS bad_input_test.cc clock_test.cc coded_group_test.cc item_objects_test.cc mishaps_test.cc
         multi_primary_test.cc nodes_test.cc replicated_store_test.cc replication_manager_test.cc
-        read_only_test.cc sharing_test.cc)
+        read_only_test.cc sharing_test.cc async_test.cc crdt_test.cc database_test.cc
+        settings_test.cc)
 
 # These tests mostly wait for fsync, so CTest runs them as several entries in parallel.
 if(GODWIT_TESTS)

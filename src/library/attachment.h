@@ -10,6 +10,7 @@
 #include "library/sharded_calls.h"
 #include "node/threads/stop_scope.h"
 #include "world/admission_queue.h"
+#include "world/tracer.h"
 
 namespace godwit::library {
 
@@ -41,6 +42,41 @@ class Attachment {
   /// Runs `function` of node/calls/table.h. `args` must outlive the task.
   template <auto function, class... Args>
   [[nodiscard]] Task<node::ValueOf<function>> call(CallStreams streams, const Args&... args) {
+    auto routed = route<function>(std::move(streams), args...);
+    if constexpr ((requires(const Args& options) { options.traceparent; } || ...)) {
+      const auto& options = std::get<sizeof...(Args) - 1>(std::tie(args...));
+      const std::string_view name =
+          node::calls::kLibraryCalls.find(node::CallType<function>()).name;
+      std::optional<Bytes> size;
+      if constexpr (std::same_as<node::CallType<function>, node::CallType<node::calls::put>>)
+        size = std::get<1>(std::tie(args...));
+      // An owner traces the call where it runs.
+      if (!is_owner_)
+        return traced({options.request_id, options.traceparent},
+                      {name, node::subject_of(args...), size.value_or(0)}, std::move(routed));
+    }
+    return routed;
+  }
+
+  /// Makes `close` answer for writes in doubt of `key`. Call this before a write that bypasses
+  /// `call`.
+  void will_write(std::string_view key) { own_keys_.add(key); }
+
+  [[nodiscard]] bool is_owner() const { return is_owner_; }
+  /// REQUIRES: `is_owner`.
+  [[nodiscard]] Owner& owner() {
+    GODWIT_ASSERT(owner_ != nullptr);
+    return *owner_;
+  }
+  /// Returns a context without a deadline, which `close` cancels.
+  [[nodiscard]] const Context& context() const { return context_; }
+  [[nodiscard]] const GroupConfig& config() const { return destination_.config; }
+  [[nodiscard]] LogSink& log() const { return config().log ? *config().log : null_log(); }
+  [[nodiscard]] node::EventPump& handlers() { return handlers_; }
+
+ private:
+  template <auto function, class... Args>
+  [[nodiscard]] Task<node::ValueOf<function>> route(CallStreams streams, const Args&... args) {
     constexpr auto kRow = node::calls::kLibraryCalls.find(node::CallType<function>());
     using Row = decltype(kRow);
     if constexpr (Row::kKeys == node::WritesKeys::its_key) will_write(node::subject_of(args...));
@@ -64,24 +100,17 @@ class Attachment {
     node::Call local{session, owner_->calls(), scope.context(), streams.upload, streams.emit};
     co_return co_await node::deferred(function, local, args...);
   }
-
-  /// Makes `close` answer for writes in doubt of `key`. Call this before a write that bypasses
-  /// `call`.
-  void will_write(std::string_view key) { own_keys_.add(key); }
-
-  [[nodiscard]] bool is_owner() const { return is_owner_; }
-  /// REQUIRES: `is_owner`.
-  [[nodiscard]] Owner& owner() {
-    GODWIT_ASSERT(owner_ != nullptr);
-    return *owner_;
+  /// Reports a call that another process serves as a request with one stage.
+  template <class T>
+  [[nodiscard]] Task<T> traced(RequestOrigin origin, RequestOutcome outcome, Task<T> forwarded) {
+    TracedRequest request(&tracer_, context_, origin, outcome);
+    Result<T> result =
+        co_await as_stage(request.context(), StageKind::forward, {}, {}, std::move(forwarded));
+    if constexpr (std::same_as<T, Head>) {
+      if (result && outcome.operation == "get") request.set_bytes(result->info.size);
+    }
+    co_return request.check(std::move(result));
   }
-  /// Returns a context without a deadline, which `close` cancels.
-  [[nodiscard]] const Context& context() const { return context_; }
-  [[nodiscard]] const GroupConfig& config() const { return destination_.config; }
-  [[nodiscard]] LogSink& log() const { return config().log ? *config().log : null_log(); }
-  [[nodiscard]] node::EventPump& handlers() { return handlers_; }
-
- private:
   /// Returns the encoded result of a call, or nullopt if this process has become the owner.
   [[nodiscard]] Task<std::optional<std::string>> forward(Context context, EncodedCall call,
                                                          const CallStreams& streams);
@@ -107,6 +136,8 @@ class Attachment {
   CancelSource closed_;
   const Context context_ = Context(engine_.world()).with_cancel(closed_.token());
   CancelRegistration until_owner_closes_;
+  Tracer tracer_{engine_.world(), log(),
+                 listener_for(config().observer, config().slow_request, log()), config().name};
   CallClient client_;
   AdmissionQueue writes_;  ///< keeps a write's permit from expiring in the queue for a connection
   node::OwnKeys own_keys_;

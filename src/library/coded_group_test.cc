@@ -39,6 +39,7 @@ class CodedGroup : public StoreTest {
   std::map<std::string, std::string> bodies_;
 };
 
+// Elements: C17
 TEST_F(CodedGroup, reads_failover_and_failback_work_with_small_and_large_bodies) {
   open();
   put("small", "attack at dawn");

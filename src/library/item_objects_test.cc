@@ -1,63 +1,114 @@
-#include "node/stores/item_objects.h"
+#include "godwit/store.h"
 
-#include <atomic>
 #include <map>
 #include <mutex>
+#include <set>
 #include <stdexcept>
 
+#include "base/bytes.h"
+#include "godwit/replication_manager.h"
+#include "library/map_store_test.h"
 #include "support/store_fixture.h"
 
 namespace godwit {
 namespace {
 
-/// A custom store, written as an application would write it.
-class MapStore final : public ItemStore {
+/// A streaming store that records how godwit uses it.
+class PieceStore final : public CustomStore {
  public:
-  explicit MapStore(std::string name) : name_(std::move(name)) {}
+  struct Version {
+    Entry entry;
+    std::string body = {};
+  };
 
-  std::string url() const override { return "map:" + name_; }
-  Result<void> put(const std::string& id, const std::string& body) override {
-    GODWIT_CHECK(behave());
-    const std::scoped_lock lock(mutex_);
-    items_[id] = body;
+  std::string url() const override { return "pieces:"; }
+  Result<std::unique_ptr<Reader>> open(const std::string& key) override {
+    const std::scoped_lock lock(mutex);
+    if (!objects.contains(key)) return nullptr;
+    return std::make_unique<Stream>(*this, objects.at(key));
+  }
+  Result<std::unique_ptr<Writer>> create(const std::string& key, Bytes size) override {
+    return std::make_unique<Stream>(*this, std::make_shared<Version>(Version{{key, size}}));
+  }
+  Result<void> erase(const std::string& key) override {
+    const std::scoped_lock lock(mutex);
+    objects.erase(key);
     return {};
   }
-  Result<std::optional<std::string>> get(const std::string& id) override {
-    GODWIT_CHECK(behave());
-    const std::scoped_lock lock(mutex_);
-    const auto found = items_.find(id);
-    return found == items_.end() ? std::nullopt : std::optional(found->second);
-  }
-  Result<void> remove(const std::string& id) override {
-    GODWIT_CHECK(behave());
-    const std::scoped_lock lock(mutex_);
-    items_.erase(id);
-    return {};
-  }
-  Result<std::vector<std::string>> ids() override {
-    GODWIT_CHECK(behave());
-    const std::scoped_lock lock(mutex_);
-    std::vector<std::string> ids;
-    for (const auto& [id, body] : items_) ids.push_back(id);
-    return ids;
+  Result<std::vector<Entry>> list(const std::string& prefix, const std::string& after) override {
+    const std::scoped_lock lock(mutex);
+    prefixes.insert(prefix);
+    std::vector<Entry> page;
+    for (const auto& [key, version] : objects) {
+      if (key > after && key.starts_with(prefix) && page.size() < 2) page.push_back(version->entry);
+    }
+    return page;
   }
 
-  std::string body_in_b(const std::string& id) { return get(id).value().value_or("(nothing)"); }
-
-  std::atomic<bool> throws = false;
-  std::atomic<bool> hangs = false;
+  std::mutex mutex;
+  std::map<std::string, std::shared_ptr<Version>> objects;
+  std::set<std::string> prefixes;
+  std::size_t largest_piece = 0;
+  Bytes bytes_read = 0;  ///< of the key "large"
 
  private:
-  Result<void> behave() const {
-    if (throws) throw std::runtime_error("a bug of the program");
-    hangs.wait(true);
-    return {};
-  }
+  struct Stream final : Reader, Writer {
+    Stream(PieceStore& owner, std::shared_ptr<Version> own)
+        : store(owner), version(std::move(own)) {}
+    Entry entry() const override { return version->entry; }
+    Result<void> read(Bytes offset, std::span<std::byte> into) override {
+      const std::scoped_lock lock(store.mutex);
+      store.largest_piece = std::max(store.largest_piece, into.size());
+      if (version->entry.key == "large") store.bytes_read += into.size();
+      std::ranges::copy(as_bytes(version->body).subspan(offset, into.size()), into.begin());
+      return {};
+    }
+    Result<void> append(std::string_view bytes) override {
+      const std::scoped_lock lock(store.mutex);
+      store.largest_piece = std::max(store.largest_piece, bytes.size());
+      version->body += bytes;
+      return {};
+    }
+    Result<void> commit(const std::string& attributes) override {
+      const std::scoped_lock lock(store.mutex);
+      version->entry.attributes = attributes;
+      store.objects[version->entry.key] = version;
+      return {};
+    }
 
-  std::string name_;
-  std::mutex mutex_;
-  std::map<std::string, std::string> items_;
+    PieceStore& store;
+    std::shared_ptr<Version> version;
+  };
 };
+
+// Elements: A6
+TEST_F(StoreTest, a_custom_store_streams_large_objects_and_lists_by_prefix) {
+  const auto pieces = std::make_shared<PieceStore>();
+  pieces->objects["theirs"] =
+      std::make_shared<PieceStore::Version>(PieceStore::Version{{"theirs", 3}, "old"});
+  config_.primary.url.clear();
+  config_.primary.store = pieces;
+  open();
+  std::string large(10 * kMiB, 'x');
+  for (std::size_t i = 0; i < large.size(); i += 1000) large[i] = static_cast<char>(i / 1000);
+  ASSERT_TRUE(store_->put("large", large));
+  for (const char* key : {"a/1", "a/2", "a/3", "b/1"}) ASSERT_TRUE(store_->put(key, ""));
+  ASSERT_TRUE(eventually([&] { return settled() && body_in_b("theirs") == "old"; }));
+  EXPECT_TRUE(body_in_b("large") == large);
+
+  std::unique_lock lock(pieces->mutex);
+  pieces->bytes_read = 0;
+  lock.unlock();
+  EXPECT_EQ(get("large", {.range = ByteRange{5 * kMiB - 10, 2000}}),
+            large.substr(5 * kMiB - 10, 2000));
+  const auto report =
+      ReplicationManager(*store_).verify("b", {.level = VerifyLevel::listing, .prefix = "a/"});
+  EXPECT_EQ(report.value().primary_count, 3U);
+  lock.lock();
+  EXPECT_LT(pieces->bytes_read, large.size());
+  EXPECT_EQ(pieces->largest_piece, kMiB);
+  EXPECT_TRUE(pieces->prefixes.contains("a/"));
+}
 
 class ItemObjects : public StoreTest {
  protected:
@@ -69,6 +120,7 @@ class ItemObjects : public StoreTest {
   std::shared_ptr<MapStore> own_ = std::make_shared<MapStore>("own");
 };
 
+// Elements: A6
 TEST_F(ItemObjects, a_programs_own_store_is_a_target_like_any_other) {
   open_with_own_target();
   ASSERT_TRUE(store_->put("k", "1", {.metadata = {.content_type = "text/x"}}));
@@ -115,6 +167,7 @@ TEST_F(ItemObjects, setting_both_url_and_store_is_rejected) {
   EXPECT_NE(refused.error().message().find("not both"), std::string::npos);
 }
 
+// Elements: A35
 TEST(ObjectStoreTest, puts_gets_lists_and_removes) {
   const auto store = ObjectStore::open("memory:x").value();
   ASSERT_TRUE(store->put("b", "2"));

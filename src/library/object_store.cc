@@ -1,12 +1,14 @@
 #include <algorithm>
+#include <exception>
 #include <filesystem>
-#include <future>
 #include <iterator>
 #include <utility>
 
 #include "godwit/store.h"
 #include "http/client.h"
 #include "kv/rocks_engine.h"
+#include "library/caller.h"
+#include "library/pipe.h"
 #include "library/runner.h"
 #include "node/config/plan.h"
 #include "node/session/objects.h"
@@ -16,6 +18,7 @@
 #include "store/schemes/schemes.h"
 #include "transfer/content_type.h"
 #include "transfer/copies.h"
+#include "transfer/incoming.h"
 #include "world/process_local.h"
 
 namespace godwit {
@@ -41,6 +44,7 @@ struct ObjectStore::Impl : ProcessLocal<Impl> {
     return &impl;
   }
   std::unique_ptr<Impl> reopen() const {
+    const library::Uninterrupted under_lock;
     auto fresh = std::make_unique<Impl>(spec);
     if (spec.scheme == "memory") {
       fresh->reopened = fail(Code::precondition_failed, url + " was opened before a fork");
@@ -48,6 +52,17 @@ struct ObjectStore::Impl : ProcessLocal<Impl> {
       fresh->reopened = library::run(fresh->engine, fresh->open());
     }
     return fresh;
+  }
+
+  /// Runs `work(context)` on the engine thread, with a context that the caller can cancel.
+  template <class Work>
+  node::ResultOf<Work, const Context> run(Work work) {
+    return library::run(engine, stoppable(std::move(work), Cancellable::current()));
+  }
+  template <class Work>
+  node::TaskOf<Work, const Context> stoppable(Work work, std::stop_token stop) {
+    const node::StopScope scope(Context(engine.world()), stop);
+    co_return co_await work(scope.context());
   }
 
   Task<void> open() {
@@ -64,49 +79,82 @@ struct ObjectStore::Impl : ProcessLocal<Impl> {
     client.reset();
     co_return Result<void>();
   }
-  Task<void> put(const std::string& key, std::string_view body, const Metadata& metadata) {
+  Task<void> put(const Context& context, const std::string& key, std::string_view body,
+                 const Metadata& metadata, const std::optional<std::string>& expected) {
     ViewBody bytes(as_bytes(body));
     const Upload upload{.body = &bytes, .size = body.size()};
+    PutOptions options{.metadata = metadata, .etag = expected.value_or("")};
+    if (expected) options.condition = expected->empty() ? Condition::absent : Condition::matches;
+    const Capabilities& can = store->capabilities();
+    if (expected && !(expected->empty() ? can.put_if_absent : can.put_if_match)) {
+      co_return fail(Error(Code::unsupported, url + " cannot test this condition atomically")
+                         .with_hint("write through a ReplicatedStore, which can"));
+    }
+    Result<PutResult> stored = co_await store->put(context, key, upload, options);
+    if (stored) co_return Result<void>();
+    Error error = std::move(stored).error();
+    const bool is_unmet = expected && error.code() == Code::precondition_failed;
+    co_return fail(is_unmet ? std::move(error).with(Reason::condition_failed) : std::move(error));
+  }
+  Task<void> put_stream(const std::string& key, library::Pipe pipe, const Metadata& metadata,
+                        std::stop_token stop) {
+    const node::StopScope scope(Context(engine.world()), stop);
+    const Context& context = scope.context();
+    const std::unique_ptr<Body> body = pipe.body(context);
+    const transfer::Incoming incoming{.body = body.get()};
+    GODWIT_CO_TRY(transfer::PrefetchedBody begun, co_await transfer::prefetch_body(incoming));
     const PutOptions options{.metadata = metadata};
-    GODWIT_CO_CHECK(co_await store->put(context, key, upload, options));
+    GODWIT_CO_CHECK(co_await transfer::put_body(context, *store, key, begun, options));
     co_return Result<void>();
   }
-  Task<StoredObject> get(const std::string& key) {
-    const GetOptions options;
+  Task<StoredObject> get(const Context& context, const std::string& key,
+                         std::optional<ByteRange> range) {
+    const GetOptions options{.range = range};
     GODWIT_CO_TRY(GetResult got, co_await store->get(context, key, options));
-    GODWIT_CO_TRY(std::string body,
-                  co_await node::read_whole(*got.body, got.info.size, kMaxBodySize));
+    const Bytes size = range ? std::min(got.info.size, range->size) : got.info.size;
+    GODWIT_CO_TRY(std::string body, co_await node::read_whole(*got.body, size, kMaxBodySize));
     co_return StoredObject{.info = std::move(got.info), .body = std::move(body)};
   }
   /// Uploads or downloads a file. An exception from `progress` cancels the copy and propagates.
   Result<void> copy_file(Direction direction, const std::string& path, const std::string& key,
                          const Metadata& metadata, const BytesSink& progress) {
-    CancelSource cancel;
-    const Context cancellable = context.with_cancel(cancel.token());
+    GODWIT_CHECK(library::check_may_block(engine));
+    std::stop_source abort;
+    const Cancellable scope(abort.get_token());
     transfer::Copies copies(engine.world(), {});
-    std::promise<Result<void>> promise;
-    auto done = promise.get_future();
-    auto work = copy(cancellable, copies, direction, path, key, metadata);
-    auto finish = [promise = std::move(promise)](Result<void> result) mutable {
-      promise.set_value(std::move(result));
+    std::optional<Result<void>> copied;
+    ConditionVariable ended;
+    const auto work = [&](const Context& context) {
+      return copy(context, copies, direction, path, key, metadata);
     };
-    GODWIT_CHECK(library::start<void>(engine, std::move(work), std::move(finish)));
-    try {
-      while (done.wait_for(kProgressInterval) != std::future_status::ready) {
-        const auto bytes = library::run(engine, node::deferred([&] { return copies.bytes(); }));
-        if (bytes && progress) progress(*bytes);
+    GODWIT_CHECK(library::start<void>(engine, stoppable(work, Cancellable::current()),
+                                      [&](Result<void> result) {
+                                        copied = std::move(result);
+                                        ended.notify_all();
+                                      }));
+    const auto poll = [&] { return bytes_while_running(copies, copied, ended); };
+    std::exception_ptr thrown;
+    while (const auto bytes = library::run_unadmitted(engine, poll()).value()) {
+      try {
+        if (progress && !thrown) progress(*bytes);
+      } catch (...) {
+        thrown = std::current_exception();
+        abort.request_stop();
       }
-    } catch (...) {
-      (void)library::run_unadmitted(engine, node::deferred([&] {
-                                      cancel.cancel();
-                                      return Result<void>();
-                                    }));
-      done.wait();
-      throw;
     }
-    GODWIT_CHECK(done.get());
+    if (thrown) std::rethrow_exception(thrown);
+    GODWIT_CHECK(*std::move(copied));
     if (progress) progress(copies.bytes());
     return {};
+  }
+  /// Returns the bytes copied after one interval, or nullopt as soon as `copied` is set.
+  Task<std::optional<Bytes>> bytes_while_running(const transfer::Copies& copies,
+                                                 const std::optional<Result<void>>& copied,
+                                                 ConditionVariable& ended) {
+    const Context interval = Context(engine.world()).with_timeout(kProgressInterval);
+    if (co_await ended.wait_until(interval, [&] { return copied.has_value(); }))
+      co_return std::nullopt;
+    co_return copies.bytes();
   }
   /// Copies between this store and a local file.
   Task<void> copy(const Context& cancellable, transfer::Copies& copies, Direction direction,
@@ -139,7 +187,8 @@ struct ObjectStore::Impl : ProcessLocal<Impl> {
     return registry.open(engine.world(), parent);
   }
 
-  Task<std::vector<ListEntry>> list(ListOptions options, std::size_t max_entries) {
+  Task<std::vector<ListEntry>> list(const Context& context, ListOptions options,
+                                    std::size_t max_entries) {
     const auto listing = store->list(options);
     std::vector<ListEntry> entries;
     while (entries.size() < max_entries) {
@@ -152,7 +201,6 @@ struct ObjectStore::Impl : ProcessLocal<Impl> {
   }
 
   node::Engine engine{kMaxCalls, nullptr};
-  Context context{engine.world()};
   const StoreSpec spec;
   const std::string url = spec.to_url();
   Result<void> reopened;
@@ -184,26 +232,44 @@ ObjectStore::~ObjectStore() {
 const std::string& ObjectStore::url() const { return impl_->url; }
 
 Result<void> ObjectStore::put(const std::string& key, std::string_view body,
-                              const Metadata& metadata) {
+                              const Metadata& metadata,
+                              const std::optional<std::string>& expected_etag) {
   GODWIT_TRY(Impl* const impl, Impl::of(*this));
-  return library::run(impl->engine, impl->put(key, body, metadata));
+  return impl->run([&](const Context& context) {
+    return impl->put(context, key, body, metadata, expected_etag);
+  });
 }
 
-Result<StoredObject> ObjectStore::get(const std::string& key) {
+Result<void> ObjectStore::put(const std::string& key, const Source& source,
+                              const Metadata& metadata) {
   GODWIT_TRY(Impl* const impl, Impl::of(*this));
-  return library::run(impl->engine, impl->get(key));
+  GODWIT_CHECK(library::check_may_block(impl->engine));
+  const library::Pipe pipe;
+  Result<void> stored;
+  auto done = [pipe, &stored](Result<void> result) {
+    stored = std::move(result);
+    pipe.close();
+  };
+  auto put = impl->put_stream(key, pipe, metadata, Cancellable::current());
+  GODWIT_CHECK(library::start<void>(impl->engine, std::move(put), std::move(done)));
+  pipe.serve(source, impl->engine.world().executor());
+  return stored;
+}
+
+Result<StoredObject> ObjectStore::get(const std::string& key, std::optional<ByteRange> range) {
+  if (range && range->size == 0) return fail(Code::invalid_argument, "the range is empty");
+  GODWIT_TRY(Impl* const impl, Impl::of(*this));
+  return impl->run([&](const Context& context) { return impl->get(context, key, range); });
 }
 
 Result<ObjectInfo> ObjectStore::head(const std::string& key) {
   GODWIT_TRY(Impl* const impl, Impl::of(*this));
-  const auto head = [&] { return impl->store->head(impl->context, key); };
-  return library::run(impl->engine, node::deferred(head));
+  return impl->run([&](const Context& context) { return impl->store->head(context, key); });
 }
 
 Result<void> ObjectStore::remove(const std::string& key) {
   GODWIT_TRY(Impl* const impl, Impl::of(*this));
-  const auto remove = [&] { return remove_one(impl->context, *impl->store, key); };
-  return library::run(impl->engine, node::deferred(remove));
+  return impl->run([&](const Context& context) { return remove_one(context, *impl->store, key); });
 }
 
 Result<void> ObjectStore::upload(const std::string& path, const std::string& key,
@@ -222,8 +288,9 @@ Result<std::vector<ListEntry>> ObjectStore::list(const std::string& prefix,
                                                  const std::string& start_after,
                                                  std::size_t max_entries) {
   GODWIT_TRY(Impl* const impl, Impl::of(*this));
-  return library::run(impl->engine,
-                      impl->list({.prefix = prefix, .start_after = start_after}, max_entries));
+  return impl->run([&](const Context& context) {
+    return impl->list(context, {.prefix = prefix, .start_after = start_after}, max_entries);
+  });
 }
 
 }  // namespace godwit

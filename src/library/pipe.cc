@@ -1,19 +1,20 @@
 #include "library/pipe.h"
 
 #include <boost/asio/post.hpp>
-#include <condition_variable>
 #include <cstring>
+#include <exception>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "godwit/async.h"
 #include "node/session/objects.h"
 
 namespace godwit::library {
 struct Pipe::State {
   std::mutex mutex;
-  std::condition_variable demand;
+  Continuation server;  // set while `serve` waits
   bool has_demand = false;
   bool closed = false;
   std::string chunk =
@@ -23,18 +24,23 @@ struct Pipe::State {
   ConditionVariable filled;
 
   [[nodiscard]] bool wait_for_demand() {
-    std::unique_lock lock(mutex);
-    demand.wait(lock, [this] { return has_demand || closed; });
+    AsyncCall::wait([this](Continuation resume) {
+      const std::scoped_lock lock(mutex);
+      server = std::move(resume);
+      if (has_demand || closed) wake_server();
+    });
+    const std::scoped_lock lock(mutex);
     has_demand = false;
     return !closed;
   }
+  void wake_server() {
+    if (server) std::exchange(server, nullptr)();
+  }
   void request_chunk() {
     chunk_size.reset();
-    {
-      const std::scoped_lock lock(mutex);
-      has_demand = true;
-    }
-    demand.notify_one();
+    const std::scoped_lock lock(mutex);
+    has_demand = true;
+    wake_server();
   }
   void deliver(Result<std::size_t> size) {
     chunk_size = std::move(size);
@@ -87,28 +93,29 @@ void Pipe::serve(const Source& source, const asio::any_io_executor& engine) cons
       state->deliver(std::move(size));
     });
   };
+  std::exception_ptr thrown;
   while (state_->wait_for_demand()) {
+    const auto buffer = std::as_writable_bytes(std::span(state_->chunk));
+    Result<std::size_t> size;
     try {
-      const auto buffer = std::as_writable_bytes(std::span(state_->chunk));
-      Result<std::size_t> size = source(buffer);
-      if (size && *size > buffer.size()) {
-        size = fail(Code::invalid_argument,
-                    "the body source returned more bytes than the buffer holds");
-      }
-      deliver(std::move(size));
+      if (!thrown) size = source(buffer);
     } catch (...) {
-      deliver(fail(Code::cancelled, "the body source threw an exception"));
-      throw;
+      thrown = std::current_exception();
     }
+    if (thrown) size = fail(Code::cancelled, "the body source threw an exception");
+    if (size && *size > buffer.size()) {
+      size =
+          fail(Code::invalid_argument, "the body source returned more bytes than the buffer holds");
+    }
+    deliver(std::move(size));
   }
+  if (thrown) std::rethrow_exception(thrown);
 }
 
 void Pipe::close() const {
-  {
-    const std::scoped_lock lock(state_->mutex);
-    state_->closed = true;
-  }
-  state_->demand.notify_one();
+  const std::scoped_lock lock(state_->mutex);
+  state_->closed = true;
+  state_->wake_server();
 }
 
 }  // namespace godwit::library

@@ -22,7 +22,7 @@ class Pipe {
   /// source is still running.
   [[nodiscard]] std::unique_ptr<Body> body(const Context& context) const;
   /// Runs `source` on the calling thread whenever the reader needs data, until `close`. If `source`
-  /// throws, the read fails and the exception propagates to the caller.
+  /// throws, the read fails, and the exception propagates to the caller after `close`.
   void serve(const Source& source, const asio::any_io_executor& engine) const;
   /// Makes `serve` return. Callable from any thread.
   void close() const;

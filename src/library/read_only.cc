@@ -16,7 +16,8 @@ std::unexpected<Error> store_is_read_only() {
 Result<Head> stream_object(node::ReadOnlyStore& reader, const std::string& key,
                            const ReplicatedStore::Sink& sink, const ReadOptions& options) {
   node::Handle<Body> body;
-  GODWIT_TRY(Head head, run(reader.engine(), reader.open_body(key, options, body)));
+  GODWIT_TRY(Head head,
+             run(reader.engine(), reader.open_body(key, options, body, Cancellable::current())));
   std::vector<std::byte> chunk(node::kChunkSize);
   const auto fill = [&] { return read_full(*body, chunk); };
   while (true) {
@@ -36,7 +37,8 @@ Result<void> list_objects(node::ReadOnlyStore& reader, const ListRange& range,
   GODWIT_TRY(const auto order, run(reader.engine(), node::deferred(choose)));
   ListOptions keys{.prefix = range.prefix, .start_after = range.start_after};
   while (true) {
-    GODWIT_TRY(const auto page, run(reader.engine(), reader.first_page(order, keys, options)));
+    GODWIT_TRY(const auto page, run(reader.engine(), reader.first_page(order, keys, options,
+                                                                       Cancellable::current())));
     if (page.empty() || !std::ranges::all_of(page, std::cref(sink))) return {};
     keys.start_after = page.back().key;
   }

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "godwit/replicated_store.h"
 #include "node/interface/read_only_store.h"
 
 // The calls of a read-only ReplicatedStore that run a sink on the application's thread.

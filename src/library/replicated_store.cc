@@ -4,8 +4,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <exception>
-#include <future>
 #include <utility>
 
 #include "godwit/replication_manager.h"
@@ -86,6 +84,8 @@ Result<std::unique_ptr<ReplicatedStore>> ReplicatedStore::connect(const ConnectC
   where.config.ca_file = config.ca_file;
   where.config.call_timeout = config.call_timeout;
   where.config.log = config.log;
+  where.config.slow_request = config.slow_request;
+  where.config.observer = config.observer;
   return Impl::open(std::move(where));
 }
 
@@ -115,7 +115,8 @@ Result<CloseReport> ReplicatedStore::close(std::optional<Duration> limit,
 
 Result<Receipt> ReplicatedStore::put(std::string_view key, std::string_view body,
                                      const WriteOptions& options) {
-  return Impl::of(*this).run(library::put_object, std::string(key), body, options);
+  return Impl::of(*this).run(library::put_object, std::string(key), body, options,
+                             Cancellable::current());
 }
 
 Result<Receipt> ReplicatedStore::put(std::string_view key, const Source& source,
@@ -123,35 +124,30 @@ Result<Receipt> ReplicatedStore::put(std::string_view key, const Source& source,
   GODWIT_CHECK(Impl::of(*this).check_attached());
   GODWIT_CHECK(library::check_may_block(Impl::of(*this).engine));
   const library::Pipe pipe;
-  std::promise<Result<Receipt>> promise;
-  std::future<Result<Receipt>> receipt = promise.get_future();
-  auto done = [pipe, promise = std::move(promise)](Result<Receipt> result) mutable {
-    promise.set_value(std::move(result));
+  Result<Receipt> receipt;
+  auto done = [pipe, &receipt](Result<Receipt> result) {
+    receipt = std::move(result);
     pipe.close();
   };
-  auto put =
-      library::put_from_pipe(Impl::of(*this).attachment, std::string(key), pipe, size, options);
+  auto put = library::put_from_pipe(Impl::of(*this).attachment, std::string(key), pipe, size,
+                                    options, Cancellable::current());
   GODWIT_CHECK(library::start<Receipt>(Impl::of(*this).engine, std::move(put), std::move(done)));
-  std::exception_ptr thrown;
-  try {
-    pipe.serve(source, Impl::of(*this).engine.world().executor());
-  } catch (...) {
-    thrown = std::current_exception();
-  }
-  auto result = receipt.get();
-  if (thrown) std::rethrow_exception(thrown);
-  return result;
+  pipe.serve(source, Impl::of(*this).engine.world().executor());
+  return receipt;
 }
 
 Result<Receipt> ReplicatedStore::remove(std::string_view key, const WriteOptions& options) {
-  return Impl::of(*this).run(library::remove_object, std::string(key), options);
+  return Impl::of(*this).run(library::remove_object, std::string(key), options,
+                             Cancellable::current());
 }
 
 Result<Object> ReplicatedStore::get(std::string_view key, const ReadOptions& options) {
   if (Impl::of(*this).reader)
-    return library::run(Impl::of(*this).engine,
-                        Impl::of(*this).reader->get(std::string(key), options));
-  return Impl::of(*this).run(library::get_object, std::string(key), options);
+    return library::run(
+        Impl::of(*this).engine,
+        Impl::of(*this).reader->get(std::string(key), options, Cancellable::current()));
+  return Impl::of(*this).run(library::get_object, std::string(key), options,
+                             Cancellable::current());
 }
 
 Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
@@ -167,7 +163,7 @@ Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
   }
   GODWIT_TRY(node::OpenObject object,
              Impl::of(*this).run(at_session(node::open_object), std::string(key), options,
-                                 std::stop_token()));
+                                 Cancellable::current()));
   std::vector<std::byte> chunk(node::kChunkSize);
   while (true) {
     GODWIT_TRY(const std::size_t size,
@@ -179,9 +175,11 @@ Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
 
 Result<Head> ReplicatedStore::head(std::string_view key, const ReadOptions& options) {
   if (Impl::of(*this).reader)
-    return library::run(Impl::of(*this).engine,
-                        Impl::of(*this).reader->head(std::string(key), options));
-  return Impl::of(*this).run(library::head_object, std::string(key), options);
+    return library::run(
+        Impl::of(*this).engine,
+        Impl::of(*this).reader->head(std::string(key), options, Cancellable::current()));
+  return Impl::of(*this).run(library::head_object, std::string(key), options,
+                             Cancellable::current());
 }
 
 Result<bool> ReplicatedStore::exists(std::string_view key, const ReadOptions& options) {
@@ -196,7 +194,8 @@ Result<void> ReplicatedStore::list(const ListRange& range, const ListSink& sink,
   if (Impl::of(*this).reader)
     return library::list_objects(*Impl::of(*this).reader, range, sink, options);
   for (ListRange rest = range;;) {
-    GODWIT_TRY(const auto page, Impl::of(*this).run(library::list_page, rest, options));
+    GODWIT_TRY(const auto page, Impl::of(*this).run_to_end(library::list_page, rest, options,
+                                                           Cancellable::current()));
     if (!std::ranges::all_of(page, std::cref(sink)) || page.size() < node::kListPageSize) return {};
     rest.start_after = page.back().key;
   }
@@ -205,14 +204,14 @@ Result<void> ReplicatedStore::list(const ListRange& range, const ListSink& sink,
 Result<void> ReplicatedStore::put_async(std::string key, std::string body, WriteOptions options,
                                         Callback<Receipt> callback) {
   return Impl::of(*this).start(std::move(callback), library::put_object, std::move(key),
-                               std::move(body), std::move(options));
+                               std::move(body), std::move(options), std::stop_token());
 }
 
 Result<void> ReplicatedStore::put_async(std::string key, std::span<const std::byte> body,
                                         WriteOptions options, Callback<Receipt> callback) {
   const std::string_view bytes(reinterpret_cast<const char*>(body.data()), body.size());
   return Impl::of(*this).start(std::move(callback), library::put_object, std::move(key), bytes,
-                               std::move(options));
+                               std::move(options), std::stop_token());
 }
 
 Result<void> ReplicatedStore::get_async(std::string key, ReadOptions options,
@@ -221,7 +220,7 @@ Result<void> ReplicatedStore::get_async(std::string key, ReadOptions options,
     return Impl::of(*this).start_task(std::move(callback),
                                       Impl::of(*this).reader->get(key, options));
   return Impl::of(*this).start(std::move(callback), library::get_object, std::move(key),
-                               std::move(options));
+                               std::move(options), std::stop_token());
 }
 
 Result<void> ReplicatedStore::head_async(std::string key, ReadOptions options,
@@ -230,13 +229,13 @@ Result<void> ReplicatedStore::head_async(std::string key, ReadOptions options,
     return Impl::of(*this).start_task(std::move(callback),
                                       Impl::of(*this).reader->head(key, options));
   return Impl::of(*this).start(std::move(callback), library::head_object, std::move(key),
-                               std::move(options));
+                               std::move(options), std::stop_token());
 }
 
 Result<void> ReplicatedStore::remove_async(std::string key, WriteOptions options,
                                            Callback<Receipt> callback) {
   return Impl::of(*this).start(std::move(callback), library::remove_object, std::move(key),
-                               std::move(options));
+                               std::move(options), std::stop_token());
 }
 
 // Changes that other programs make directly in a store.
@@ -262,15 +261,15 @@ Result<ScanReport> ReplicatedStore::scan(Duration timeout) {
 
 Result<void> ReplicatedStore::add_target(const ReplicaTarget& target) {
   GODWIT_CHECK(check_owner(Impl::of(*this).attachment, "add a target"));
-  return Impl::of(*this).run(
-      [&](library::Attachment& group) { return group.owner().add_target(target); });
+  return Impl::of(*this).run_to_end(
+      [target](library::Attachment& group) { return group.owner().add_target(target); });
 }
 
 Result<void> ReplicatedStore::remove_target(std::string_view target) {
   GODWIT_CHECK(check_owner(Impl::of(*this).attachment, "remove a target"));
   const std::string name(target);
-  return Impl::of(*this).run(
-      [&](library::Attachment& group) { return group.owner().remove_target(name); });
+  return Impl::of(*this).run_to_end(
+      [name](library::Attachment& group) { return group.owner().remove_target(name); });
 }
 
 Result<void> ReplicatedStore::pause(std::string_view target) {
@@ -294,7 +293,7 @@ Result<SyncReport> ReplicatedStore::full_sync(std::string_view target, Duration 
 
 Result<void> ReplicatedStore::renew_nodes(const NodeLink& nodes) {
   GODWIT_CHECK(check_owner(Impl::of(*this).attachment, "renew the node credentials"));
-  return Impl::of(*this).run(at_session(node::renew_nodes), nodes);
+  return Impl::of(*this).run_to_end(at_session(node::renew_nodes), nodes);
 }
 
 // Items that await an operator's decision, and old versions of objects.
@@ -308,7 +307,8 @@ Result<void> ReplicatedStore::resolve(std::string_view id, ReviewAction action) 
 }
 
 Result<std::vector<ObjectVersion>> ReplicatedStore::versions(std::string_view key) {
-  return Impl::of(*this).call<node::versions>(std::string(key));
+  GODWIT_TRY(auto list, Impl::of(*this).call<node::calls::list_versions>(std::string(key)));
+  return std::move(list.versions);
 }
 
 Result<RestoreReport> ReplicatedStore::restore(const RestoreOptions& options) {

@@ -10,6 +10,7 @@
 namespace godwit {
 namespace {
 
+// Elements: A38
 TEST_F(StoreTest, put_get_head_list_and_remove_work_on_all_stores) {
   open();
   const auto receipt = store_->put("a/k", "body", {.metadata = {.content_type = "text/x"}});
@@ -35,6 +36,7 @@ TEST_F(StoreTest, put_get_head_list_and_remove_work_on_all_stores) {
   EXPECT_FALSE(fs::exists(path("b/a/k")));
 }
 
+// Elements: C2
 TEST_F(StoreTest, listing_is_sorted_and_honours_prefix_start_key_and_early_stop) {
   open();
   for (const char* key : {"b", "a/3", "a/1", "a/2"}) ASSERT_TRUE(store_->put(key, "x"));
@@ -150,6 +152,7 @@ TEST_F(StoreTest, conditional_writes_check_the_current_object) {
   EXPECT_TRUE(store_->put("k", "2", {.expected = Expected{first->version}}));
 }
 
+// Elements: A2 A20 C6
 TEST_F(StoreTest, a_paused_targets_backlog_survives_a_restart) {
   open();
   ASSERT_TRUE(store_->pause("b"));
@@ -195,6 +198,7 @@ TEST_F(StoreTest, close_waits_beyond_the_sync_timeout_while_bytes_move) {
   EXPECT_EQ(body_in_b("k").size(), body.size());
 }
 
+// Elements: A8
 TEST_F(StoreTest, the_configured_primary_has_its_priority_after_a_switchover) {
   config_.primary.priority = 0;  // with equal priorities, "b" would precede "p"
   open();
@@ -220,6 +224,7 @@ TEST_F(StoreTest, the_configured_primary_has_its_bandwidth_after_a_switchover) {
   EXPECT_FALSE(fs::exists(path("p/as-target")));
 }
 
+// Elements: C6
 TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
   open();
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
@@ -338,6 +343,7 @@ TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
   EXPECT_EQ(store_->full_sync("p").error().message(), "'p' is the primary, not a target");
 }
 
+// Elements: A39
 TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
   open();
   for (const char* key : {"k1", "k2", "k3"}) ASSERT_TRUE(store_->put(key, "x"));
@@ -507,6 +513,7 @@ TEST_F(StoreTest, an_overwritten_object_is_restored_in_directories_and_databases
   EXPECT_EQ(store_->versions("dir/k")->size(), 3U);
 }
 
+// Elements: A28
 TEST_F(StoreTest, conflicts_are_merged_by_a_custom_merger) {
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "longest";

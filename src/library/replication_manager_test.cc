@@ -287,6 +287,7 @@ TEST_F(ManagerTest, a_first_sync_copies_what_is_missing_and_a_second_one_skips_a
   EXPECT_EQ(report->replicated + report->failed + report->pending, 0U);
 }
 
+// Elements: C7 C9
 TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
   open_with_objects(0);
   ASSERT_TRUE(store_->pause("b"));
@@ -437,6 +438,7 @@ TEST(Kpis, throughput_is_judged_only_under_load) {
   EXPECT_FALSE(make_kpis(group, metrics, limits).bytes_per_second.met) << "large bodies";
 }
 
+// Elements: C21
 TEST_F(ManagerTest, status_and_kpis_reflect_real_bytes_and_times) {
   open_with_objects(0);
   auto kpis = manager_->kpis().value();

@@ -1,19 +1,29 @@
 #pragma once
 
 #include <functional>
-#include <future>
+#include <memory>
+#include <mutex>
+#include <optional>
 #include <utility>
 
+#include "godwit/async.h"
 #include "node/threads/engine.h"
 
-// How application threads run coroutines on a node::Engine. Thread safety: thread-safe.
+// How application threads run coroutines on a node::Engine. Every wait goes through
+// AsyncCall::wait, so "blocks" means "suspends" in an asynchronous function.
+// Thread safety: thread-safe.
 namespace godwit::library {
 
-/// Fails with precondition_failed on the engine thread, where a blocking call would deadlock.
+/// Fails with precondition_failed on the engine thread, where a blocking call would deadlock, and
+/// with cancelled if the caller has already requested a stop.
 [[nodiscard]] inline Result<void> check_may_block(const node::Engine& engine) {
-  if (!engine.is_current()) return {};
-  return fail(Error(Code::precondition_failed, "a blocking call was made on the engine's thread")
-                  .with_hint("inside a callback, use the overloads that take a callback"));
+  if (engine.is_current()) {
+    return fail(Error(Code::precondition_failed, "a blocking call was made on the engine's thread")
+                    .with_hint("inside a callback, use the overloads that take a callback"));
+  }
+  if (Cancellable::current().stop_requested())
+    return fail(Code::cancelled, "the call was cancelled");
+  return {};
 }
 
 /// Runs `task` and blocks until it has ended. Bypasses the engine's limit on concurrent calls, and
@@ -21,13 +31,16 @@ namespace godwit::library {
 template <class T>
 [[nodiscard]] Result<T> run_unadmitted(node::Engine& engine, Task<T> task) {
   GODWIT_ASSERT(!engine.is_current());
-  const auto fulfil = [](Task<T> work, std::promise<Result<T>> promise) -> asio::awaitable<void> {
-    promise.set_value(co_await std::move(work));
+  const auto fulfil = [](Task<T> work, std::optional<Result<T>>& into,
+                         Continuation resume) -> asio::awaitable<void> {
+    into.emplace(co_await std::move(work));
+    resume();
   };
-  std::promise<Result<T>> promise;
-  std::future<Result<T>> result = promise.get_future();
-  engine.spawn(fulfil(std::move(task), std::move(promise)));
-  return result.get();
+  std::optional<Result<T>> result;
+  AsyncCall::wait([&](Continuation resume) {
+    engine.spawn(fulfil(std::move(task), result, std::move(resume)));
+  });
+  return *std::move(result);
 }
 
 /// Runs `task` within the engine's limit on concurrent calls, and blocks until it has ended.
@@ -53,6 +66,39 @@ template <class T>
   GODWIT_TRY(node::Engine::Permit permit, engine.admit());
   engine.spawn(call_back(std::move(permit), std::move(task), std::move(callback)));
   return {};
+}
+
+/// Like `run`, for a task that cannot be cancelled: if the caller requests a stop, the wait ends
+/// and the task continues. REQUIRES: `task` owns its arguments.
+template <class T>
+[[nodiscard]] Result<T> run_or_abandon(node::Engine& engine, Task<T> task) {
+  struct Race {
+    void finish(Result<T> outcome) {
+      std::call_once(once, [&] {
+        result.emplace(std::move(outcome));
+        std::exchange(resume, nullptr)();
+      });
+    }
+    std::once_flag once;
+    std::optional<Result<T>> result;
+    Continuation resume;
+  };
+  if (!Cancellable::current().stop_possible()) return run(engine, std::move(task));
+  GODWIT_CHECK(check_may_block(engine));
+  const auto race = std::make_shared<Race>();
+  const auto abandon = [race] {
+    race->finish(
+        fail(Error(Code::cancelled, "the call was cancelled, and continues in the background")
+                 .with(Outcome::unknown)));
+  };
+  std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  AsyncCall::wait([&](Continuation resume) {
+    race->resume = std::move(resume);
+    auto started = start<T>(engine, std::move(task), std::bind_front(&Race::finish, race));
+    if (!started) return race->finish(fail(std::move(started).error()));
+    on_stop.emplace(Cancellable::current(), abandon);
+  });
+  return *std::move(race->result);
 }
 
 }  // namespace godwit::library

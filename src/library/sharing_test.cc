@@ -5,6 +5,7 @@
 
 #include "godwit/replication_manager.h"
 #include "godwit/store.h"
+#include "godwit/trace.h"
 #include "library/call_client.h"
 #include "library/runner.h"
 #include "support/store_fixture.h"
@@ -44,6 +45,25 @@ TEST_F(Sharing, a_client_reads_and_writes_through_a_private_socket_with_a_long_p
   EXPECT_TRUE(client_->remove("k"));
   EXPECT_FALSE(client_->exists("k").value());
   EXPECT_EQ(client_->metrics().value().write_time.sum(), store_->metrics()->write_time.sum());
+}
+
+TEST_F(Sharing, the_observers_of_a_client_and_of_its_owner_see_the_same_request) {
+  const auto seen = std::make_shared<std::vector<RequestTrace>>();
+  config_.observer = [seen](const RequestTrace& request) {
+    if (request.operation == "head") throw std::runtime_error("ignored");
+    if (request.operation == "put") seen->push_back(request);
+  };
+  open_both();
+  const std::string parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+  ASSERT_TRUE(client_->put("k", "four", {.request_id = "mine", .traceparent = parent}));
+  ASSERT_TRUE(client_->head("k"));
+  ASSERT_EQ(seen->size(), 2U);
+  for (const RequestTrace& request : *seen) {
+    EXPECT_EQ(std::tie(request.request_id, request.key, request.bytes, request.traceparent),
+              std::tuple("mine", "k", Bytes{4}, parent));
+  }
+  EXPECT_EQ(std::ranges::count(seen->front().stages, StageKind::commit, &Stage::kind), 1);
+  EXPECT_EQ(to_string(seen->back().stages.at(0)), "forward");
 }
 
 TEST_F(Sharing, a_client_streams_and_a_failed_source_stores_nothing) {

@@ -1,5 +1,7 @@
 #include "library/store_impl.h"
 
+#include "library/caller.h"
+
 namespace godwit {
 namespace {
 
@@ -33,8 +35,9 @@ Result<CloseReport> ReplicatedStore::Impl::close(std::optional<Duration> limit,
     return fail(Code::precondition_failed, "a store cannot be closed from its own engine thread");
   if (is_closing.exchange(true)) return fail(Code::precondition_failed, "the store is closed");
   if (reader) GODWIT_CHECK(engine.refuse_calls());
-  auto left =
-      library::run_unadmitted(engine, reader ? reader->close() : attachment.close(limit, stop));
+  const Cancellable scope(stop);
+  auto left = library::run_unadmitted(
+      engine, reader ? reader->close() : attachment.close(limit, Cancellable::current()));
   if (log) log->summarize_all();
   if (left && !left->drained && attachment.log().wants(LogLevel::warning))
     attachment.log().write(LogLevel::warning, to_string(*left), {});
@@ -48,6 +51,7 @@ Result<void> ReplicatedStore::Impl::check_attached() const {
 }
 
 std::unique_ptr<ReplicatedStore::Impl> ReplicatedStore::Impl::reopen() const {
+  const library::Uninterrupted under_lock;
   library::Destination where = destination;
   where.config.event_loop = nullptr;
   auto fresh = std::make_unique<Impl>(std::move(where));

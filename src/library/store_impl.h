@@ -31,11 +31,29 @@ struct ReplicatedStore::Impl : ProcessLocal<Impl> {
     GODWIT_CHECK(check_attached());
     return library::run(engine, node::deferred(std::move(work), attachment, args...));
   }
+  /// Like `run`, with copies of `args`, for work that takes no stop token. See `run_or_abandon`.
+  template <class Work, class... Args>
+  node::ResultOf<Work, library::Attachment, const Args...> run_to_end(Work work, Args... args) {
+    GODWIT_CHECK(check_attached());
+    auto bound = [this, work = std::move(work), ... args = std::move(args)] {
+      return work(attachment, args...);
+    };
+    return library::run_or_abandon(engine, node::deferred(std::move(bound)));
+  }
   /// Runs `function` of node/calls/calls.h in the process that has the group, and blocks meanwhile.
   template <auto function, class... Args>
   Result<node::ValueOf<function>> call(const Args&... args) {
-    GODWIT_CHECK(check_attached());
-    return library::run(engine, attachment.call<function>({}, args...));
+    // A function of a session has the session's context, which the caller cannot cancel.
+    if constexpr (std::is_invocable_v<decltype(function), node::Session&, const Args&...>) {
+      const auto work = [](library::Attachment& group, const Args&... copies) {
+        return group.call<function>({}, copies...);
+      };
+      return run_to_end(work, args...);
+    } else {
+      GODWIT_CHECK(check_attached());
+      const library::CallStreams streams{.stop = Cancellable::current()};
+      return library::run(engine, attachment.call<function>(streams, args...));
+    }
   }
   /// Like `call`, but `relay` passes the call's updates to the calling thread.
   template <auto function, class... Args>

@@ -16,9 +16,11 @@ class UpdateRelay {
  public:
   using Sink = std::function<Result<void>(const node::CallUpdate&)>;
 
-  /// `stop` cancels the call.
+  /// `stop` cancels the call, and so does the caller's Cancellable.
   explicit UpdateRelay(Sink sink, const std::stop_token& stop = {})
-      : sink_(std::move(sink)), on_stop_(stop, [this] { stop_.request_stop(); }) {}
+      : sink_(std::move(sink)),
+        on_stop_(stop, [this] { stop_.request_stop(); }),
+        on_callers_stop_(Cancellable::current(), [this] { stop_.request_stop(); }) {}
 
   /// Returns the streams for the call. Only a call that has emitted nothing but progress restarts.
   [[nodiscard]] CallStreams streams();
@@ -47,6 +49,7 @@ class UpdateRelay {
   const Sink sink_;
   std::stop_source stop_;
   std::stop_callback<std::function<void()>> on_stop_;
+  std::stop_callback<std::function<void()>> on_callers_stop_;
   // Accessed only on the engine thread.
   std::optional<node::CallUpdate> pending_;
   bool has_output_ = false;

@@ -34,7 +34,7 @@ struct ObjectAcl {
   Buckets& buckets;
   const Config& config;
   const std::string& bucket_name;
-  const std::string& request_id;
+  const RequestId& request_id;
   const Object& object;
 
   /// Returns the ACL of the version that a read of the object returned.

@@ -54,7 +54,7 @@ Task<void> delete_target(Bucket place, const std::string& name, const std::strin
 
 }  // namespace
 
-S3Task<void> confirm_miss(Buckets& buckets, const Bucket& bucket, const std::string& request_id) {
+S3Task<void> confirm_miss(Buckets& buckets, const Bucket& bucket, const RequestId& request_id) {
   if (bucket.incarnation.empty()) co_return S3Result<void>();
   // The stores that have served the request may be nearer than the primary.
   const Context context = bucket.operation_context();
@@ -93,7 +93,7 @@ Result<void> Buckets::check_group(const std::string& name, const std::string& gr
 }
 
 /// Resolves a name that has a pointer. The bucket exists if it has the pointer's incarnation.
-S3Task<Bucket> Buckets::follow_pointer(const std::string& name, const std::string& request_id) {
+S3Task<Bucket> Buckets::follow_pointer(const std::string& name, const RequestId& request_id) {
   for (bool is_fresh = false;; is_fresh = true) {
     const std::string pointer = pointer_of(name);
     if (pointer.empty()) co_return co_await find(name, request_id);
@@ -120,7 +120,7 @@ S3Task<Bucket> Buckets::follow_pointer(const std::string& name, const std::strin
 
 /// Deletes the pointer to a deleted bucket, or an abandoned bucket and then its pointer. An
 /// incarnation never returns, so this needs no lock.
-S3Task<void> Buckets::drop_dangling_pointer(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::drop_dangling_pointer(const std::string& name, const RequestId& request_id,
                                             bool is_deleted) {
   if (home_ == nullptr || config_.locations.empty()) co_return S3Result<void>();
   GODWIT_CO_CHECK(co_await home_->reload(name));
@@ -146,7 +146,7 @@ S3Task<void> Buckets::drop_dangling_pointer(const std::string& name, const std::
 /// Adopts the bucket of a concurrent or interrupted request, or replaces that bucket if its object
 /// lock differs.
 S3Task<std::string> Buckets::prepare_in(const std::string& group, const std::string& name,
-                                        const std::string& request_id,
+                                        const RequestId& request_id,
                                         const replica::CreateBucket& request) {
   GODWIT_CO_TRY(Bucket bucket, resolve({group, name + '/'}, request_id));
   bucket.reads = groups_.at(group).latest_reads();
@@ -177,7 +177,7 @@ S3Task<std::string> Buckets::prepare_in(const std::string& group, const std::str
   }
 }
 
-S3Task<void> Buckets::create(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::create(const std::string& name, const RequestId& request_id,
                              replica::CreateBucket request, std::string group) {
   if (check_bucket_name(name))
     GODWIT_CO_CHECK(co_await drop_dangling_pointer(name, request_id, /*is_deleted=*/false));
@@ -214,7 +214,7 @@ S3Task<void> Buckets::create(const std::string& name, const std::string& request
   co_return refuse(kBucketConflict, fmt::format("the bucket already exists in '{}'", actual));
 }
 
-S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::remove(const std::string& name, const RequestId& request_id,
                              replica::DeleteBucket request) {
   const S3Result<void> removed = co_await remove_from_group(name, request_id, request);
   if (pointer_of(name).empty() || (!removed && removed.error().code != kNoSuchBucket))

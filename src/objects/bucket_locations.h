@@ -10,6 +10,6 @@ namespace godwit::objects {
 /// node may not know yet that the name has passed to a bucket in another group. Reads the bucket's
 /// record. Errors: NoSuchBucket; 503 if the name belongs to a new bucket; those of the group.
 [[nodiscard]] S3Task<void> confirm_miss(Buckets& buckets, const Bucket& bucket,
-                                        const std::string& request_id);
+                                        const RequestId& request_id);
 
 }  // namespace godwit::objects

@@ -101,7 +101,7 @@ asio::awaitable<void> Buckets::run() {
 }
 
 S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
-                                  const std::string& request_id) const {
+                                  const RequestId& request_id) const {
   const auto found = groups_.find(location.group);
   if (found == groups_.end()) {
     if (config_.foreign_locations.contains(location.group)) {
@@ -117,7 +117,7 @@ S3Result<Bucket> Buckets::resolve(const BucketLocation& location,
   const Group& group = found->second;
   return Bucket{.group = group.replicas,
                 .prefix = location.prefix,
-                .context = group.context.with_request_id(request_id),
+                .context = group.context.with_trace(request_id.trace()),
                 .timeout = group.timeout,
                 .reads = {.region = group.region},
                 .has_primary = group.has_primary,
@@ -205,7 +205,7 @@ S3Task<void> Buckets::check_exists(const std::string& name, const Bucket& bucket
   co_return S3Result<void>();
 }
 
-S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {
+S3Task<Bucket> Buckets::find(const std::string& name, const RequestId& request_id) {
   const BucketLocation location = config_.location_of(name);
   if (location.group.empty() || !check_bucket_name(name)) co_return no_bucket(name);
   GODWIT_CO_TRY(Bucket bucket, resolve(location, request_id));
@@ -238,7 +238,7 @@ S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings(const std::strin
 }
 
 S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings_in_force(
-    const std::string& name, const std::string& request_id) {
+    const std::string& name, const RequestId& request_id) {
   GODWIT_CO_TRY(const auto known, co_await settings(name));
   // A repeated attempt to import the versions would undo a client's delete at any node.
   const bool awaits_import =
@@ -253,7 +253,7 @@ S3Task<std::shared_ptr<const BucketSettings>> Buckets::settings_in_force(
   co_return refuse(kUnavailable, "the bucket is being imported: see godwit status");
 }
 
-S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {
+S3Task<std::vector<BucketInfo>> Buckets::all(const RequestId& request_id) {
   std::set<std::string> names;
   for (const auto& [name, location] : config_.buckets) names.insert(name);
   if (const std::string& home = config_.new_buckets_in; !home.empty()) {
@@ -271,7 +271,7 @@ S3Task<std::vector<BucketInfo>> Buckets::all(const std::string& request_id) {
   co_return buckets;
 }
 
-S3Task<BucketInfo> Buckets::info(const std::string& name, const std::string& request_id) {
+S3Task<BucketInfo> Buckets::info(const std::string& name, const RequestId& request_id) {
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
   GODWIT_CO_TRY(BucketInfo described, describe(name));
   if (const Result<group::Usage> usage = co_await bucket.usage()) described.usage = *usage;
@@ -333,7 +333,7 @@ void Buckets::invalidate() {
   for (auto& [name, state] : states_) state->generation = std::numeric_limits<std::uint64_t>::max();
 }
 
-S3Task<void> Buckets::create_at_home(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::create_at_home(const std::string& name, const RequestId& request_id,
                                      replica::CreateBucket request) {
   if (const Result<void> valid = check_new_bucket_name(name); !valid) {
     // Some clients create the bucket before each upload, even if it is another tool's folder.
@@ -373,7 +373,7 @@ S3Task<void> Buckets::create_at_home(const std::string& name, const std::string&
   co_return S3Result<void>();
 }
 
-S3Task<void> Buckets::remove_from_group(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::remove_from_group(const std::string& name, const RequestId& request_id,
                                         replica::DeleteBucket request) {
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
@@ -416,7 +416,7 @@ S3Task<void> Buckets::remove_from_group(const std::string& name, const std::stri
   co_return S3Result<void>();
 }
 
-S3Task<void> Buckets::edit(const std::string& name, const std::string& request_id, Edit change) {
+S3Task<void> Buckets::edit(const std::string& name, const RequestId& request_id, Edit change) {
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
   RecordFolder& records = records_.at(location_of(name).group);
   const WriteParams options{.bucket = bucket.name, .incarnation = bucket.incarnation};
@@ -427,7 +427,7 @@ S3Task<void> Buckets::edit(const std::string& name, const std::string& request_i
   co_return S3Result<void>();
 }
 
-S3Task<void> Buckets::set(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::set(const std::string& name, const RequestId& request_id,
                           BucketSetting setting, std::optional<std::string_view> document,
                           std::string_view option) {
   if (document && setting.needs_single_writer) {
@@ -460,7 +460,7 @@ S3Task<void> Buckets::set(const std::string& name, const std::string& request_id
   co_return permitted;
 }
 
-S3Task<void> Buckets::set_quota(const std::string& name, const std::string& request_id,
+S3Task<void> Buckets::set_quota(const std::string& name, const RequestId& request_id,
                                 std::optional<std::uint64_t> max_objects,
                                 std::optional<Bytes> max_bytes) {
   if (std::ranges::count(location_of(name).prefix, '/') > 1) {

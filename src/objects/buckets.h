@@ -7,6 +7,7 @@
 
 #include "objects/object.h"
 #include "objects/protocol/config.h"
+#include "world/trace.h"
 
 namespace godwit::objects {
 
@@ -45,7 +46,7 @@ class Buckets {
   [[nodiscard]] asio::awaitable<void> run();
 
   /// Resolves a bucket name, usually without I/O. Errors: NoSuchBucket.
-  [[nodiscard]] S3Task<Bucket> find(const std::string& name, const std::string& request_id);
+  [[nodiscard]] S3Task<Bucket> find(const std::string& name, const RequestId& request_id);
   /// Returns where a bucket is or would be, according to this node's copy of the records.
   [[nodiscard]] BucketLocation location_of(const std::string& name) const;
   /// Checks that S3 clients would see a write to the folder of the bucket `name` in `group`.
@@ -57,7 +58,7 @@ class Buckets {
   /// Like `settings`, for authorizing a request. Errors: also 503 while the bucket lacks the import
   /// that `require_imports` demands, because its protections are unknown.
   [[nodiscard]] S3Task<std::shared_ptr<const BucketSettings>> settings_in_force(
-      const std::string& name, const std::string& request_id);
+      const std::string& name, const RequestId& request_id);
   /// Declares that the buckets which godwit has not created have settings to import.
   void require_imports() { requires_imports_ = true; }
   /// Returns the condition that is notified when a bucket turns out to need an import.
@@ -67,9 +68,9 @@ class Buckets {
   /// Returns true if the bucket is known, and the primary has not reported its deletion since.
   [[nodiscard]] bool is_current(const std::string& name) const;
   /// Lists all buckets by name, without their usage.
-  [[nodiscard]] S3Task<std::vector<BucketInfo>> all(const std::string& request_id);
+  [[nodiscard]] S3Task<std::vector<BucketInfo>> all(const RequestId& request_id);
   /// Describes a bucket, with its usage. Errors: NoSuchBucket.
-  [[nodiscard]] S3Task<BucketInfo> info(const std::string& name, const std::string& request_id);
+  [[nodiscard]] S3Task<BucketInfo> info(const std::string& name, const RequestId& request_id);
   /// Returns this node's copies of `setting` for the buckets of an open group, by bucket name.
   [[nodiscard]] std::map<std::string, std::string> documents_in(const std::string& group,
                                                                 BucketSetting setting) const;
@@ -90,44 +91,42 @@ class Buckets {
   /// `new_buckets_in`; NotImplemented for object lock in a group without a primary.
   /// With a `group`: InvalidLocationConstraint; BucketAlreadyExists if another group has the
   /// bucket.
-  [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id,
+  [[nodiscard]] S3Task<void> create(const std::string& name, const RequestId& request_id,
                                     replica::CreateBucket request = {}, std::string group = {});
 
   /// Deletes a bucket and its settings. Errors: NoSuchBucket; BucketNotEmpty; AccessDenied for a
   /// configured bucket, or as `request` demands.
-  [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id,
+  [[nodiscard]] S3Task<void> remove(const std::string& name, const RequestId& request_id,
                                     replica::DeleteBucket request = {});
   /// Changes the fields of a bucket's record atomically. Errors: NoSuchBucket.
-  [[nodiscard]] S3Task<void> edit(const std::string& name, const std::string& request_id,
+  [[nodiscard]] S3Task<void> edit(const std::string& name, const RequestId& request_id,
                                   Edit change);
   /// Replaces a setting, or deletes it if `document` is nullopt. An invalid document keeps the
   /// previous setting. A non-empty `option` is stored with the document, in the field FIELD_option.
   /// Errors: NoSuchBucket; EntityTooLarge; those of `setting.normalize` and `check_access_limits`.
-  [[nodiscard]] S3Task<void> set(const std::string& name, const std::string& request_id,
+  [[nodiscard]] S3Task<void> set(const std::string& name, const RequestId& request_id,
                                  BucketSetting setting, std::optional<std::string_view> document,
                                  std::string_view option = {});
   /// Changes the given limits of a bucket's quota. Errors: NoSuchBucket; InvalidArgument for a
   /// bucket with a nested prefix, whose usage the catalog does not maintain.
-  [[nodiscard]] S3Task<void> set_quota(const std::string& name, const std::string& request_id,
+  [[nodiscard]] S3Task<void> set_quota(const std::string& name, const RequestId& request_id,
                                        std::optional<std::uint64_t> max_objects,
                                        std::optional<Bytes> max_bytes);
 
  private:
-  [[nodiscard]] S3Task<void> create_at_home(const std::string& name, const std::string& request_id,
+  [[nodiscard]] S3Task<void> create_at_home(const std::string& name, const RequestId& request_id,
                                             replica::CreateBucket request);
-  [[nodiscard]] S3Task<void> remove_from_group(const std::string& name,
-                                               const std::string& request_id,
+  [[nodiscard]] S3Task<void> remove_from_group(const std::string& name, const RequestId& request_id,
                                                replica::DeleteBucket request);
   [[nodiscard]] std::string pointer_of(const std::string& name) const;
-  [[nodiscard]] S3Task<Bucket> follow_pointer(const std::string& name,
-                                              const std::string& request_id);
+  [[nodiscard]] S3Task<Bucket> follow_pointer(const std::string& name, const RequestId& request_id);
   [[nodiscard]] S3Task<void> drop_dangling_pointer(const std::string& name,
-                                                   const std::string& request_id, bool is_deleted);
+                                                   const RequestId& request_id, bool is_deleted);
   [[nodiscard]] S3Task<std::string> prepare_in(const std::string& group, const std::string& name,
-                                               const std::string& request_id,
+                                               const RequestId& request_id,
                                                const replica::CreateBucket& request);
   [[nodiscard]] S3Result<Bucket> resolve(const BucketLocation& location,
-                                         const std::string& request_id) const;
+                                         const RequestId& request_id) const;
   [[nodiscard]] S3Task<void> check_exists(const std::string& name, const Bucket& bucket,
                                           RecordFolder& records);
   [[nodiscard]] Result<BucketInfo> describe(const std::string& name) const;

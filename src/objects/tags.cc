@@ -141,7 +141,7 @@ Task<void> set_tags(const Object& object, const group::ReadResult& read, Tags ta
 }
 
 S3Task<void> allow_tag_changes(Buckets& buckets, const std::string& name,
-                               const std::string& request_id) {
+                               const RequestId& request_id) {
   GODWIT_CO_TRY(const Bucket bucket, co_await buckets.find(name, request_id));
   if (has_tag_changes(bucket)) co_return S3Result<void>();
   const Buckets::Edit allow = [](Fields& fields) { fields[kTagChangesField] = "true"; };

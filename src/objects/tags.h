@@ -41,7 +41,7 @@ inline constexpr BucketSetting kBucketTags{"tagging", {404, "NoSuchTagSet"}, nor
 
 /// Makes `has_tag_changes` true for a bucket. Errors: see `Buckets::edit`.
 [[nodiscard]] S3Task<void> allow_tag_changes(Buckets& buckets, const std::string& name,
-                                             const std::string& request_id);
+                                             const RequestId& request_id);
 /// Returns false if no tags were ever changed in `bucket`, so that each object's metadata has its
 /// current tags. Does no I/O. Like every setting, the result can be a second old.
 [[nodiscard]] bool has_tag_changes(const Bucket& bucket);

@@ -43,13 +43,15 @@ GODWIT_MAP(FeedRequest, FeedRequest, (after, max_rows));
 GODWIT_MAP(catalog::Timeline, Timeline, (writes, unfinished, end, epoch));
 GODWIT_MAP(replica::CutRequest, CutRequest, (reader, from, after, max_rows, keeping));
 GODWIT_MAP(replica::LastCut, LastCut, (timeline, is_open_ended));
-GODWIT_MAP(catalog::FeedPage, FeedPage, (offers, end, is_last, clock, timeline, cut_followers));
+GODWIT_MAP(catalog::FeedPage, FeedPage,
+           (offers, end, is_last, clock, timeline, cut_followers, traceparents));
 GODWIT_MAP(replica::Vote, Vote, (record, missing));
 GODWIT_MAP(WriterRequest, WriterRequest, (replica));
 GODWIT_MAP(Counter, Counter, (value));
 
 GODWIT_MAP(replica::PushedObject, PushedObject, (metadata, md5, modified, body));
-GODWIT_MAP(replica::Push, Push, (from, epoch, write, entry, object, history));
+GODWIT_MAP(replica::Push, Push,
+           (from, epoch, write, entry, object, history, request_id, traceparent));
 GODWIT_MAP(PushResult, PushResult, (error, holding));
 
 GODWIT_MAP(http::ProtocolRange, ProtocolRange, (oldest, newest));
@@ -73,15 +75,20 @@ GODWIT_MAP(FailbackCount, FailbackCount, (last, relapses));
 GODWIT_MAP(FailoverVeto, FailoverVeto, (changes, is_set));
 GODWIT_MAP(MemberState, MemberState,
            (name, standing, is_leaving, is_paused, is_former, is_unmerged, is_displaced));
-GODWIT_MAP(GroupState, GroupState,
-           (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
-            is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks, veto, created));
+GODWIT_MAP(Incident, Incident,
+           (kind, store, began, ended, cause, successor, moved, epoch, is_lossless, lost_writes,
+            recovery_point));
+GODWIT_MAP_PART(GroupState, GroupState,
+                (epoch, primary, members, failovers, failover_is_paused, lease, changes, successor,
+                 is_forced, inherits_commits, forced_epoch, may_lack_commits, failbacks, veto,
+                 created),
+                /*not sent:*/ (incidents));
 GODWIT_MAP(ClockReading, ClockReading, (process, time));
 GODWIT_MAP(FeedAck, FeedAck, (reader, position, sent));
 GODWIT_MAP(primary::Heartbeat, Heartbeat,
            (store, state, working, coordinator_is_reachable, is_serving, follows,
             finds_primary_dead, is_stopping, is_reconfiguring, clock, forwards_streams, time,
-            reached, primary_round_trip, reads_locally, failover_hold));
+            reached, primary_round_trip, reads_locally, failover_hold, incident_digest, incidents));
 
 GODWIT_MAP(Version, Version, (epoch, time, region));
 GODWIT_MAP(Expected, Expected, (version));
@@ -96,8 +103,9 @@ GODWIT_MAP_PART(WriteParams, WriteOptions,
                 (metadata, expected, mode, priority, lock, attributes, bucket, incarnation,
                  subscriptions, replay),
                 /*not sent:*/ (region, time, merge, receipt));
-GODWIT_MAP_PART(ReadOptions, ReadOptions, (at_least, from, range),
-                /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_local));
+GODWIT_MAP_PART(
+    ReadOptions, ReadOptions, (at_least, from, range),
+    /*not sent:*/ (preference, region, max_bytes, timeout, request_id, may_be_local, traceparent));
 GODWIT_MAP_PART(MoveOptions, MoveOptions, (kind, to, dry_run, patience),
                 /*not sent:*/ (automatic, is_temporary, request_id));
 GODWIT_MAP(group::RecordCursor, RecordCursor, (journal, changes, is_listing, listed));

@@ -162,6 +162,15 @@ constexpr int wire_number(MoveKind value) {
   return kNoNumber;
 }
 
+constexpr int wire_number(IncidentKind value) {
+  switch (value) {
+    case IncidentKind::outage: return wire::INCIDENT_KIND_OUTAGE;
+    case IncidentKind::switchover: return wire::INCIDENT_KIND_SWITCHOVER;
+    case IncidentKind::failover: return wire::INCIDENT_KIND_FAILOVER;
+  }
+  return kNoNumber;
+}
+
 constexpr int wire_number(Ack value) {
   switch (value) {
     case Ack::pending: return wire::ACK_PENDING;

@@ -10,8 +10,12 @@
 namespace godwit::peers {
 
 Links::Links(World& world, const Transports& transports, NodeInfo own,
-             std::vector<RemoteOptions> remote)
-    : world_(world), transports_(transports), own_(std::move(own)), tasks_(world.executor()) {
+             std::vector<RemoteOptions> remote, Tracer* tracer)
+    : world_(world),
+      transports_(transports),
+      tracer_(tracer),
+      own_(std::move(own)),
+      tasks_(world.executor()) {
   own_.process = std::to_string(world.random());
   own_.release = kVersion;
   for (RemoteOptions& options : remote) add(std::move(options));
@@ -20,6 +24,7 @@ Links::Links(World& world, const Transports& transports, NodeInfo own,
 RemoteNode& Links::add(RemoteOptions options) {
   options.node.from = fmt::format("{} {}", own_.store, own_.process);
   options.node.protocols = own_.protocols;
+  options.tracer = tracer_;
   Link& link = links_.emplace_back();
   link.peer = std::make_unique<RemotePeer>(world_, transports_.nodes, own_, options);
   link.node = std::make_unique<RemoteNode>(transports_, options, *link.peer);
@@ -98,6 +103,7 @@ KnownNodes Links::known_nodes() const {
 
 Result<void> Links::listen(PeerServerOptions options, const Served& served) {
   options.known = known_nodes();
+  options.tracer = tracer_;
   GODWIT_TRY(server_, PeerServer::start(world_, std::move(options), served));
   return {};
 }

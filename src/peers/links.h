@@ -12,9 +12,10 @@ namespace godwit::peers {
 /// Owns this node's peer clients and peer server. Thread safety: engine executor only.
 class Links {
  public:
-  /// `own` describes this node. Its `process` field is replaced by a random ID.
-  Links(World& world, const Transports& transports, NodeInfo own,
-        std::vector<RemoteOptions> remote);
+  /// `own` describes this node. Its `process` field is replaced by a random ID. `tracer` is
+  /// optional, and must outlive this object.
+  Links(World& world, const Transports& transports, NodeInfo own, std::vector<RemoteOptions> remote,
+        Tracer* tracer = nullptr);
   Links(Links&&) = delete;
 
   /// Returns the replicas on other nodes, which are valid for the lifetime of this object.
@@ -64,6 +65,7 @@ class Links {
 
   World& world_;
   const Transports transports_;
+  Tracer* tracer_;
   NodeInfo own_;
   std::list<Link> links_;
   std::list<Link> removed_;

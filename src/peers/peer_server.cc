@@ -8,6 +8,7 @@
 
 #include "http/calls.h"
 #include "peers/primary_calls.h"
+#include "world/tracer.h"
 
 namespace godwit::peers {
 namespace {
@@ -55,6 +56,18 @@ Task<std::string> serve_key_call(const Context& context, replica::Replica& repli
   if (call == "recheck") replica.recheck(key);
   if (call == "suspect") replica.suspect(key);
   co_return "";
+}
+
+/// Adds the traceparents of the sampled writes to a page of the change feed.
+Result<catalog::FeedPage> with_traces(Tracer* tracer, Result<catalog::FeedPage> page) {
+  if (tracer == nullptr || !page) return page;
+  for (std::size_t i = 0; i < page->offers.size(); ++i) {
+    std::string traceparent = tracer->traceparent_of_write(page->offers[i].key);
+    if (traceparent.empty()) continue;
+    page->traceparents.resize(page->offers.size());
+    page->traceparents[i] = std::move(traceparent);
+  }
+  return page;
 }
 
 /// Returns a tag other than 0. Only the process that computed a tag compares it.
@@ -138,7 +151,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
     // Each node always has a long poll for records waiting here, which must not delay `drain`.
     const bool is_awaited = name != "records";
     if (is_awaited) ++forwarded_;
-    co_await serve_primary_call(context, exchange, *served_.with_primary, name);
+    co_await serve_primary_call(context, exchange, *served_.with_primary, name, options_.tracer);
     if (is_awaited) --forwarded_;
     forwarded_call_ended_.notify_all();
     co_return;
@@ -225,12 +238,13 @@ Task<std::string> PeerServer::execute(const Context& context, replica::Replica& 
   if (call == "feed") {
     GODWIT_CO_TRY(const auto request, decode<FeedRequest>(arguments));
     const std::size_t max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
-    co_return encoded(co_await replica.read_feed(context, request.after, max_rows));
+    co_return encoded(
+        with_traces(options_.tracer, co_await replica.read_feed(context, request.after, max_rows)));
   }
   if (call == "cut") {
     GODWIT_CO_TRY(auto request, decode<replica::CutRequest>(arguments));
     request.max_rows = std::clamp<std::uint64_t>(request.max_rows, 1, kMaxRows);
-    co_return encoded(co_await replica.read_cut(context, request));
+    co_return encoded(with_traces(options_.tracer, co_await replica.read_cut(context, request)));
   }
   if (call == "last_cut") {
     GODWIT_CO_TRY(const auto epoch, decode<Counter>(arguments));
@@ -298,7 +312,11 @@ Task<std::vector<PushResult>> PeerServer::apply_pushes(const Context& context,
 /// Applies a write that another node pushes to the local `store`, and returns what the store holds.
 Task<replica::Holding> PeerServer::apply_push(const Context& context, const std::string& store,
                                               const replica::Push& push) const {
-  GODWIT_CO_TRY(const auto holding, co_await served_.stores.apply_pushed(context, store, push));
+  TracedRequest request(options_.tracer, context,
+                        {push.request_id, push.traceparent, RequestOrigin::Sender::node},
+                        {"replicate", push.entry.key});
+  GODWIT_CO_TRY(const auto holding, request.check(co_await served_.stores.apply_pushed(
+                                        request.context(), store, push)));
   if (served_.with_primary == nullptr) co_return holding;
   // Check for a failover only after applying. The write is then acknowledged only if this node had
   // it before learning of the failover, and the new primary fetches all such writes.

@@ -32,7 +32,8 @@ struct PeerServerOptions {
   std::string token;  ///< required from other nodes (see http::check_token); empty: none
   KnownNodes known = {};
   http::ServerFactory listen = http::listen;
-  std::string path = {};  ///< precedes the name of the group in each call
+  std::string path = {};     ///< precedes the name of the group in each call
+  Tracer* tracer = nullptr;  ///< optional; traces the calls that a client's request waits for
 };
 
 /// Serves this node's replicas and their objects to other nodes; see wire.h. If two processes claim

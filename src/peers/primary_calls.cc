@@ -10,6 +10,7 @@
 #include "peers/wire.h"
 #include "replica/format/upload_state.h"
 #include "transfer/attributes.h"
+#include "world/tracer.h"
 
 namespace godwit::peers {
 namespace {
@@ -56,8 +57,9 @@ Task<transfer::PrefetchedBody> receive_body(const std::string& name, const Forwa
   co_return co_await transfer::prefetch_body(incoming);
 }
 
-Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
+Task<std::string> serve_write(TracedRequest& request, PrimaryReplica& group,
                               const std::string& name, Forwarded& call, ForwardedBody& bytes) {
+  const Context& context = request.context();
   WriteResult result;
   call.write.receipt = &result.receipt;
   group::ClientWrite write{.key = call.key,
@@ -76,6 +78,7 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
     body = co_await receive_body(name, call, bytes.exchange, hashed, uploaded);
     if (!body) {
       result.error = body.error();
+      request.set_error(body.error());
       co_return encode(result);
     }
     write.operation = replica::Put{&*body};
@@ -83,6 +86,9 @@ Task<std::string> serve_write(const Context& context, PrimaryReplica& group,
   const primary::WriteAttempt attempt =
       co_await group.write_forwarded(context, write, call.state.epoch, call.deadline);
   if (!attempt.result) result.error = attempt.result.error();
+  if (result.error) request.set_error(*result.error);
+  request.set_bytes(write.body() == nullptr ? 0
+                                            : write.body()->rest.size.value_or(bytes.bytes_read));
   result.should_retry = attempt.should_retry;
   if (attempt.should_retry) result.replaced = std::move(write.replaced);
   co_return encode(result);
@@ -106,6 +112,10 @@ Task<std::string> serve_query(const Context& context, PrimaryReplica& group,
   if (name == "move") co_return encoded(co_await group.move_primary(context, call.move));
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return encoded(co_await listing->next(context));
+}
+
+Task<std::string> with_error_traced(TracedRequest& request, Task<std::string> response) {
+  co_return request.check(co_await std::move(response));
 }
 
 /// The timeouts of heartbeats and renewals are too short for the bytes of `http::serve_call`.
@@ -149,7 +159,7 @@ Task<std::string> serve_renewal(http::Exchange& exchange, PrimaryReplica& group)
 }
 
 Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
-                           const std::string& name) {
+                           const std::string& name, Tracer* tracer) {
   const bool is_write = name == "put" || name == "complete" || name == "remove";
   const bool is_query = name == "head" || name == "newest" || name == "move" || name == "list" ||
                         name == "records" || name == "progress" || name == "probe";
@@ -170,18 +180,30 @@ Task<void> serve_forwarded(const Context& context, http::Exchange& exchange, Pri
   call.read.preference = ReadPreference::primary;
   GODWIT_CO_CHECK(group.role().learn(call.state));
   const Context limited = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
+  const bool serves_client = is_write || name == "get" || name == "head" || name == "list";
+  const http::Headers& headers = exchange.head().headers;
+  const std::string operation = "forwarded " + name;
+  TracedRequest request(
+      serves_client ? tracer : nullptr, limited,
+      {headers.find(kRequestIdHeader).value_or(""), headers.find(kTraceparentHeader).value_or(""),
+       RequestOrigin::Sender::node},
+      {operation, call.key});
   if (name == "get") {
-    GODWIT_CO_TRY(group::ReadResult result, co_await group.get(limited, call.key, call.read));
+    GODWIT_CO_TRY(group::ReadResult result,
+                  request.check(co_await group.get(request.context(), call.key, call.read)));
+    request.set_bytes(call.read.range ? std::min(call.read.range->size, result.object.info.size)
+                                      : result.object.info.size);
+    const StageTimer sending(request.context(), StageKind::client);
     const std::string head = encode(Head{result.object.info, result.version, result.from});
     const GetOptions part{.range = call.read.range};
     co_return co_await send_object(exchange, head, result.object, part);
   }
   if (is_write) {
     ForwardedBody bytes(exchange);
-    auto response = serve_write(limited, group, name, call, bytes);
+    auto response = serve_write(request, group, name, call, bytes);
     co_await http::serve_call(context.world(), exchange, std::move(response), &bytes.is_reading);
   } else {
-    auto response = serve_query(limited, group, name, call);
+    auto response = with_error_traced(request, serve_query(request.context(), group, name, call));
     co_await http::serve_call(context.world(), exchange, std::move(response));
   }
   co_return Result<void>();
@@ -196,13 +218,14 @@ asio::awaitable<void> serve_heartbeat(const Context& context, http::Exchange& ex
 }
 
 asio::awaitable<void> serve_primary_call(const Context& context, http::Exchange& exchange,
-                                         PrimaryReplica& group, const std::string& call) {
+                                         PrimaryReplica& group, const std::string& call,
+                                         Tracer* tracer) {
   if (call == "request") co_return co_await serve_request(exchange, group);
   if (call == "renew") {
     co_return co_await http::serve_call(context.world(), exchange, serve_renewal(exchange, group),
                                         &kSendsNoKeepAlive);
   }
-  const auto served = co_await serve_forwarded(context, exchange, group, call);
+  const auto served = co_await serve_forwarded(context, exchange, group, call, tracer);
   if (!served && !exchange.has_responded()) co_await http::refuse_call(exchange, served.error());
 }
 

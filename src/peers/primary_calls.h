@@ -16,9 +16,10 @@ namespace godwit::peers {
                                                     Task<void> verification);
 
 /// Handles any other call of a RemoteNode. `call` is a name from wire.proto without "primary/".
+/// `tracer` may be null.
 [[nodiscard]] asio::awaitable<void> serve_primary_call(const Context& context,
                                                        http::Exchange& exchange,
                                                        primary::PrimaryReplica& group,
-                                                       const std::string& call);
+                                                       const std::string& call, Tracer* tracer);
 
 }  // namespace godwit::peers

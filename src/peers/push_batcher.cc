@@ -2,11 +2,14 @@
 
 #include <utility>
 
+#include "world/trace.h"
+
 namespace godwit::peers {
 namespace {
 
 /// Limits the memory that a slow node can pin after other targets have acknowledged the writes.
 constexpr Bytes kMaxPushBytesInFlight = 256 * kMiB;
+constexpr std::size_t kMaxRequestId = 128;
 /// Timeout of a shared request.
 constexpr Duration kBatchTimeout = std::chrono::seconds(2);
 
@@ -34,20 +37,27 @@ PushBatcher::PushBatcher(Call call)
     : call_(std::move(call)), batches_(std::bind_front(send_pushes_in_time, call_)) {}
 
 Task<replica::Holding> PushBatcher::send(const Context& context, const replica::Push& push) {
+  // Pushes of several requests share a call, so each push names its own request.
+  replica::Push traced = push;
+  if (const Trace* const trace = context.trace().get();
+      trace != nullptr && trace->is_collecting()) {
+    traced.request_id = trace->id().substr(0, kMaxRequestId);
+    traced.traceparent = trace->traceparent();
+  }
   const Bytes size = size_of(push);
   if (in_flight_ + size > kMaxPushBytesInFlight) {
     co_return fail(Code::limit_exceeded, "too many writes await the node's acknowledgement");
   }
   in_flight_ += size;
   Result<std::optional<PushResult>> shared;
-  if (!push.may_copy()) shared = co_await batches_.send(context, push, size);
+  if (!push.may_copy()) shared = co_await batches_.send(context, traced, size);
   Result<PushResult> result;
   if (!shared) {
     result = std::unexpected(shared.error());
   } else if (*shared) {
     result = **std::move(shared);
   } else {
-    result = co_await send_alone(context, push);
+    result = co_await send_alone(context, traced);
   }
   in_flight_ -= size;
   GODWIT_CO_CHECK(result);

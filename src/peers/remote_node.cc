@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "world/trace.h"
+
 namespace godwit::peers {
 namespace {
 
@@ -89,6 +91,7 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
     call.deletes_bucket = true;
     call.must_lack_settings = own->must_lack_settings;
   }
+  const StageTimer stage(context, StageKind::forward, peer_.name());
   GODWIT_CO_TRY(const std::string response,
                 co_await send_write(context, calls_, call, write.body()));
   Result<WriteResult> result = decode<WriteResult>(response);
@@ -105,6 +108,7 @@ Task<primary::WriteAttempt> RemoteNode::write(const Context& context, const Grou
 Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState& state,
                                         const std::string& key, const ReadOptions& options) {
   const std::string arguments = encode_call(context, {.state = state, .key = key, .read = options});
+  const StageTimer stage(context, StageKind::forward, peer_.name());
   GODWIT_CO_TRY(http::Response response, co_await calls_.begin(context, "get", arguments));
   GODWIT_CO_TRY(Head head, decode<Head>(object_head(response)));
   GetResult object{.info = std::move(head.info), .body = std::move(response.body)};
@@ -113,13 +117,15 @@ Task<group::ReadResult> RemoteNode::get(const Context& context, const GroupState
 
 Task<Head> RemoteNode::head(const Context& context, const GroupState& state, const std::string& key,
                             const ReadOptions& options) {
-  return ask<Head>(context, calls_, "head",
-                   encode_call(context, {.state = state, .key = key, .read = options}));
+  return as_stage(context, StageKind::forward, peer_.name(), {},
+                  ask<Head>(context, calls_, "head",
+                            encode_call(context, {.state = state, .key = key, .read = options})));
 }
 
 Task<primary::NewestRecord> RemoteNode::newest(const Context& context, const GroupState& state,
                                                const std::string& key) {
   const std::string arguments = encode_call(context, {.state = state, .key = key});
+  const StageTimer stage(context, StageKind::forward, peer_.name(), "newest");
   GODWIT_CO_TRY(Newest newest, co_await ask<Newest>(context, calls_, "newest", arguments));
   co_return std::move(newest.record);
 }
@@ -133,14 +139,18 @@ Task<group::RecordChanges> RemoteNode::record_changes(const Context& context,
 
 Task<primary::FeedProgress> RemoteNode::progress(const Context& context, const GroupState& state,
                                                  const std::string& holder) {
-  return ask<primary::FeedProgress>(context, urgent_calls_, "progress",
-                                    encode_call(context, {.state = state, .holder = holder}));
+  return as_stage(
+      context, StageKind::forward, peer_.name(), "progress",
+      ask<primary::FeedProgress>(context, urgent_calls_, "progress",
+                                 encode_call(context, {.state = state, .holder = holder})));
 }
 
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,
                                               const ListOptions& range) {
-  return ask<std::vector<ListEntry>>(context, calls_, "list",
-                                     encode_call(context, {.state = state, .list = range}));
+  return as_stage(
+      context, StageKind::forward, peer_.name(), {},
+      ask<std::vector<ListEntry>>(context, calls_, "list",
+                                  encode_call(context, {.state = state, .list = range})));
 }
 
 Task<MoveReport> RemoteNode::move_primary(const Context& context, const GroupState& state,
@@ -156,6 +166,7 @@ Task<std::unique_ptr<Body>> RemoteNode::request(const Context& context,
   const std::string arguments = encode(envelope);
   const Bytes size = request.size.value_or(http::kUnknownSize);
   const auto expect = request.is_streamed ? http::Expect::continue_100 : http::Expect::nothing;
+  const StageTimer stage(context, StageKind::forward, peer_.name());
   GODWIT_CO_TRY(http::Response response,
                 co_await calls_.stream(context, "request", arguments, request.body, size, expect));
   co_return std::move(response.body);

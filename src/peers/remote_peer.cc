@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/integer.h"
+#include "world/tracer.h"
 
 namespace godwit::peers {
 namespace {
@@ -34,6 +35,17 @@ Task<std::vector<PushResult>> count_pushed_holes(Task<std::vector<PushResult>> r
     if (!result.error && result.holding == replica::Holding::hole) ++holes;
   }
   co_return results;
+}
+
+/// Lets the copies of the changes in a page join the traces of their writes.
+Task<catalog::FeedPage> learn_traces(Tracer* tracer, Task<catalog::FeedPage> response) {
+  GODWIT_CO_TRY(catalog::FeedPage page, co_await std::move(response));
+  std::vector<std::string> traceparents = std::exchange(page.traceparents, {});
+  if (tracer == nullptr) co_return page;
+  traceparents.resize(page.offers.size());
+  for (std::size_t i = 0; i < traceparents.size(); ++i)
+    tracer->remember_write(page.offers[i].key, traceparents[i]);
+  co_return page;
 }
 
 }  // namespace
@@ -125,6 +137,10 @@ bool RemotePeer::has_met_duplicate() const {
 template <class T>
 Task<T> RemotePeer::call(const Context& context, std::string name, std::string arguments) const {
   if (refusal_) co_return fail(Error(*refusal_));
+  // A push and the polls of its progress belong to the stage `target`.
+  const bool is_push = name == "take" || name == "copied";
+  const StageTimer stage(is_push ? nullptr : context.trace().get(), StageKind::forward,
+                         options_.name, name);
   auto response = co_await ask<T>(context, client_, std::move(name), std::move(arguments));
   if (response) co_return response;
   // Report not_applied, or the client write that made this call would count as possibly applied.
@@ -163,12 +179,13 @@ void RemotePeer::record_report(ReplicaReport report) {
 
 Task<catalog::FeedPage> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t max_rows) {
-  return call<catalog::FeedPage>(context, "feed", encode(FeedRequest{after, max_rows}));
+  return learn_traces(options_.tracer, call<catalog::FeedPage>(
+                                           context, "feed", encode(FeedRequest{after, max_rows})));
 }
 
 Task<catalog::FeedPage> RemotePeer::read_cut(const Context& context,
                                              const replica::CutRequest& request) {
-  return call<catalog::FeedPage>(context, "cut", encode(request));
+  return learn_traces(options_.tracer, call<catalog::FeedPage>(context, "cut", encode(request)));
 }
 
 Task<replica::LastCut> RemotePeer::last_cut(const Context& context, std::uint32_t epoch) {

@@ -22,6 +22,7 @@ struct RemoteOptions {
   std::string group;
   std::string name;  ///< the store's name in the group
   std::string region;
+  Tracer* tracer = nullptr;  ///< optional; learns the traces of the node's writes
 
   /// Returns the URL path to which a call's name is appended.
   [[nodiscard]] std::string calls() const { return fmt::format("{}/{}/{}/", path, group, name); }

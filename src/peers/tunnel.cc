@@ -51,23 +51,6 @@ class RepeatableBody final : public Body {
   bool can_rewind_ = true;
 };
 
-/// One attempt at a write, and then the body of its response. A slow copy or completion begins its
-/// response before it writes, so the permit lasts as long as that body.
-struct PermittedCall final : Body {
-  PermittedCall(Context caller, http::PermitIssuer& issuer, const std::string& owner)
-      : context(std::move(caller)), grant(issuer, owner) {}
-
-  Task<std::size_t> read(MutableByteSpan into) override {
-    Result<std::size_t> count = co_await body->read(into);
-    if (!count) co_await grant.expire(context, Outcome::unknown);
-    co_return count;
-  }
-
-  Context context;
-  http::PermitIssuer::Grant grant;
-  std::unique_ptr<Body> body;
-};
-
 Task<void> relay_to(http::Exchange& exchange, http::Response response) {
   constexpr Bytes kMaxBuffered = 64 * kKiB;
   const auto size = parse_integer<Bytes>(response.headers.find("Content-Length").value_or(""));
@@ -84,6 +67,28 @@ Task<void> relay_to(http::Exchange& exchange, http::Response response) {
 }
 
 }  // namespace
+
+/// One attempt at a write, and then the body of its response. A slow copy or completion begins its
+/// response before it writes, so the permit lasts as long as that body.
+struct TunnelClient::PermittedCall final : Body {
+  PermittedCall(Context caller, TunnelClient& issuer, const std::string& owner)
+      : context(std::move(caller)), client(issuer), grant(issuer.permits_, owner) {
+    client.callers_.emplace(grant.terms("").id, context);
+  }
+  PermittedCall(PermittedCall&&) = delete;
+  ~PermittedCall() override { client.callers_.erase(grant.terms("").id); }
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    Result<std::size_t> count = co_await body->read(into);
+    if (!count) co_await grant.expire(context, Outcome::unknown);
+    co_return count;
+  }
+
+  Context context;
+  TunnelClient& client;
+  http::PermitIssuer::Grant grant;
+  std::unique_ptr<Body> body;
+};
 
 http::Envelope Tunnelled::envelope() const {
   return {head, body_size, pack(std::uint32_t{std::to_underlying(door)}, shard, claim), permit};
@@ -160,7 +165,9 @@ Task<http::Response> TunnelClient::open_at(const Context& context, const http::N
 Task<http::Response> TunnelClient::open_permitted(const Context& context, const std::string& owner,
                                                   const http::Node& node, Tunnelled& request,
                                                   Body* body) {
-  auto call = std::make_unique<PermittedCall>(context, permits_, owner);
+  if (WritePermit* const own = context.permit())
+    GODWIT_CO_CHECK(co_await own->ensure(http::kFirstPermitPeriod));
+  auto call = std::make_unique<PermittedCall>(context, *this, owner);
   request.permit = call->grant.terms(owner == addresses_.node ? "" : addresses_.url);
   Result<http::Response> response = co_await open_at(context, node, request, body);
   if (response) {
@@ -205,6 +212,14 @@ Task<unsigned> TunnelClient::relay(http::Exchange& exchange, const Tunnelled& re
   const unsigned status = response.status;
   GODWIT_CO_CHECK(co_await relay_to(exchange, std::move(response)));
   co_return status;
+}
+
+Task<bool> TunnelClient::extend(http::PermitExtension extension) {
+  if (!callers_.contains(extension.id)) co_return false;
+  const Context context = callers_.at(extension.id);  // the call can end during the wait
+  if (WritePermit* const own = context.permit())
+    GODWIT_CO_CHECK(co_await own->ensure(extension.period));
+  co_return permits_.extend(extension);
 }
 
 Task<void> TunnelClient::ask_proxy(std::string url, http::PermitExtension extension) {

@@ -14,7 +14,7 @@
 namespace godwit::peers {
 
 /// The servers of a shard, and three of a node: `permits` extends the permits that the node has
-/// issued, `ping` reports its clock, and `node` is its API, which accepts only reloads.
+/// issued, `ping` reports its clock, and `node` serves the calls about the whole process.
 enum class Door : std::uint8_t { s3, api, shards, peers, permits, ping, node };
 
 inline constexpr std::string_view kTunnelPath = "/.tunnel";
@@ -83,6 +83,7 @@ class TunnelClient final : public http::Transport {
   /// Sends `request` to the owner of its shard. `body` may be null. Until `patience` ends, repeats
   /// a request that has had no effect, if its body can rewind. A request that can write gets a
   /// permit, and neither this call nor the response's body fails before that permit has expired.
+  /// That permit ends no later than the permit of `context`, if any.
   /// Errors: those of `http::Transport`; permission_denied for a wrong token.
   [[nodiscard]] Task<http::Response> open(const Context& context, Tunnelled request, Body* body,
                                           Duration patience);
@@ -96,7 +97,9 @@ class TunnelClient final : public http::Transport {
   /// Asks the proxy at `url` (see PermitTerms) for `extension`.
   /// Errors: those of `open_at`; unavailable if the proxy refuses.
   [[nodiscard]] Task<void> ask_proxy(std::string url, http::PermitExtension extension);
-  [[nodiscard]] http::PermitIssuer& permits() { return permits_; }
+  /// See `http::PermitIssuer::extend`. Errors: those of extending the permit of the caller of
+  /// `open`.
+  [[nodiscard]] Task<bool> extend(http::PermitExtension extension);
 
   /// Shows the node `name` that its port works, and learns its clock, so that small writes need no
   /// extension. Errors: those of `open_at`; unavailable if the node refuses.
@@ -109,6 +112,8 @@ class TunnelClient final : public http::Transport {
   [[nodiscard]] Task<void> close() override;
 
  private:
+  struct PermittedCall;
+
   [[nodiscard]] Task<http::Response> open_permitted(const Context& context,
                                                     const std::string& owner,
                                                     const http::Node& node, Tunnelled& request,
@@ -119,6 +124,7 @@ class TunnelClient final : public http::Transport {
   std::unique_ptr<http::Client> client_;  ///< null with another network
   OwnerTransport transport_;
   http::PermitIssuer permits_{world_};
+  std::map<std::uint64_t, Context> callers_;  ///< by the ID of their permit
   std::uint64_t pings_received_ = 0;
 };
 

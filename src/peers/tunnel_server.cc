@@ -56,7 +56,7 @@ asio::awaitable<void> TunnelServer::answer_for_node(http::Exchange& link,
     client_.count_ping();
     response = {.status = 200, .body = http::clock_report(world_, process_)};
   } else if (const auto extension = http::PermitExtension::decode(request.head.target)) {
-    response.status = client_.permits().extend(*extension) ? 204 : 410;
+    response.status = (co_await client_.extend(*extension)).value_or(false) ? 204 : 410;
   }
   std::ignore = co_await link.respond(std::move(response));  // the caller reports a lost response
 }

@@ -7,7 +7,7 @@ godwit_add_library(primary
           commit/delete_journal.cc
           outbox/outbox_record.cc outbox/outbox_table.cc outbox/primary_outbox.cc
           failover/auto_failback.cc failover/planned_stop.cc failover/primary_monitor.cc
-          failover/primary_mover.cc
+          failover/incident_recorder.cc failover/primary_mover.cc
           routing/local_reads.cc routing/primary_locator.cc routing/read_router.cc
           routing/request_forwarder.cc routing/write_forwarder.cc routing/write_router.cc
           primary_replica.cc

@@ -10,13 +10,24 @@ namespace {
 struct Brake {
   std::string part = {};  ///< empty: none
   Operation operation = Operation::put;
-  Duration delay = 1h;  ///< ends early if `part` is cleared
+  Duration delay = 1h;       ///< ends early if `part` is cleared
+  std::string damaged = {};  ///< reads of this key return a flipped bit
 };
 
 class BrakedStore final : public Around {
  public:
   BrakedStore(std::unique_ptr<Store> inner, const Brake& brake)
       : Around(std::move(inner)), brake_(brake) {}
+
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    GODWIT_CO_TRY(GetResult got, co_await Around::get(context, key, options));
+    if (key != brake_.damaged) co_return got;
+    GODWIT_CO_TRY(std::string bytes, co_await read_all(*got.body, got.info.size));
+    bytes.at(0) ^= 1;
+    got.body = std::make_unique<MemoryBody>(std::move(bytes));
+    co_return got;
+  }
 
  private:
   Task<Context> before(const Context& context, StoreCall call) override {
@@ -211,6 +222,20 @@ TEST_F(CutsTest, a_hole_ahead_of_the_cut_is_listed_when_its_body_returns) {
   only_fails("");
   wait(1min);
   EXPECT_THAT(reviewed_keys(), ElementsAre("bad_pack", "pack2"));
+}
+
+TEST_F(CutsTest, a_damaged_object_ahead_of_the_cut_is_listed_when_its_good_copy_returns) {
+  open_with_first_backup();
+  brakes_["nyc3"] = {"pack2"};
+  send_as_one_cut();
+  brakes_["nyc3"].damaged = "pack3";
+  lose_primary();
+  wait(1min);
+  brakes_["nyc3"].part.clear();
+  only_fails("");
+  wait(1min);
+  EXPECT_EQ(repository(), first_backup_);
+  EXPECT_THAT(reviewed_keys(), testing::IsSupersetOf({"pack2", "pack3"}));
 }
 
 TEST_P(AnyIndex, a_failover_finishes_a_sealed_cut) {

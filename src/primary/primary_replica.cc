@@ -79,8 +79,10 @@ Result<void> check_one_vote(const ReplicaSet& replicas, const group::TargetRole&
               "requires a restart, because min_sync_replicas counts one store of each node");
 }
 
-PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const ReplicaSet& replicas,
-                                  std::function<void(const GroupState&)> on_change) {
+PrimaryRole::Options role_options(
+    const PrimaryReplicaOptions& options, const ReplicaSet& replicas,
+    std::function<void(const GroupState&)> on_change,
+    std::function<void(GroupState&, const MoveOptions&)> record_move) {
   const group::GroupOptions& group = replicas.options();
   const bool commits_alone =
       group.mode == Mode::async || group.on_insufficient_acks == OnInsufficientAcks::degrade;
@@ -91,7 +93,8 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, const Re
                                                 !options.has_shared_coordinator,
                             .records_creation = group.remembers_state,
                             .on_change = std::move(on_change),
-                            .promote = std::bind_front(record_promotion, std::cref(replicas))};
+                            .promote = std::bind_front(record_promotion, std::cref(replicas)),
+                            .record_move = std::move(record_move)};
   for (const replica::Peer* const peer : replicas.peers()) role.stores.insert(peer->name());
   return role;
 }
@@ -104,10 +107,17 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       group_(std::move(stores)),
       role_(world, coordinator,
             role_options(options_, group_->replicas(),
-                         std::bind_front(&PrimaryReplica::apply_state, this))),
+                         std::bind_front(&PrimaryReplica::apply_state, this),
+                         std::bind_front(&IncidentRecorder::record_move, &incidents_))),
       saved_epoch_(world, role_, group_->options().group),
       detector_(world, options_.failover, role_.availability()),
-      node_{world, *group_, role_, detector_, options_.failover, options_.offer_to_region},
+      node_{world,
+            *group_,
+            role_,
+            detector_,
+            options_.failover,
+            options_.offer_to_region,
+            options_.may_move},
       lease_(options_.nodes.empty() ? make_single_node_lease(node_)
                                     : make_multi_node_lease(node_, {options_.nodes, coordinator,
                                                                     options_.has_shared_coordinator,
@@ -115,7 +125,8 @@ PrimaryReplica::PrimaryReplica(World& world, Coordinator& coordinator,
       takeover_(world, group_->replicas(), role_, *lease_),
 
       monitor_(node_, *lease_, gate_),
-      mover_(node_, *lease_, [this](const MoveReport& move) { monitor_.record_move(move); }),
+      mover_(node_, *lease_, incidents_,
+             [this](const MoveReport& move) { monitor_.record_move(move); }),
       locator_(node_, *lease_, monitor_),
       writes_(node_, *lease_, locator_, takeover_, gate_, inherited_, executor_, outbox_, monitor_,
               markers_, journal_, planned_stop_),
@@ -174,6 +185,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   opened->tasks_.spawn(opened->executor_.refused_writes().run(background));
   opened->tasks_.spawn(opened->members_.run(background));
   opened->tasks_.spawn(opened->monitor_.run(background, opened->mover_));
+  opened->tasks_.spawn(opened->incidents_.run(background));
   opened->tasks_.spawn(opened->failback_.run(background));
   opened->tasks_.spawn(opened->planned_stop_.run(background));
   opened->tasks_.spawn(opened->local_reads_.run(
@@ -242,6 +254,7 @@ GroupStatus PrimaryReplica::status() const {
   status.read_quorum = 0;
   monitor_.add_to(status);
   status.failback = failback_.status();
+  status.incidents = incidents_.incidents();
   const auto primary = std::ranges::find(status.targets, status.primary, &TargetStatus::name);
   status.primary_region = primary->region;
   status.primary_sync = primary->sync;

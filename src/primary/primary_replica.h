@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -30,6 +31,7 @@ struct PrimaryReplicaOptions {
   /// Is told after each check whether this node has lost its store or its catalog. A failover waits
   /// while the result is true, because another node of the region may still reach both.
   std::function<bool(bool is_failing)> offer_to_region = [](bool) { return false; };
+  MoveGate may_move = {};
 };
 
 /// The primary-replica topology: one store accepts writes and the others follow it. Built on a
@@ -162,6 +164,7 @@ class PrimaryReplica final : public group::RoutedGroup {
   Executor executor_{node_, *lease_, committer_, gate_};
   PrimaryOutbox outbox_{{node_, *lease_, takeover_, committer_, gate_, inherited_}, executor_};
   Rollback rollback_{node_, *lease_, takeover_, executor_};
+  IncidentRecorder incidents_{node_, *lease_, std::bind_front(&PrimaryReplica::status, this)};
   PrimaryMonitor monitor_;
   PrimaryMover mover_;
   AutoFailback failback_{node_, *lease_, monitor_, mover_, options_.first};

@@ -7,8 +7,8 @@
 namespace godwit {
 
 /// User metadata names whose values become stale when the content changes: the file's mtime,
-/// godwit's checksums, and `md5chksum`, the MD5 that rclone attaches to multipart uploads.
+/// godwit's checksums and body ID, and `md5chksum`, the MD5 that rclone adds to multipart uploads.
 inline constexpr std::array kMetadataOfBytes = {kModifiedMetadata, kAttributesMetadata,
-                                                "md5chksum"};
+                                                kBodyMetadata, "md5chksum"};
 
 }  // namespace godwit

@@ -34,6 +34,7 @@ struct Capabilities {
   /// `copy_part` may refer to an object below `.godwit/parts/` instead of copying its data.
   bool shares_parts = false;
   bool has_directories = false;  ///< a folder can exist without any object; see Depth
+  bool appends = false;          ///< see `PutOptions::append_at`
 
   Bytes max_put_size = std::numeric_limits<Bytes>::max();
   Bytes min_part_size = 1;  ///< does not apply to the last part

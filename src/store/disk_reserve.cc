@@ -41,6 +41,7 @@ SpaceUse space_use_of(std::string_view key) {
   if (!name.contains('/') || name == "probes/idle" || name == "cut/record" ||
       name.starts_with("system/keys/"))
     return SpaceUse::control;
+  if (name.starts_with("log/") || name.starts_with("checkpoints/")) return SpaceUse::control;
   if (name.starts_with("holes/") || name.starts_with("cut/held/segment-")) return SpaceUse::deletes;
   if (name.starts_with("versions/") || name.starts_with("system/")) return SpaceUse::deletes;
   return SpaceUse::objects;

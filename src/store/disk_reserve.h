@@ -15,7 +15,7 @@ enum class SpaceUse : std::uint8_t {
   parts,    ///< leaves room for objects, because an upload may never be completed
   objects,  ///< leaves the whole reserve
   deletes,  ///< delete markers, the versions that they keep, and records: leaves half the reserve
-  control,  ///< the store's marker and access keys: never refused
+  control,  ///< the store's marker, its log and access keys: never refused
 };
 
 /// Returns the use of a put of `key`.

@@ -12,4 +12,7 @@ inline constexpr const char* kModifiedMetadata = "mtime";
 /// The user metadata name under which a group copies an object's checksums and part sizes.
 inline constexpr const char* kAttributesMetadata = "godwit-attributes";
 
+/// The user metadata name under which an object has its body's ID (decision 85).
+inline constexpr const char* kBodyMetadata = "godwit-body";
+
 }  // namespace godwit

@@ -61,6 +61,13 @@ struct PutOptions {
   /// S3: part ETags are MD5s, and the metadata comes from `create`. `complete` adds its own user
   /// metadata if the store supports that.
   bool s3_etag = false;
+  /// Makes `put` extend an object from this offset on, and ignore the other options. An append is
+  /// not atomic: until it has succeeded, any of the new bytes may be missing or wrong. Repeating an
+  /// append is harmless. Errors: not_found; precondition_failed if the object is shorter.
+  /// REQUIRES: the store has `appends`; the object was written without an ETag or metadata.
+  std::optional<Bytes> append_at = {};
+  /// No client waits for the put, so the store may delay it to share work with other such puts.
+  bool is_background = false;
 };
 
 struct RemoveOptions {

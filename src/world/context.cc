@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "world/trace.h"
+
 namespace godwit {
 
 Context Context::with_deadline(MonoTime deadline) const {
@@ -39,10 +41,19 @@ Context Context::with_metered_call(std::weak_ptr<MeteredCall> call) const {
   return child;
 }
 
-Context Context::with_request_id(std::string id) const {
+Context Context::with_trace(std::shared_ptr<Trace> trace) const {
   Context child = *this;
-  if (!id.empty()) child.request_id_ = std::make_shared<const std::string>(std::move(id));
+  if (trace) child.trace_ = std::move(trace);
   return child;
+}
+
+Context Context::with_request_id(std::string id) const {
+  if (id.empty() || id == request_id()) return *this;
+  return with_trace(std::make_shared<Trace>(std::move(id)));
+}
+
+std::string_view Context::request_id() const {
+  return trace_ ? std::string_view(trace_->id()) : std::string_view();
 }
 
 Result<void> Context::check() const {

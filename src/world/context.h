@@ -13,6 +13,8 @@
 namespace godwit {
 
 class MeteredCall;
+class Trace;
+class Tracer;
 
 /// Limits the total retries of all requests in a run, so that an outage does not multiply the load.
 /// Each successful request adds a fraction of a retry to the budget, and each retry spends one.
@@ -39,8 +41,8 @@ class RetryBudget {
 };
 
 /// The state passed down with every operation: deadline, cancellation token, retry budget and the
-/// request ID for the logs. The `with_` methods return modified copies. A copy's deadline is never
-/// later than the original's.
+/// request's trace. The `with_` methods return modified copies. A copy's deadline is never later
+/// than the original's.
 class Context {
  public:
   explicit Context(World& world) : world_(&world) {}
@@ -54,9 +56,9 @@ class Context {
   /// Returns the store call, if any, to which a transport reports moving bytes (progress.h).
   [[nodiscard]] const std::weak_ptr<MeteredCall>& metered_call() const { return metered_call_; }
   /// Returns the log ID of the client request or background task, such as "job-7", or "" if unset.
-  [[nodiscard]] std::string_view request_id() const {
-    return request_id_ ? std::string_view(*request_id_) : std::string_view();
-  }
+  [[nodiscard]] std::string_view request_id() const;
+  /// Returns the object that has the request's ID and collects its stages (trace.h), or null.
+  [[nodiscard]] const std::shared_ptr<Trace>& trace() const { return trace_; }
 
   [[nodiscard]] Context with_deadline(MonoTime deadline) const;
   [[nodiscard]] Context with_timeout(Duration timeout) const;
@@ -64,7 +66,10 @@ class Context {
   [[nodiscard]] Context with_retry_budget(std::shared_ptr<RetryBudget> budget) const;
   [[nodiscard]] Context with_permit(std::shared_ptr<WritePermit> permit) const;
   [[nodiscard]] Context with_metered_call(std::weak_ptr<MeteredCall> call) const;
-  /// Returns a copy with the request ID `id`. An empty `id` keeps the current ID.
+  /// Returns a copy that belongs to `trace`. A null `trace` keeps the current one.
+  [[nodiscard]] Context with_trace(std::shared_ptr<Trace> trace) const;
+  /// Returns a copy with the request ID `id`, which collects no stages. An empty `id`, or the
+  /// current ID, keeps the current trace.
   [[nodiscard]] Context with_request_id(std::string id) const;
 
   /// Fails with cancelled or timed_out if the operation should stop.
@@ -77,7 +82,7 @@ class Context {
   MonoTime deadline_ = kNoDeadline;
   CancelToken cancel_;
   std::shared_ptr<RetryBudget> retry_budget_;
-  std::shared_ptr<const std::string> request_id_;
+  std::shared_ptr<Trace> trace_;
   std::shared_ptr<WritePermit> permit_;
   std::weak_ptr<MeteredCall> metered_call_;
 };

@@ -34,6 +34,8 @@ struct FileStat {
 struct FileSystem {
   bool has_links_and_holes = false;  ///< sparse files and hard links work
   bool has_cached_reads = false;     ///< see `Disk::read_cached`
+  bool has_sync_all =
+      false;  ///< `Disk::sync_all` is as good as a sync of each file, even an unnamed one
 };
 
 /// The information that a listing needs about a file.

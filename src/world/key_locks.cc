@@ -1,5 +1,7 @@
 #include "world/key_locks.h"
 
+#include "world/trace.h"
+
 namespace godwit {
 
 Task<KeyLocks::Held> KeyLocks::acquire(const Context& context, const std::string& key) {
@@ -8,6 +10,7 @@ Task<KeyLocks::Held> KeyLocks::acquire(const Context& context, const std::string
   CancelSource turn;
   entry->second.push_back(&turn);
   {
+    const StageTimer waiting(context, StageKind::lock);
     const CancelScope until(context, turn.token());
     (void)co_await world_.sleep_until(context.deadline(), until.context().cancel());
   }

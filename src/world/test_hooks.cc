@@ -8,6 +8,7 @@ std::optional<std::string> test_hook_variable([[maybe_unused]] TestHook hook) {
     case TestHook::lifecycle_day: return "GODWIT_TEST_LIFECYCLE_DAY";
     case TestHook::max_events: return "GODWIT_TEST_MAX_EVENTS";
     case TestHook::ample_space: return "GODWIT_TEST_AMPLE_SPACE";
+    case TestHook::core: return "GODWIT_TEST_CORE";
   }
 #endif
   return std::nullopt;

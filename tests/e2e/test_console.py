@@ -213,7 +213,9 @@ def test_failover_of_a_store_is_announced_and_marked_on_the_charts(page, daemon)
     page.wait_text("All is well.")
     break_store(daemon.home / "a")
     new = eventually(lambda: re.match("a is unhealthy. (b|c) took over at ", page.text("#banners")))[1]
-    page.wait_text("Writes continue; none at risk.", "#banners")
+    page.wait_text(f"Writes continue. Lost: nothing; {new} took over", "#banners")
+    page.wait_text(f"the primary failed over from a to {new}", "#incidents")
+    page.wait_text("godwit targets replace a", "#incidents")
     page.wait_text(f"{new} primary healthy", ".map")
     page.click("Pause automatic failover")
     eventually(lambda: daemon.status()["failover_paused"])
@@ -236,7 +238,7 @@ def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, e
     page.visit()
     page.wait_text(f"{old} primary healthy", ".map")
     regions[old].kill()
-    banner = rf"{old} is unhealthy\. (\w+) took over at .*\. Writes continue; no semi_sync write is at risk"
+    banner = rf"{old} is unhealthy\. (\w+) took over at .*\. Writes continue\. Lost: nothing; \1 took over"
 
     def announced_primary():
         return eventually(lambda: re.match(banner, page.text("#banners")))[1]
@@ -248,7 +250,7 @@ def test_every_node_announces_the_failover_of_a_killed_node(page, make_daemon, e
     page.wait_text(f"Events are missing from unreachable nodes: {old}.")
     page.wait_text(f"Primary moved to {new}", "#events")
     regions.launch(old)
-    page.wait_text(f"{old} is back as a target.", "#banners")
+    page.wait_text("The incident is over. Lost: nothing", "#banners")
 
 
 def test_the_map_shows_the_health_of_the_witness(page, make_daemon, minio, tmp_path):
@@ -268,28 +270,21 @@ def test_banner_never_understates_the_risk(page, daemon):
     group = daemon.configure().start().wait_settled().status()
     former, other = group["targets"]
     former["health"] = "unhealthy"
-    move = {"kind": "failover", "from": "b", "at": group["at"], "fenced": True, "at_risk": None,
-            "may_lack_commits": True}
-    unknown = "Writes continue; the latest writes to b are at risk."
+    move = {"kind": "failover", "state": "open", "store": "b", "successor": "a", "moved": group["at"],
+            "lost": "unknown"}
     page.visit()
     for changes, text in [
-        ({}, unknown),
-        ({"mode": "sync"}, unknown),
-        ({"mode": "sync", "may_degrade": True, "last_move": {**move, "may_lack_commits": False}},
-         "Writes continue; no sync write is at risk."),
-        ({"last_move": {**move, "at_risk": 2}},
-         "Writes continue; 2 writes are at risk."),
-        ({"last_move": {**move, "at_risk": 0}, "targets": [former, {**other, "health": "unhealthy"}]},
-         "Writes continue; writes that only b and c hold are at risk."),
-        ({"last_move": None, "mode": "semi_sync", "targets": [former, {**other, "state": "paused"}]},
-         "Writes may wait for a target."),
-        ({"last_move": None, "mode": "semi_sync", "min_sync_replicas": 2}, "Writes may wait for a target."),
-        ({"last_move": None, "mode": "sync"}, "Writes may wait for a target."),
+        ({"incidents": [move]}, "Writes continue. Lost: unknown."),
+        ({"incidents": [move], "mode": "sync"}, "Writes continue. Lost: unknown."),
+        ({"incidents": [{**move, "state": "recent"}], "targets": [other]}, "The incident is over. Lost: unknown."),
+        ({"mode": "semi_sync", "targets": [former, {**other, "state": "paused"}]}, "Writes may wait for a target."),
+        ({"mode": "semi_sync", "min_sync_replicas": 2}, "Writes may wait for a target."),
+        ({"mode": "sync"}, "Writes may wait for a target."),
         ({"refusal": {"why": "the disk is full"}}, "Writes are refused: the disk is full."),
         ({"primary_health": "unhealthy", "failover_hold": {"why": "paused"}},
          "Writes wait for a primary. No failover: paused."),
     ]:
-        status = json.dumps({**group, "last_move": move, **changes})
+        status = json.dumps({**group, **changes})
         assert page.module("banner.js", f"return m.headlineOf({status}).text") == text
 
 
@@ -478,6 +473,20 @@ def test_objects_are_sorted_found_tagged_and_deleted_together(page, gateway):
     page.confirm("Delete 3 items?", "Delete")
     wait_names("b")
     assert [each["Key"] for each in gateway.s3.list_objects(Bucket="bucket")["Contents"]] == ["b"]
+
+
+def test_a_deleted_object_shows_who_changed_it(page, gateway, daemon):
+    start_s3(gateway)
+    gateway.put("payroll.csv", b"1")
+    with raises_s3_error(403, "SignatureDoesNotMatch"):
+        client_of(gateway.endpoint, secret="guessed").delete_object(Bucket="bucket", Key="payroll.csv")
+    gateway.s3.delete_object(Bucket="bucket", Key="payroll.csv")
+    eventually(lambda: len(daemon.get_json(f"{GROUP}/audit")["records"]) == 3)
+    page.visit("objects", bucket="bucket", key="bucket/payroll.csv")
+    page.wait_text("Deletes are recorded since", "#changes")
+    assert re.search("DeleteObject by tester .* from 127.0.0.1 .* DeleteObject: SignatureDoesNotMatch by an unknown "
+                     "client .* PutObject by tester", page.text("#changes"))
+    page.check_accessibility()
 
 
 def test_object_is_uploaded_located_downloaded_shared_and_rolled_back(page, gateway, daemon):

@@ -78,7 +78,8 @@ def test_an_async_failover_keeps_the_last_complete_backup(daemon, target):
     assert {write["key"] for write in report["at_risk"]} == {*FIRST_BACKUP, "repo/pack-2", "repo/snapshot-2"}
     assert "repo/snapshot-2" in keys_to_review(daemon)
     event = f"to b; recovery point: {last_cut}"
-    eventually(lambda: event in daemon.log() and event in unwrapped(daemon.cli("failover", "--history").stdout))
+    eventually(lambda: event in daemon.log())
+    assert f"after the recovery point {last_cut}" in unwrapped(daemon.cli("failover", "--history").stdout)
 
 
 def test_a_forced_failover_during_a_catch_up_keeps_the_last_complete_backup(daemon, target):

@@ -68,13 +68,15 @@ def test_a_bucket_stays_in_its_location(nodes, tmp_path):
     ams.upload_part(Bucket="people", Key="resident", UploadId=upload, PartNumber=1, Body=b"resident")
     ams.copy_object(Bucket="people", Key="k", CopySource="world/k")
     assert [bucket["Name"] for bucket in nyc.list_buckets()["Buckets"]] == ["people", "world"]
+    # A node audits the key of a request that it refuses, but must keep none of the data.
     with raises_s3_error(400, "IllegalLocationConstraintException", "'eu'"):
-        nyc.put_object(Bucket="people", Key="resident", Body=b"resident")
+        nyc.put_object(Bucket="people", Key="refused", Body=b"resident")
     for node in nodes:
-        assert node.request("PUT", f"{GROUP}/objects/people/resident", b"resident")[0] == 400
+        assert node.request("PUT", f"{GROUP}/objects/people/refused", b"resident")[0] == 400
     assert nodes[0].request("PUT", "/api/v1/groups/eu/objects/hidden/k", b"1")[0] == 400
     eventually(lambda: fra.head_object(Bucket="people", Key="k")["ReplicationStatus"] == "COMPLETED")
     eventually(lambda: {"g-nyc", "g-fra", "g-ams"} <= holders(tmp_path, "everywhere"))
+    eventually(lambda: "data-nyc" in holders(tmp_path, "people/refused"))
     places = holders(tmp_path, "resident")
     assert {"eu-fra", "eu-ams"} <= places
     assert not [place for place in places if "nyc" in place or place.startswith("g-")]

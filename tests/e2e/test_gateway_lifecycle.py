@@ -88,6 +88,9 @@ def test_rules_expire_objects_and_uploads_and_leave_no_tag_records(gateway, topo
     eventually(lambda: not list(records.glob("*")), ignoring=(FileNotFoundError,))
     assert keys(s3) == list(gateway.list_store("rocks")) == ["kept"]
     assert len(s3.list_multipart_uploads(Bucket="bucket")["Uploads"]) == 2
+    records = gateway.daemon.get_json("/api/v1/groups/g/audit?access_key=(lifecycle)")["records"]
+    assert sorted((each["operation"], each["key"]) for each in records) == [
+        ("ExpireObject", "k"), ("ExpireObject", "logs/a"), ("ExpireUpload", "logs/a")]
 
 
 def test_invalid_rules_keep_the_previous_rules(gateway):

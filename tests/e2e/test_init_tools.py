@@ -88,6 +88,10 @@ def test_every_panel_has_data_and_counts_each_value_once(sites, minio):
         dashboard.wait_for("Traffic", {"received": 1000 * count, "sent": 1000 * count})
         dashboard.wait_for("Throughput", {"main b": 1000 * count})
         dashboard.wait_for("Arrivals and failures", {"main b arrived": count + 1, "main b failed": 0})
+        dashboard.wait_for("Failed calls per store", {"main a": 0, "main b": 0})
+        assert {"main a put", "main a get", "main b put"} <= set(dashboard.totals("Latency per store, p99"))
+        puts = 'godwit_store_call_seconds_count{operation="put"}'
+        assert set(dashboard.prometheus.lines(puts, "{{instance}} {{store}}")) == {"a a", "b b"}
         dashboard.wait_for("Nodes", {"a": 1, "b": 1})
         dashboard.wait_for("Primary", {"main a": 1})
         dashboard.wait_for("Problems", {"none": 0})
@@ -100,7 +104,8 @@ def test_every_panel_has_data_and_counts_each_value_once(sites, minio):
         dashboard.wait_for("Unhealthy stores", {"stores": 1})
         dashboard.wait_for("Recovery point", {})  # unknown for the lost site
         assert "none" not in dashboard.totals("Problems")
-        eventually(lambda: dashboard.alerts('alertname="GodwitFailover"') == 1)
+        eventually(lambda: dashboard.alerts('alertname="GodwitIncident"') == 1)
+        eventually(lambda: dashboard.alerts('severity="page"') == 1)
         [mark] = dashboard.model["annotations"]["list"]
         assert list(dashboard.prometheus.lines(mark["expr"], mark["titleFormat"])) == ["main: failover"]
 

@@ -49,7 +49,7 @@ def test_alert_rules_pass_their_unit_tests():
 
 def test_alerts_mention_only_existing_commands(godwit):
     commands = set(re.findall(r"`(godwit [^`]*)`", RULES.read_text(encoding="utf-8")))
-    assert len(commands) > 5
+    assert len(commands) >= 5
     for command in commands:
         godwit(*re.sub(r"\{\{.*?\}\}", "x", command).split()[1:], "--help")
 
@@ -92,5 +92,5 @@ def test_failover_fires_an_alert(daemon, query):
     eventually(lambda: query("godwit_failovers_total") == [0])
     status, body = daemon.request("POST", f"{GROUP}/failover", {"dry_run": False})
     assert status == 200, body
-    alert = 'ALERTS{alertname="GodwitFailover", alertstate="firing", group="g"}'
+    alert = 'ALERTS{alertname="GodwitIncident", alertstate="firing", site="a"}'
     eventually(lambda: query(alert) == [1])

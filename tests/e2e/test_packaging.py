@@ -102,6 +102,7 @@ def test_debian_package_contents(package):
     assert "./usr/lib/systemd/system/godwit-pg.service" in paths
     assert "./usr/lib/systemd/system/godwit.service" in paths
     assert "./usr/share/doc/godwit/docs/guides/runbook.md" in paths
+    assert "./usr/share/doc/godwit/examples/coroutine_server.cc" in paths
 
 
 def test_every_section_of_the_installation_page_is_known():

@@ -113,6 +113,33 @@ def test_a_primary_that_reaches_only_etcd_steps_down(regions, etcd):
         eventually(lambda: regions.get("sgp1", "k") == b"new")
 
 
+@pytest.mark.parametrize("fault", ["killed", "cut off"])
+def test_a_failover_needs_the_first_command_and_repeats_the_second(regions, etcd, tmp_path, fault):
+    dns = tmp_path / "dns"
+    before = f"echo >> {tmp_path}/asked; test -e {tmp_path}/allowed"
+    after = f"test -e {dns} || {{ echo no zone; exit 7; }}; echo $GODWIT_FAILOVER_FROM $GODWIT_FAILOVER_TO >> {dns}"
+    group = f"before_failover_command = {json.dumps(before)}\nafter_failover_command = {json.dumps(after)}\n"
+    with primary_behind_relays(regions, etcd, group) as relays:
+        regions.wait_healthy()
+        if fault == "killed":
+            regions["sgp1"].kill()
+        else:  # The primary still holds its lease, and steps down once a target offers a successor.
+            for relay in relays.values():
+                relay.hang()
+        eventually(lambda: "before_failover_command failed" in regions.cli("nyc3", "status"))
+        eventually(lambda: len((tmp_path / "asked").read_text()) >= 3)
+        assert regions.status("nyc3")["primary"] == "sgp1"
+
+        (tmp_path / "allowed").touch()
+        eventually(lambda: regions.status("nyc3")["primary"] != "sgp1")
+        primary = regions.status("nyc3")["primary"]
+        eventually(lambda: regions.put(primary, "k") == 200)
+        eventually(lambda: "exit code 7: no zone" in regions.cli(primary, "status"))
+        dns.touch()
+        eventually(lambda: dns.read_text() == f"sgp1 {primary}\n")
+        eventually(lambda: "after_failover_command" not in regions.cli(primary, "status"))
+
+
 def test_a_switchover_during_an_etcd_outage_leaves_the_primary_serving(regions, etcd):
     regions.start(etcd, group=LONG_LEASE)
     etcd.process.send_signal(signal.SIGSTOP)

@@ -270,6 +270,16 @@ def check_commands_across_nodes(group):
         assert node.get_json(f"{GROUP}/review") == {"items": [], "skipped": []}
         assert node.get_json(f"{GROUP}/deleted?start_after=2:")["next"] == "3:"
     assert len({shard["owner"] for shard in abroad.get_json(f"{GROUP}?at=fra")["shards"]}) == 2
+    for action in ("pause", "resume"):
+        assert abroad.request("POST", f"{GROUP}/targets/fra/{action}?at=fra")[0] == 204
+    for node in group.nodes:
+        found = node.get_json(f"{GROUP}/audit")
+        assert {each["node"]: "error" in each for each in found["nodes"]} == {
+            "fra-1": False, "fra-2": False, "nyc": False}
+        assert [(each["operation"], each["node"]) for each in found["records"] if each["kind"] == "admin"][:2] == [
+            ("POST targets/resume", "nyc"), ("POST targets/pause", "nyc")]
+        puts = {each["key"] for each in found["records"] if each["operation"] == "PutObject"}
+        assert puts == {f"{bucket}/k" for bucket in BUCKETS}
     eventually(lambda: first.run("switchover", "--back", "--yes"))
     group.wait_settled()
 

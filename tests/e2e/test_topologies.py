@@ -78,7 +78,7 @@ def test_status_names_the_node_of_an_unreachable_vault(sites, minio):
     office.kill()
     [problem] = eventually(lambda: [repr(each) for each in home.status(MAIN)["attention"]
                                     if (each["kind"], each.get("target")) == ("target_unhealthy", "vault")])
-    assert "the daemon of node office is running" in problem and "set aside" not in problem
+    assert "the daemon of node office is running" in problem and "set-aside" not in problem
 
 
 def test_two_disks_with_a_remote_node(sites):

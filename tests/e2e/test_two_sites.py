@@ -86,7 +86,7 @@ def test_a_lost_primary_does_not_lack_its_own_unreplicated_writes(sites, minio):
     a.kill()
     eventually(lambda: "to reconcile when it returns" in cli(b, "status", expect=None))
     eventually(lambda: target_at(b)["writes_at_risk"] == 0)
-    assert "to b; recovery point: " in cli(b, "failover", "--history", expect=None)
+    assert "after the recovery point 20" in cli(b, "failover", "--history", expect=None)
 
 
 def test_writes_drop_a_target_whose_data_dir_hangs(sites, minio, tmp_path):

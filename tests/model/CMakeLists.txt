@@ -17,3 +17,10 @@ add_test(NAME cuts_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/cuts)
 add_test(NAME markers_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/markers)
 add_test(NAME members_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/members)
 add_test(NAME ownership_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/ownership)
+
+godwit_add_gtest(log_model_test
+  SOURCES log/checkpoints_model.cc log/claims_model.cc log/epochs_model.cc log/following_model.cc
+          log/installer_model.cc log/jobs_model.cc log/jumps_model.cc log/log_model_test.cc
+          log/losses_model.cc log/runs_model.cc)
+add_test(NAME log_model_long COMMAND log_model_test)
+set_tests_properties(log_model_long PROPERTIES LABELS long)

@@ -1,12 +1,13 @@
 set_directory_properties(PROPERTIES LABELS "no_tsan;extended")  # The simulator has one thread.
 find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
-  audit.cc cluster.cc history.cc linearizability.cc mover_run.cc
-  network.cc older_versions.cc others.cc primaries_run.cc primaries_scenario.cc region.cc
-  scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
-set_source_files_properties(mover_run.cc primaries_run.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  audit.cc cluster.cc connection.cc disk_image.cc history.cc linearizability.cc link.cc
+  log_core/log_group.cc mover_run.cc network.cc old_core/old_group.cc older_versions.cc others.cc
+  primaries_run.cc primaries_scenario.cc region.cc scenario.cc sim_etcd.cc source_writer.cc takers.cc witness.cc)
+set_source_files_properties(log_core/log_group.cc mover_run.cc primaries_run.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
-  godwit_node godwit_sim_world godwit_store_layers godwit_store_memory
+  godwit_node godwit_log godwit_log_group godwit_sim_world godwit_store_layers godwit_store_memory
   godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_simulation)

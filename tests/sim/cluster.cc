@@ -1,15 +1,17 @@
 #include "sim/cluster.h"
 
 #include <algorithm>
-#include <array>
+#include <random>
+#include <stdexcept>
 #include <utility>
 
-#include <stdexcept>
 #include "coordination/witness.h"
-#include "node/core/settings.h"
+#include "http/calls.h"
 #include "replica/format/marker.h"
+#include "sim/disk_image.h"
 #include "sim/region.h"
 #include "store/escaping/overflow.h"
+#include "store/file/file_store.h"
 #include "store/layers/etag_fence.h"
 #include "store/layers/shard_view.h"
 #include "store/memory/memory_store.h"
@@ -23,10 +25,6 @@ namespace {
 
 constexpr int kHomePort = 81;
 
-std::string data_dir_of(const Cluster::Node& node, const std::string& group) {
-  return (group == Cluster::kHomeGroup ? "/home-" : "/data-") + node.name;
-}
-
 const std::string& first_primary(const Cluster::Options& cluster, const std::string& group) {
   return cluster.stores.at(group == Cluster::kHomeGroup ? 1 : 0);
 }
@@ -35,85 +33,98 @@ const std::string& host_of(const Cluster::Options& cluster, const std::string& s
   return cluster.hosts.contains(store) ? cluster.hosts.at(store) : store;
 }
 
-group::GroupOptions group_options(const Cluster::Options& cluster, const Cluster::Node& node,
-                                  const Cluster::GroupRunner& runner) {
-  group::GroupOptions options{
-      .group = runner.group_name,
-      .region = node.name,
-      .data_dir = data_dir_of(node, runner.group_name),
-      .is_shared = cluster.is_shared,
-      .topology = cluster.topology,
-      .mode = cluster.mode,
-      .on_insufficient_acks = cluster.on_insufficient_acks,
-      .late_write_window = cluster.timeouts.late_write_window,
-      .health_check_interval = cluster.timeouts.health_check_interval,
-      .keep_versions = cluster.keep_versions,
-      .scrub_interval = cluster.scrub_interval,
-      .detection = cluster.detection,
-      .remote = runner.links->peers(),
-      .log = &cluster.log(runner.is_home() ? node.name + " (home)" : node.name)};
-  options.max_kept_bytes = cluster.max_kept_bytes;
-  for (const std::string& store : cluster.read_replicas)
-    options.roles[store].is_read_replica = true;
-  if (cluster.topology == Topology::primary_replica) {
-    options.primary = options.configured_primary = first_primary(cluster, runner.group_name);
-    options.remembers_state = !cluster.nodes && !cluster.is_shared;
-  } else if (cluster.topology == Topology::leaderless) {
-    options.mode = Mode::semi_sync;
-    options.min_sync_replicas = node.config.size() / 2;
-    options.read_quorum = node.config.size() / 2 + 1;
-  }
-  return options;
-}
-
-/// Returns a config that lists those of `stores` that other nodes serve.
-GroupConfig remote_stores(const Cluster::Options& cluster, const Cluster::Node& node,
-                          const std::string& group, const Cluster::Names& stores) {
-  GroupConfig config{{.name = group}};
+/// Returns the config of a node, which lists `stores` for `group`.
+GroupConfig config_of(const Cluster::Options& cluster, const Cluster::Node& node,
+                      const std::string& group, const Cluster::Names& stores) {
+  GroupConfig config{{.name = group,
+                      .data_dir = data_dir_of(node, group),
+                      .region = node.name,
+                      .topology = cluster.topology,
+                      .mode = cluster.mode,
+                      .on_insufficient_acks = cluster.on_insufficient_acks,
+                      .diverged_writes = DivergedWrites::review,
+                      .max_staleness = cluster.max_staleness,
+                      .keep_versions = cluster.keep_versions,
+                      .scrub_interval = cluster.scrub_interval,
+                      .health_check_interval = cluster.timeouts.health_check_interval,
+                      .failover = cluster.failover,
+                      .detection = cluster.detection,
+                      .late_write_window = cluster.timeouts.late_write_window}};
+  config.configured_primary = first_primary(cluster, group);
   const std::string port = group == Cluster::kHomeGroup ? ":" + std::to_string(kHomePort) : "";
   for (const std::string& name : stores) {
-    if (!cluster.nodes || host_of(cluster, name) == node.name) continue;
+    const bool is_remote = cluster.nodes && host_of(cluster, name) != node.name;
     // Like the initial stores, an added store has no timeout besides that of the write.
     config.stores.push_back({.name = name,
                              .region = name,
                              .is_read_replica = cluster.read_replicas.contains(name),
                              .sync_timeout = {},
-                             .node = "http://" + host_of(cluster, name) + port});
+                             .node = is_remote ? "http://" + host_of(cluster, name) + port : ""});
   }
   return config;
 }
 
+/// Keeps a group's handler in `GroupRunner::port`, to which the simulated network delivers.
+class PortServer final : public http::Server {
+ public:
+  PortServer(http::Handler& port, http::Handler handler) : port_(port) {
+    port_ = std::move(handler);
+  }
+
+  http::Endpoint endpoint() const override { return {}; }
+  std::size_t connections() const override { return 0; }
+  Result<void> renew_certificate(const http::TlsOptions& /*own*/) override { return {}; }
+  /// REQUIRES: the node is disconnected from the network.
+  asio::awaitable<void> stop(Duration /*grace*/) override {
+    port_ = {};
+    co_return;
+  }
+
+ private:
+  http::Handler& port_;
+};
+
 http::Handler handler_of(Cluster::GroupRunner& runner) {
   return [&runner](http::Exchange& exchange) {
-    if (!runner.server) return http::refuse_call(exchange, 404);
-    // `Links` updates only a server that listens on a socket.
-    runner.server->set_known(runner.links->known_nodes());
-    return runner.server->answer(exchange);
+    return runner.port ? runner.port(exchange) : http::refuse_call(exchange, 404);
   };
 }
 
 asio::awaitable<void> close_group(Cluster::GroupRunner& runner) {
-  co_await runner.membership->stop();
-  runner.membership.reset();
-  (void)co_await runner.replicas().close();
-  if (runner.group) runner.last_primary = runner.group->primary();
-  co_await runner.links->stop();
+  runner.background.cancel();
+  (void)co_await runner.group->close();
+  if (runner.state() != nullptr) runner.last_primary = runner.state()->primary;
   if (runner.coordinator) (void)co_await runner.coordinator->close();
-  runner.server.reset();
   runner.group.reset();
-  runner.without_primary.reset();
-  runner.links.reset();
+}
+
+/// The disk has its own random numbers, so that reading the disk does not change the run's timing.
+void add_disk(World& shared, Cluster::Node& node) {
+  node.disk = std::make_unique<SimDisk>(std::mt19937_64(shared.random()),
+                                        [&world = *node.world] { return world.wall_now(); });
+  node.world->mount(*node.disk, NodeWorld::User::process);
+  node.observer = std::make_unique<NodeWorld>(shared);
+  node.observer->mount(*node.disk, NodeWorld::User::observer);
 }
 
 }  // namespace
 
-group::RoutedGroup& Cluster::GroupRunner::replicas() const {
-  if (group) return *group;
-  return *without_primary;
+std::string data_dir_of(const Cluster::Node& node, const std::string& group) {
+  return (group == Cluster::kHomeGroup ? "/home-" : "/data-") + node.name;
 }
 
-group::Group& Cluster::GroupRunner::stores() const {
-  return group ? group->stores() : *without_primary;
+SimDisk& disk_of(const Cluster::Node& node) { return dynamic_cast<SimDisk&>(node.world->disk()); }
+
+std::optional<std::string> folder_of(const Cluster::Options& cluster, const std::string& store,
+                                     const std::string& group) {
+  if (!cluster.directories || cluster.read_replicas.contains(store)) return std::nullopt;
+  return "/stores/" + group + "-" + store;
+}
+
+std::map<std::string, std::uint64_t> plain_files_of(const Cluster::Node& node) {
+  std::map<std::string, std::uint64_t> inodes;
+  for (const std::string& folder : node.folders) inodes.merge(plain_files(*node.disk, folder));
+  return inodes;
 }
 
 /// A node's connection to etcd or the witness, with latency and lost messages.
@@ -219,7 +230,7 @@ class Cluster::WayToWitness final : public Store {
 };
 
 Cluster::Timeouts Cluster::default_timeouts() {
-  const group::GroupOptions defaults;
+  const GroupSettings defaults;
   return {.call = 60s,  // as in the admin API
           .late_write_window = defaults.late_write_window,
           .health_check_interval = defaults.health_check_interval};
@@ -236,21 +247,33 @@ Cluster::Cluster(SimWorld& world, Options options)
       network_(world),
       landings_(world.executor()) {
   registry_.add(memory_scheme());
+  registry_.add(file::file_scheme());
   witness_ = registry_.open(world, {.scheme = "memory", .name = "witness"}).value();
   network_.set_round_trip(options_.round_trip);
+  network_.set_link_rate(options_.link_rate);
   const bool has_home = options_.s3 && options_.s3->locations.contains(kGroup);
   if (has_home) groups_.emplace_back(kHomeGroup);
   const Names members(options_.stores.begin(), options_.stores.end());
   Names all = members;
   all.insert(options_.spares.begin(), options_.spares.end());
   for (const std::string& name : all) {
-    stores_[name] = open_store(name, kGroup);
-    if (has_home) home_stores_[name] = open_store(name, kHomeGroup);
     if (options_.nodes ? options_.hosts.contains(name) : !nodes_.empty()) continue;
     nodes_.push_back({GroupRunner(), name, kv::SimEngine([&world] { return world.random(); }),
                       std::make_unique<NodeWorld>(world, options_.environment),
                       members.contains(name) ? members : Names()});
     if (options_.clock_skew > 0s) nodes_.back().world->reboot();
+    if (options_.directories) add_disk(world, nodes_.back());
+  }
+  for (const std::string& name : all) {
+    stores_[name] = open_store(name, kGroup, NodeWorld::User::observer);
+    if (has_home) home_stores_[name] = open_store(name, kHomeGroup, NodeWorld::User::observer);
+    for (const std::string& group : groups_) {
+      const std::optional<std::string> folder = folder_of(options_, name, group);
+      if (!folder) continue;
+      node_of(name).folders.push_back(*folder);
+      disk_of(node_of(name)).make_directory(*folder, Access::shared).value();
+      disk_of(node_of(name)).sync_all(*folder).value();
+    }
   }
 }
 
@@ -265,13 +288,24 @@ Cluster::Names Cluster::members(const Node& node, const std::string& group) cons
   return group == kHomeGroup && !options_.nodes ? Names{"a", "b"} : node.config;
 }
 
-std::unique_ptr<Store> Cluster::open_store(const std::string& name, const std::string& group) {
+std::unique_ptr<Store> Cluster::open_store(const std::string& name, const std::string& group,
+                                           NodeWorld::User user) {
+  if (const std::optional<std::string> folder = folder_of(options_, name, group)) {
+    // A process uses the options of node::StoreOpener.
+    const bool is_process = user == NodeWorld::User::process;
+    StoreSpec spec{.scheme = "file", .prefix = *folder, .options = {{"escape_keys", "yes"}}};
+    const char* const copies = options_.log_core ? "no" : "yes";
+    if (is_process) spec.options.insert({{"missing", "empty"}, {"metadata_copies", copies}});
+    const Node& node = node_of(name);
+    return registry_.open(is_process ? *node.world : *node.observer, spec).value();
+  }
   const std::string prefix = group == kHomeGroup ? "home-" : "";
   return registry_.open(world_, {.scheme = "memory", .name = prefix + name}).value();
 }
 
 std::unique_ptr<Store> Cluster::view_of(const std::string& name, const std::string& group) {
-  return with_shard_view(escaping::with_overflow(world_, open_store(name, group)), options_.shard,
+  auto store = open_store(name, group, NodeWorld::User::observer);
+  return with_shard_view(escaping::with_overflow(world_, std::move(store)), options_.shard,
                          nullptr);
 }
 
@@ -289,9 +323,8 @@ void Cluster::lose(double share) {
 std::string Cluster::primary(const std::string& group) const {
   std::pair<std::uint32_t, std::string> latest{0, first_primary(options_, group)};
   for (const Node& node : nodes_) {
-    if (!node.is_up || !node.group) continue;
-    const GroupRunner& runner = node.runner(group);
-    latest = std::max(latest, {runner.stores().replicas().roles().epoch, runner.group->primary()});
+    const GroupState* const state = node.runner(group).state();
+    if (node.is_up && state != nullptr) latest = std::max(latest, {state->epoch, state->primary});
   }
   return latest.second;
 }
@@ -299,8 +332,8 @@ std::string Cluster::primary(const std::string& group) const {
 const std::vector<Cluster::Promotion>& Cluster::promotions(const std::string& group) {
   GroupState& watched = watched_states_[group];
   for (Node& node : nodes_) {
-    if (!node.runner(group).group) continue;
-    const GroupState& state = node.runner(group).group->role().state();
+    if (node.runner(group).state() == nullptr) continue;
+    const GroupState& state = *node.runner(group).state();
     if (state.epoch <= watched.epoch) continue;
     if (state.failovers != watched.failovers)
       promotions_[group].push_back({world_.mono_now(), state.epoch, state.is_forced});
@@ -310,7 +343,7 @@ const std::vector<Cluster::Promotion>& Cluster::promotions(const std::string& gr
 }
 
 std::size_t Cluster::serving() {
-  const auto serves = [](Node& node) { return node.is_up && node.group->receive({}).is_serving; };
+  const auto serves = [](Node& node) { return node.is_up && node.group->is_serving(); };
   return static_cast<std::size_t>(std::ranges::count_if(nodes_, serves));
 }
 
@@ -350,9 +383,10 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
   };
   const auto lateness = [this]() -> std::optional<Duration> {
     if (!happens(world_, options_.late)) return std::nullopt;
-    return up_to(world_, options_.timeouts.late_write_window / 2);
+    return up_to(world_, options_.timeouts.late_write_window / (options_.log_core ? 1 : 2));
   };
   Border border{.away = &away_[store],
+                .guards_all_calls = options_.log_core.has_value(),
                 .stalls = &stalled_[store],
                 .rejected_keys = &rejected_keys_[store],
                 .on_put = on_put,
@@ -361,15 +395,19 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store, const std::strin
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
                 .region = (is_home ? home_stores_ : stores_).at(store).get(),
                 .world = &world_};
-  auto reached = with_border(open_store(store, group), std::move(border));
+  auto reached = with_border(open_store(store, group, NodeWorld::User::process), std::move(border));
   if (options_.wrap) reached = options_.wrap(store, std::move(reached));
   if (options_.is_shared) reached = with_etag_fence(std::move(reached));
   const replica::MarkerNames names{group, store, options_.shard.count};
   reached = with_shard_view(std::move(reached), options_.shard,
                             std::bind_front(replica::ensure_marker_names, names));
+  const std::string& site = node_of(store).name;
+  const bool is_local = site == host_of(options_, store) &&
+                        !options_.read_replicas.contains(store) && !options_.log_core;
+  if (!is_local && options_.link_rate > 0)
+    reached =
+        across_links(std::move(reached), network_.link(site, store), network_.link(store, site));
   if (options_.round_trip == 0s) return reached;
-  const bool is_local =
-      node_of(store).name == host_of(options_, store) && !options_.read_replicas.contains(store);
   return with_latency(std::move(reached), is_local ? 0s : options_.round_trip);
 }
 
@@ -398,66 +436,57 @@ asio::awaitable<void> Cluster::start(Node& node) {
 }
 
 asio::awaitable<void> Cluster::start_group(Node& node, GroupRunner& runner) {
-  NodeWorld& world = *node.world;
-  std::vector<group::ReplicaStore> own;
-  for (const std::string& name : members(node, runner.group_name)) {
-    if (&node_of(name) != &node) continue;
-    away_[name] = false;
-    own.push_back({name, name, reach(name, runner.group_name)});
-  }
-  const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
-  runner.links = std::make_unique<peers::Links>(
-      world, ways, peers::NodeInfo{.store = node.name},
-      node::remote_replicas_of(remote_stores(options_, node, runner.group_name, node.config))
-          .value());
-  const Context context(world);
-  auto stores = co_await group::Group::open(context, node.engine,
-                                            group_options(options_, node, runner), std::move(own));
-  if (options_.topology == Topology::primary_replica) {
-    co_await start_primary_role(node, runner, std::move(stores).value());
-  } else {
-    runner.without_primary = std::move(stores).value();
-  }
-  const peers::PeerServerOptions serving{.known = runner.links->known_nodes()};
-  const peers::Served served{runner.stores(), runner.group.get()};
-  runner.server = std::make_unique<peers::PeerServer>(world, serving, served);
-  runner.membership = std::make_unique<node::Membership>(world, *runner.links, served);
-}
-
-asio::awaitable<void> Cluster::start_primary_role(Node& node, GroupRunner& runner,
-                                                  std::unique_ptr<group::Group> stores) {
   const Context context(*node.world);
-  const bool has_shared_coordinator = options_.nodes && options_.etcd;
-  runner.coordinator = std::make_unique<WayToEtcd>(*this, node);
-  if (options_.witness)
-    runner.coordinator =
-        make_witness(std::make_unique<WayToWitness>(*this, node), runner.group_name);
-  if (!has_shared_coordinator) {
-    auto local = co_await LocalCoordinator::open(context, data_dir_of(node, runner.group_name));
-    runner.coordinator = std::move(local).value();
+  const std::string& name = runner.group_name;
+  if (options_.topology == Topology::primary_replica && !options_.log_core)
+    co_await open_coordinator(node, runner);
+  runner.background = CancelSource();
+  GroupSetup setup{.config = config_of(options_, node, name, members(node, name)),
+                   .engine = node.engine,
+                   .to_nodes = network_.of(node.name),
+                   .log = options_.log(runner.is_home() ? node.name + " (home)" : node.name),
+                   .background = context.with_cancel(runner.background.token()),
+                   .coordinator = runner.coordinator.get(),
+                   .has_shared_coordinator = options_.nodes && options_.etcd,
+                   .is_shared = options_.is_shared,
+                   .varies_read_preference = options_.s3.has_value(),
+                   .max_kept_bytes = options_.max_kept_bytes};
+  setup.hosting.listen = [&runner](World& /*world*/, const http::ServerOptions& /*options*/,
+                                   http::Handler handler) -> Result<std::unique_ptr<http::Server>> {
+    return std::make_unique<PortServer>(runner.port, std::move(handler));
+  };
+  for (const std::string& store : members(node, name)) {
+    if (&node_of(store) != &node) continue;
+    away_[store] = false;
+    setup.local_stores[store] = reach(store, name);
   }
-  primary::PrimaryReplicaOptions roles{.first = first_primary(options_, runner.group_name),
-                                       .max_staleness = options_.max_staleness,
-                                       .failover = options_.failover,
-                                       .nodes = runner.links->nodes(),
-                                       .has_shared_coordinator = has_shared_coordinator};
-  if (options_.s3) {
-    // S3 requests cannot carry a read preference, so vary the node's default preference at random.
-    constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
-                                      ReadPreference::nearest};
-    roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
-  }
-  if (options_.is_shared) roles.expects_takeover = [](const std::string&) { return true; };
   node.is_claiming = options_.is_shared;
-  auto group = co_await primary::PrimaryReplica::open(context, *runner.coordinator,
-                                                      std::move(roles), std::move(stores));
+  const Duration timeout = std::exchange(node.first_open_timeout, {});
+  const Context limited = timeout > Duration() ? context.with_timeout(timeout) : context;
+  auto opening = options_.log_core ? open_log_group(limited, std::move(setup), *options_.log_core)
+                                   : open_group(context, std::move(setup));
+  auto group = co_await std::move(opening);
   node.is_claiming = false;
+  if (!group && timeout > Duration()) co_return co_await start_group(node, runner);
   if (!group) throw std::runtime_error("a node cannot start: " + group.error().to_string());
   runner.group = *std::move(group);
-  runner.group->events().subscribe([this, name = runner.group_name](const Event& event) {
+  runner.replicas().events().subscribe([this, name](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
     if (event.type == EventType::failover_triggered) promotions(name);
   });
+}
+
+asio::awaitable<void> Cluster::open_coordinator(Node& node, GroupRunner& runner) {
+  if (!options_.nodes || !options_.etcd) {
+    const Context context(*node.world);
+    auto local = co_await LocalCoordinator::open(context, data_dir_of(node, runner.group_name));
+    runner.coordinator = std::move(local).value();
+  } else if (options_.witness) {
+    runner.coordinator =
+        make_witness(std::make_unique<WayToWitness>(*this, node), runner.group_name);
+  } else {
+    runner.coordinator = std::make_unique<WayToEtcd>(*this, node);
+  }
 }
 
 void Cluster::start_gateway(Node& node) {
@@ -472,8 +501,8 @@ void Cluster::start_gateway(Node& node) {
                                .context = Context(*node.world),
                                .region = node.name,
                                .timeout = options_.timeouts.call,
-                               .has_primary = runner.group != nullptr,
-                               .failures = &runner.stores().replicas().failures()};
+                               .has_primary = runner.state() != nullptr,
+                               .failures = &runner.group->failures()};
     groups.emplace(name, group);
   }
   node.gateway = std::make_unique<gateway::Gateway>(*node.world, std::move(config),
@@ -488,7 +517,7 @@ Task<void> Cluster::reconfigure(Node& node, Names stores) {
     const Names before = node.config;
     for (const std::string& group : groups_) {
       GroupRunner& runner = node.runner(group);
-      GODWIT_CO_CHECK(runner.membership->change_to(remote_stores(options_, node, group, stores)));
+      GODWIT_CO_CHECK(runner.group->targets().set_remote(config_of(options_, node, group, stores)));
       if (options_.hosts.empty()) continue;
       const Result<void> changed = co_await change_targets(node, runner, stores);
       node.config = before;
@@ -504,34 +533,29 @@ Task<void> Cluster::reconfigure(Node& node, Names stores) {
 /// Adds and then removes the node's own targets, as the daemon's reload does.
 Task<void> Cluster::change_targets(Node& node, GroupRunner& runner, const Names& stores) {
   const Context context = Context(*node.world).with_timeout(options_.timeouts.call);
-  const group::ReplicaSet& replicas = runner.stores().replicas();
   for (const std::string& name : stores) {
     if (node.config.contains(name) || &node_of(name) != &node) continue;
-    if (!runner.membership->keep(name) && !replicas.find(name)) {
-      away_[name] = false;
-      const group::TargetRole role = replicas.role_of(name);
-      GODWIT_CO_CHECK(co_await runner.group->add_target(
-          context, {name, name, reach(name, runner.group_name)}, role));
-    }
+    if (!has_store(runner.replicas().status(), name)) away_[name] = false;
+    GODWIT_CO_CHECK(
+        co_await runner.group->add_target(context, name, reach(name, runner.group_name)));
     node.config.insert(name);
   }
   for (const std::string& name : Names(node.config)) {
     if (stores.contains(name) || &node_of(name) != &node) continue;
-    if (replicas.find(name)) GODWIT_CO_CHECK(runner.membership->retire(name));
+    if (has_store(runner.replicas().status(), name))
+      GODWIT_CO_CHECK(runner.group->targets().retire(name));
     node.config.erase(name);
   }
   co_return Result<void>();
 }
 
 asio::awaitable<void> Cluster::stop(Node& node) {
-  const Context context(*node.world);
+  constexpr Duration kNoLimit = 1h;
   for (const std::string& group : groups_) {
-    const GroupRunner& runner = node.runner(group);
-    if (runner.group) co_await runner.group->planned_stop().hand_over(context);
-    co_await runner.server->drain(context);
-    // As in a daemon, the stop continues if the coordinator is unreachable.
-    const Context last = context.with_timeout(12s);
-    if (runner.group) (void)co_await runner.group->planned_stop().finish(last);
+    GroupRunner& runner = node.runner(group);
+    co_await runner.group->shutdown().hand_over(kNoLimit);
+    runner.background.cancel();
+    co_await runner.group->shutdown().finish();
   }
   // Let responses in flight arrive, as a real socket would after the close.
   (void)co_await context_.sleep(50ms + options_.round_trip);
@@ -540,12 +564,14 @@ asio::awaitable<void> Cluster::stop(Node& node) {
 }
 
 asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
+  if (node.disk) node.disk->crash(how);
   node.engine.crash(how);
   node.engine.faults() = {};
   node.reaches_etcd = false;
   network_.refuse(node.name, how == Crash::process);
   for (const auto& [name, store] : stores_) away_[name] = away_[name] || &node_of(name) == &node;
-  // Unlike a real crash, `end` updates the rollback-detection file, so save and restore the file.
+  // On the shared disk, which cannot crash, `end` updates the rollback-detection file.
+  // Save and restore that file.
   std::map<std::string, std::string> saved;
   for (const std::string& group : groups_) {
     const std::string path = data_dir_of(node, group) + "/markers-" + group;
@@ -554,6 +580,7 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   co_await end(node);
   for (const auto& [path, markers] : saved)
     (void)replace_file(world_.disk(), path, as_bytes(markers));
+  if (node.disk) node.disk->restart();
   if (how == Crash::power && options_.clock_skew > 0s) node.world->reboot();
 }
 

@@ -10,8 +10,7 @@
 
 #include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
-#include "node/core/membership.h"
-#include "peers/links.h"
+#include "sim/core.h"
 #include "sim/network.h"
 #include "sim/node_world.h"
 #include "store/registry.h"
@@ -52,9 +51,13 @@ class Cluster {
     /// With `nodes`: the node of each store that has no node of its own name.
     std::map<std::string, std::string> hosts = {};
     Names read_replicas = {};  ///< hosted vaults, which are a round trip from their node
-    bool etcd = true;          ///< the nodes coordinate through etcd
-    bool witness = false;      ///< with `etcd`: a witness takes the place of etcd
-    bool is_shared = false;    ///< each start of a node is a takeover by another machine
+    /// Each machine has its own disk, which loses unsynced data in a power loss. The disk holds
+    /// `data_dir`, and each store other than a vault as a directory. Otherwise stores are in
+    /// memory.
+    bool directories = false;
+    bool etcd = true;        ///< the nodes coordinate through etcd
+    bool witness = false;    ///< with `etcd`: a witness takes the place of etcd
+    bool is_shared = false;  ///< each start of a node is a takeover by another machine
     Shard shard = {};
     Mode mode = Mode::semi_sync;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
@@ -74,11 +77,16 @@ class Cluster {
     };
     /// Between two nodes, and from a node to etcd. A single node is this far from "b" and "c".
     Duration round_trip{};
+    /// The bytes per second from a node to each other node and to each distant store. 0: no limit.
+    Bytes link_rate = 0;
     Duration coordinator_delay{};  ///< added to each request to etcd or the witness
     Duration clock_skew{};  ///< maximum difference between two wall clocks; drawn at each start
     /// Room for a few small bodies, so that some are spooled and some copies still download.
     Bytes max_kept_bytes = 10 * kKiB;
     Timeouts timeouts = short_timeouts();
+    /// If present, the group runs on the log. Its only store is `round_trip` from the node, and a
+    /// late write can take the whole `late_write_window`.
+    std::optional<LogTuning> log_core = {};
     /// If set, wraps each store as the nodes see it.
     std::function<std::unique_ptr<Store>(const std::string& name, std::unique_ptr<Store>)> wrap =
         {};
@@ -101,16 +109,15 @@ class Cluster {
     std::string group_name = kGroup;
     std::string last_primary = {};  ///< when the last process ended
     std::unique_ptr<Coordinator> coordinator = {};
-    std::unique_ptr<peers::Links> links = {};
-    std::unique_ptr<primary::PrimaryReplica> group = {};  ///< null in other topologies
-    std::unique_ptr<group::Group> without_primary = {};
-    std::unique_ptr<node::Membership> membership = {};
-    std::unique_ptr<peers::PeerServer> server = {};
+    CancelSource background = {};
+    std::unique_ptr<SimGroup> group = {};  ///< null while no process runs
+    http::Handler port = {};               ///< serves the other nodes
 
     [[nodiscard]] bool is_home() const { return group_name == kHomeGroup; }
-    // These two functions return the open group in any topology. REQUIRES: the process runs.
-    [[nodiscard]] group::RoutedGroup& replicas() const;
-    [[nodiscard]] group::Group& stores() const;
+    /// Returns the group's state, or null if the group has no primary or no process runs.
+    [[nodiscard]] const GroupState* state() const { return group ? group->state() : nullptr; }
+    /// Returns the part of the group that clients use. REQUIRES: the process runs.
+    [[nodiscard]] group::GroupInterface& replicas() const { return group->objects(); }
   };
 
   /// A machine and its godwit process. The base class runs `kGroup`.
@@ -122,10 +129,14 @@ class Cluster {
     bool is_up = false;  ///< the node serves clients
     bool takes_clients = true;  ///< false: the operator sends the clients to other nodes
     bool reaches_etcd = true;
-    bool is_claiming = false;  ///< no message to etcd is lost, or another claim would follow
-    std::size_t calls = 0;     ///< client calls in flight, awaited before the process ends
-    CancelSource ended = {};   ///< cancels those calls
+    Duration first_open_timeout{};  ///< if set, the next opening of a log is interrupted then
+    bool is_claiming = false;       ///< no message to etcd is lost, or another claim would follow
+    std::size_t calls = 0;          ///< client calls in flight, awaited before the process ends
+    CancelSource ended = {};        ///< cancels those calls
     GroupRunner home = {kHomeGroup};
+    std::unique_ptr<SimDisk> disk = {};              ///< null without Options::directories
+    std::unique_ptr<NodeWorld> observer = {};        ///< for direct access to `disk`
+    std::vector<std::string> folders = {};           ///< of the stores on `disk`
     std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::s3
     std::unique_ptr<test::GatewayClient> s3 = {};    ///< sends requests to `gateway`
 
@@ -150,8 +161,7 @@ class Cluster {
   /// Freezes the process of a node for `duration`. Requests to the node wait in its sockets.
   void freeze(Node& node, Duration duration);
   /// Writes a node's config file, and reloads the config if the node is up. After an error, the
-  /// node keeps its previous config. Errors: those of `node::Membership`, or of changing the
-  /// targets.
+  /// node keeps its previous config. Errors: those of `node::Targets`.
   [[nodiscard]] Task<void> reconfigure(Node& node, Names stores);
   /// Restarts etcd with no data, or empties the witness.
   [[nodiscard]] asio::awaitable<void> empty_etcd();
@@ -199,12 +209,11 @@ class Cluster {
   class Route;
   class WayToEtcd;
   class WayToWitness;
-  [[nodiscard]] std::unique_ptr<Store> open_store(const std::string& name,
-                                                  const std::string& group);
+  [[nodiscard]] std::unique_ptr<Store> open_store(const std::string& name, const std::string& group,
+                                                  NodeWorld::User user);
   [[nodiscard]] std::unique_ptr<Store> reach(const std::string& store, const std::string& group);
   [[nodiscard]] asio::awaitable<void> start_group(Node& node, GroupRunner& runner);
-  [[nodiscard]] asio::awaitable<void> start_primary_role(Node& node, GroupRunner& runner,
-                                                         std::unique_ptr<group::Group> stores);
+  [[nodiscard]] asio::awaitable<void> open_coordinator(Node& node, GroupRunner& runner);
   void start_gateway(Node& node);
   [[nodiscard]] Task<void> change_targets(Node& node, GroupRunner& runner, const Names& stores);
   [[nodiscard]] asio::awaitable<void> end(Node& node);
@@ -217,6 +226,7 @@ class Cluster {
   TaskGroup landings_;
   double lost_ = 0;
   std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< one per restart; the last is live
+  std::vector<Node> nodes_;
   std::map<std::string, std::unique_ptr<Store>> stores_;
   std::map<std::string, std::unique_ptr<Store>> home_stores_;
   std::vector<std::string> groups_ = {kGroup};
@@ -224,7 +234,6 @@ class Cluster {
   std::map<std::string, bool> away_;
   std::map<std::string, bool> stalled_;
   std::map<std::string, std::map<std::string, Code>> rejected_keys_;
-  std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
   std::map<std::string, std::vector<Promotion>> promotions_;  ///< by group
   std::map<std::string, GroupState> watched_states_;          ///< of the latest epoch, by group
@@ -232,5 +241,16 @@ class Cluster {
   WitnessRequests witness_requests_;
   std::function<void(const std::string&)> on_change_ = [](const std::string&) {};
 };
+
+[[nodiscard]] std::string data_dir_of(const Cluster::Node& node,
+                                      const std::string& group = Cluster::kGroup);
+/// Returns the disk of a node's `data_dir`: its own, or else the one that all nodes share.
+[[nodiscard]] SimDisk& disk_of(const Cluster::Node& node);
+/// Returns the path of a store on the disk of its node, or nullopt if the store is in memory.
+[[nodiscard]] std::optional<std::string> folder_of(const Cluster::Options& cluster,
+                                                   const std::string& store,
+                                                   const std::string& group = Cluster::kGroup);
+/// Returns the inode numbers of the plain files of all stores on a node's own disk, by path.
+[[nodiscard]] std::map<std::string, std::uint64_t> plain_files_of(const Cluster::Node& node);
 
 }  // namespace godwit::sim

@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "replica/state/archive.h"
-#include "sim/cluster.h"
+#include "sim/old_core/old_group.h"
 #include "support/run_task.h"
 
 namespace godwit::sim {
@@ -49,7 +49,9 @@ class FencingTest : public testing::Test {
     co_return Result<void>();
   }
   void wait(Duration duration) { ASSERT_TRUE(result_of(context_.sleep(duration))); }
-  primary::PrimaryReplica& node(const std::string& name) { return *cluster_.node_of(name).group; }
+  primary::PrimaryReplica& node(const std::string& name) {
+    return primary_role(cluster_.node_of(name));
+  }
   void restart(const std::string& name) {
     run(cluster_.kill(cluster_.node_of(name), Crash::process));
     run(cluster_.start(cluster_.node_of(name)));
@@ -547,7 +549,8 @@ TEST_F(UncoordinatedFirewallTest, a_restarted_former_primary_serves_no_stale_rea
 class CommandTest : public FencingTest {
  protected:
   CommandTest() {
-    cluster_.node_of("b").server->set_admin_handler(std::bind_front(&CommandTest::execute, this));
+    cluster_.node_of("b").group->other_nodes().set_handler(
+        std::bind_front(&CommandTest::execute, this));
   }
   Task<std::string> execute(http::EnvelopeExchange& request) {
     ++started_;
@@ -558,7 +561,8 @@ class CommandTest : public FencingTest {
   }
   Result<std::string> command(Duration timeout) {
     const Context limited = context_.with_timeout(timeout);
-    return result_of(cluster_.node_of("a").links->admin(limited, "b", {{"POST", "/"}}, "body"));
+    return result_of(
+        cluster_.node_of("a").group->other_nodes().send(limited, "b", {{"POST", "/"}}, "body"));
   }
 
   Duration duration_ = 1ms;

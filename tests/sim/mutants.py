@@ -337,6 +337,8 @@ SWARM_MUTANTS = [
     ("spare_holds_read_lease", MEMBERS, "targets.size() <= wanted();", "(BUG || targets.size() <= wanted());"),
     ("leased_read_is_uncommitted", "src/primary/routing/local_reads.cc", "if (state.position > committed)",
      "if (!BUG && state.position > committed)"),
+    ("unread_changes_are_no_lag", "src/group/status_reporter.cc", "if (read_by != self.read_by.end() &&",
+     "if (BUG) continue; if (read_by != self.read_by.end() &&"),
 ]
 # Each of these mutants breaks an invariant, and must stop the swarm at an assertion.
 VIOLATIONS = [

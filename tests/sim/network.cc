@@ -4,18 +4,13 @@
 #include <utility>
 #include <vector>
 
+#include "sim/connection.h"
 #include "sim/node_world.h"
 
 namespace godwit::sim {
 namespace {
 
-/// Timeout of a request to a partitioned or frozen node.
-constexpr Duration kSilence = std::chrono::seconds(5);
 constexpr Duration kMaxLanLatency = std::chrono::milliseconds(40);  ///< one way
-
-std::unexpected<Error> broken() {
-  return fail(Error(Code::unavailable, "the connection broke").with(Retry::later));
-}
 
 /// A request and its response, which may outlive the caller.
 struct Asked {
@@ -93,11 +88,19 @@ struct Network::Host {
   asio::awaitable<void> answer(std::shared_ptr<Asked> call, Duration one_way) const {
     if (co_await delay(one_way) && co_await delay(remaining_stall())) {
       AskedExchange exchange(*call);
-      const http::Handler& serve = ports.contains(call->port) ? ports.at(call->port) : handler;
-      co_await serve(exchange);
+      co_await handler_at(call->port)(exchange);
       call->is_whole = co_await delay(one_way) && call->is_whole;
     }
     call->over.cancel();
+  }
+
+  asio::awaitable<void> serve(std::shared_ptr<Connection> connection, int port) const {
+    co_await connection->serve(context.with_cancel(stopping.token()), handler_at(port),
+                               [this] { return delay(remaining_stall()); });
+  }
+
+  [[nodiscard]] const http::Handler& handler_at(int port) const {
+    return ports.contains(port) ? ports.at(port) : handler;
   }
 
   [[nodiscard]] Duration remaining_stall() const {
@@ -119,17 +122,45 @@ class Network::Way final : public http::Transport {
   Way(Network& network, std::string from) : network_(network), from_(std::move(from)) {}
 
   Task<http::Response> send(const Context& context, http::Request& request) override {
+    return network_.link_rate_ == 0 ? send_whole(context, request) : stream(context, request);
+  }
+  Task<void> close() override { co_return Result<void>(); }
+
+ private:
+  /// Fails unless the start of a request gets through to `to`.
+  Task<void> reach(const Context& context, const std::string& to) {
+    if (!network_.blocked_[{from_, to}]) co_return co_await network_.travel(context, from_, to);
+    co_await network_.wait(context);
+    co_return broken_connection();
+  }
+
+  Task<http::Response> stream(const Context& context, http::Request& request) {
+    const std::string& to = request.endpoint.host;
+    GODWIT_CO_CHECK(co_await reach(context, to));
+    const auto state = [&network = network_, from = from_, to] {
+      if (network.is_cut(from) || network.is_cut(to)) return PathState::cut;
+      const bool is_stalled = network.hosts_.at(to)->stalled_until > network.world_.mono_now();
+      return is_stalled ? PathState::stalled : PathState::open;
+    };
+    const auto connection =
+        std::make_shared<Connection>(request, network_.link(from_, to), network_.link(to, from_),
+                                     Path{&network_.world_, network_.round_trip_ / 2, state});
+    Host& host = *network_.hosts_.at(to);
+    host.answers.spawn(host.serve(connection, request.endpoint.port));
+    GODWIT_CO_TRY(http::Response response, co_await connection->call(context, request));
+    auto arrived = co_await network_.travel(context, to, from_);
+    if (!arrived) co_return fail(std::move(arrived).error().with(godwit::Outcome::unknown));
+    co_return response;
+  }
+
+  Task<http::Response> send_whole(const Context& context, http::Request& request) {
     const std::string& to = request.endpoint.host;
     const auto call = std::make_shared<Asked>();
     call->port = request.endpoint.port;
     call->head = {.method = request.method, .target = request.target, .headers = request.headers};
     GODWIT_CO_TRY(call->body, co_await read_all(*request.body, request.body_size));
     network_.traffic_ += call->body.size();
-    if (network_.blocked_[{from_, to}]) {
-      co_await network_.wait(context);
-      co_return broken();
-    }
-    GODWIT_CO_CHECK(co_await network_.travel(context, from_, to));
+    GODWIT_CO_CHECK(co_await reach(context, to));
     const std::string name = request.target.substr(request.target.rfind('/') + 1);
     if (const auto delayed = network_.delayed_.extract({to, name})) {
       Host& host = *network_.hosts_.at(to);
@@ -141,9 +172,7 @@ class Network::Way final : public http::Transport {
     if (!answer) co_return fail(std::move(answer).error().with(godwit::Outcome::unknown));
     co_return answer;
   }
-  Task<void> close() override { co_return Result<void>(); }
 
- private:
   Task<http::Response> deliver(const Context& context, const std::string& to,
                                std::shared_ptr<Asked> call) {
     Host& host = *network_.hosts_.at(to);
@@ -153,12 +182,12 @@ class Network::Way final : public http::Transport {
     while (!call->over.token().cancelled()) {
       co_await network_.wait(until.context());
       GODWIT_CO_CHECK(context.check());
-      if (network_.is_cut(from_) || network_.is_cut(to)) co_return broken();
+      if (network_.is_cut(from_) || network_.is_cut(to)) co_return broken_connection();
       const bool is_stalled = network_.hosts_.at(to)->remaining_stall() > Duration::zero();
-      if (is_stalled && !call->over.token().cancelled()) co_return broken();
+      if (is_stalled && !call->over.token().cancelled()) co_return broken_connection();
     }
     GODWIT_CO_CHECK(co_await network_.travel(context, to, from_));
-    if (!call->is_whole) co_return broken();
+    if (!call->is_whole) co_return broken_connection();
     http::ServerResponse& answer = call->answer;
     network_.traffic_ += answer.body.size();
     co_return http::Response{.status = answer.status,
@@ -188,6 +217,16 @@ void Network::cut(const std::string& host, bool is_cut) {
 
 void Network::stall(const std::string& host, Duration duration) {
   hosts_.at(host)->stalled_until = world_.mono_now() + duration;
+}
+
+Link& Network::link(const std::string& from, const std::string& to) {
+  return links_.try_emplace({from, to}, world_, link_rate_).first->second;
+}
+
+std::map<std::pair<std::string, std::string>, Bytes> Network::carried() const {
+  std::map<std::pair<std::string, std::string>, Bytes> bytes;
+  for (const auto& [sites, link] : links_) bytes[sites] = link.carried();
+  return bytes;
 }
 
 bool Network::is_cut(const std::string& host) const {
@@ -224,9 +263,9 @@ Task<void> Network::travel(const Context& context, const std::string& from, cons
   const bool is_lost = happens(world_, lost_);
   if (!is_lost && !is_cut(from) && !is_cut(to)) co_return Result<void>();
   // The connection either fails immediately or times out.
-  if (refusing_[from] || world_.random() % 2 == 0) co_return broken();
+  if (refusing_[from] || world_.random() % 2 == 0) co_return broken_connection();
   co_await wait(context);
-  co_return broken();
+  co_return broken_connection();
 }
 
 }  // namespace godwit::sim

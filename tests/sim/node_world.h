@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "support/sim/sim_disk.h"
 #include "world/world.h"
 
 namespace godwit::sim {
@@ -26,6 +27,14 @@ class NodeWorld final : public World {
 
   explicit NodeWorld(World& shared, Environment environment = {})
       : shared_(shared), environment_(std::move(environment)) {}
+
+  /// Who uses a disk. An observer meets no fault, and can use the disk while its machine is down.
+  enum class User : std::uint8_t { process, observer };
+  /// Gives the machine a disk of its own, which must outlive this object's use.
+  void mount(SimDisk& disk, User user) {
+    disk_ = &disk;
+    user_ = user;
+  }
 
   /// Sets the error of the wall clock, which may be negative.
   void set_clock_error(Duration error) { clock_error_ = error; }
@@ -54,9 +63,13 @@ class NodeWorld final : public World {
   void fill_secure_random(std::span<std::byte> into) override { shared_.fill_secure_random(into); }
   asio::any_io_executor executor() override { return shared_.executor(); }
   void post_blocking(std::move_only_function<void()> work) override {
-    shared_.post_blocking(std::move(work));
+    if (user_ == User::process) return shared_.post_blocking(std::move(work));
+    shared_.post_blocking([disk = disk_, work = std::move(work)]() mutable {
+      const SimDisk::Undisturbed observer(*disk);
+      work();
+    });
   }
-  Disk& disk() override { return shared_.disk(); }
+  Disk& disk() override { return disk_ != nullptr ? *disk_ : shared_.disk(); }
   std::optional<std::string> environment(const std::string& name) override {
     const auto found = environment_.find(name);
     if (found == environment_.end()) return std::nullopt;
@@ -67,6 +80,8 @@ class NodeWorld final : public World {
  private:
   World& shared_;
   const Environment environment_;
+  SimDisk* disk_ = nullptr;  ///< null: the shared disk
+  User user_ = User::process;
   Duration clock_error_{};
   Duration uptime_offset_{};
   MonoTime frozen_until_{};  ///< on the shared clock

@@ -43,6 +43,21 @@ std::unexpected<Error> no_answer() {
   return fail(Error(Code::timed_out, "the response was lost").with(godwit::Outcome::unknown));
 }
 
+class GuardedListing final : public Listing {
+ public:
+  GuardedListing(std::unique_ptr<Listing> inner, const bool& is_away)
+      : inner_(std::move(inner)), is_away_(is_away) {}
+
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    if (is_away_) co_return fail(Code::unavailable, "the region is gone");
+    co_return co_await inner_->next(context);
+  }
+
+ private:
+  const std::unique_ptr<Listing> inner_;
+  const bool& is_away_;
+};
+
 class Guarded final : public ForwardingStore {
  public:
   Guarded(std::unique_ptr<Store> inner, Border border)
@@ -105,6 +120,10 @@ class Guarded final : public ForwardingStore {
                              {keys.begin(), keys.end()}, options));
     co_return no_answer();
   }
+  std::unique_ptr<Listing> list(const ListOptions& options) override {
+    if (!border_.guards_all_calls) return inner().list(options);
+    return std::make_unique<GuardedListing>(inner().list(options), *border_.away);
+  }
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override {
@@ -115,6 +134,11 @@ class Guarded final : public ForwardingStore {
                           Upload part) override {
     GODWIT_CO_CHECK(reach());
     co_return co_await inner().multipart()->put_part(context, upload, place, part);
+  }
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
+                           const CopySource& source) override {
+    if (border_.guards_all_calls) GODWIT_CO_CHECK(reach());
+    co_return co_await inner().multipart()->copy_part(context, upload, place, source);
   }
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override {
     GODWIT_CO_CHECK(reach());
@@ -236,6 +260,17 @@ asio::awaitable<void> remove_all(Context context, Store& region) {
     std::vector<std::string> keys;
     for (const ListEntry& entry : *page) keys.push_back(entry.key);
     (void)co_await region.remove(context, keys);
+  }
+}
+
+asio::awaitable<std::vector<ListEntry>> list_all(Context context, Store& store,
+                                                 std::string prefix) {
+  const auto listing = store.list({.prefix = std::move(prefix)});
+  std::vector<ListEntry> entries;
+  while (true) {
+    const std::vector<ListEntry> page = (co_await listing->next(context)).value();
+    if (page.empty()) co_return entries;
+    entries.insert(entries.end(), page.begin(), page.end());
   }
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "store/store.h"
 #include "world/context.h"
@@ -15,6 +16,7 @@ namespace godwit::sim {
 /// Callbacks and fault settings of the wrapper through which a process accesses a region's store.
 struct Border {
   const bool* away = nullptr;
+  bool guards_all_calls = false;  ///< `away` also fails listings and the copies of parts
   /// While true, puts and deletes wait, as on a stalled disk. Null: never.
   const bool* stalls = nullptr;
   /// The prefixes of the keys that the store does not write, each with its error. Null: none.
@@ -45,6 +47,8 @@ struct Border {
 // Direct store access that bypasses the simulated processes.
 
 [[nodiscard]] asio::awaitable<void> remove_all(Context context, Store& region);
+[[nodiscard]] asio::awaitable<std::vector<ListEntry>> list_all(Context context, Store& store,
+                                                               std::string prefix = {});
 enum class Copied : std::uint8_t { all, bytes };
 [[nodiscard]] asio::awaitable<void> copy_all(Context context, Store& from, Store& to, Copied what);
 /// Returns the MD5 of the whole object regardless of its parts, or the reason it is unreadable.

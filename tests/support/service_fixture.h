@@ -84,7 +84,7 @@ class ServiceTest : public testing::Test {
   [[nodiscard]] Result<config::Config> read_config() {
     GODWIT_TRY(config::Config config, config::parse_config(home_, base_config(), "t.toml"));
     config.log.slow_threshold = slow;
-    for (GroupConfig& each : config.groups) each.slow_call = slow;
+    config.trace.slow_request = slow;
     return config;
   }
 

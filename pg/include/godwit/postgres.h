@@ -96,10 +96,16 @@ enum class ServerRole : std::uint8_t { unknown, primary, standby };
 /// Returns the name used in JSON, such as "standby".
 [[nodiscard]] std::string_view to_string(ServerRole role);
 
+/// A replication slot, which makes its server retain WAL until the slot's consumer has received it.
+struct Slot {
+  std::string name;
+  Bytes retained = 0;
+};
+
 struct ServerStatus {
   std::string name;  ///< "HOST:PORT"
   ServerRole role = ServerRole::unknown;
-  /// healthy: usable; degraded: reachable but not usable; unhealthy: unreachable.
+  /// degraded: reachable, but lagging, not streaming or unusable; unhealthy: unreachable.
   Health health = Health::unknown;
   std::string why;  ///< why the server is not healthy; PostgreSQL's message if there is one
   std::uint64_t cluster = 0;  ///< the server's system identifier; 0 until the server responds
@@ -111,6 +117,13 @@ struct ServerStatus {
   std::optional<Bytes> lag_bytes;
   /// `synchronous_commit` is `off` or `local` for the server, or for any of its roles or databases.
   bool has_local_commits = false;
+  bool is_streaming = false;  ///< a standby that receives WAL from another server
+  /// "HOST:PORT" of the server that a standby streams from. Empty unless the role has pg_monitor.
+  std::string upstream;
+  bool is_fresh = false;  ///< a standby that serves reads, because it is within `max_lag`
+  /// The time of the last commit that the server replayed. A promotion keeps the value.
+  std::optional<WallTime> last_replayed_commit;
+  std::vector<Slot> slots;  ///< at most a few seconds old
 };
 
 struct ClusterStatus {
@@ -179,7 +192,7 @@ class Cluster {
                                           const WriteOptions& options = {});
   /// Runs one read-only statement on a standby, chosen round-robin and skipping standbys that fail.
   /// Falls back to the primary if no standby is fresh enough, or if none replays the token's write
-  /// within a few milliseconds.
+  /// within a few milliseconds. Without a primary, the read fails rather than exceed `max_lag`.
   /// Additional errors: invalid_argument for a statement that writes (no server executes it) or a
   /// token from another cluster; precondition_failed if the token's write may have been lost in a
   /// failover.

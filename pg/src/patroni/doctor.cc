@@ -125,6 +125,7 @@ void check_drill(const json& settings, WallTime now, Findings& findings) {
 }  // namespace
 
 std::string possible_loss(const State& state) {
+  if (state.is_standby_cluster()) return "";  // none of its members acknowledges commits
   if (state.synchronous == Synchronous::off) {
     return fmt::format("up to {}, plus the writes of the last {}",
                        format_bytes(state.max_lag_on_failover), format_duration(state.loop_wait));
@@ -150,9 +151,11 @@ std::vector<Finding> judge(const State& state, WallTime now) {
   Findings findings;
   check_leader(state, findings);
   check_loss(state, findings);
-  check_restart(state, findings);
   check_settings(state, settings, findings);
-  check_drill(settings, now, findings);
+  if (!state.is_standby_cluster()) {
+    check_restart(state, findings);
+    check_drill(settings, now, findings);
+  }
   std::ranges::stable_sort(findings, std::ranges::greater(), &Finding::severity);
   return findings;
 }

@@ -81,8 +81,16 @@ class FakeEtcd final : public etcd::Client {
       GODWIT_CO_CHECK(co_await context.sleep(std::chrono::milliseconds(5)));
     }
   }
-  // godwit-pg never writes a key to the etcd of a Patroni cluster.
-  Task<void> replace(const Context&, const etcd::KeyValue&) override { std::abort(); }
+  Task<void> replace(const Context& context, const etcd::KeyValue& next) override {
+    GODWIT_CO_CHECK(co_await answer(context));
+    if (!may_write) co_return fail(Code::permission_denied, "etcdserver: permission denied");
+    const auto found = keys_.find(next.key);
+    if (next.changed != (found == keys_.end() ? 0 : found->second.changed)) {
+      co_return fail(Code::precondition_failed, "the key was modified concurrently");
+    }
+    put(next.key, next.value);
+    co_return Result<void>();
+  }
   Task<void> renew(const Context&, std::int64_t) override { std::abort(); }
   Task<std::int64_t> grant(const Context& context, std::chrono::seconds) override {
     GODWIT_CO_CHECK(co_await answer(context));

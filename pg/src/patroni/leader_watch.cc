@@ -92,7 +92,7 @@ const ServerAddress* LeaderWatch::leader() const {
 }
 
 const ServerAddress* LeaderWatch::leader_for_new_sessions() const {
-  return is_doubted() ? nullptr : leader();
+  return is_doubted() || is_leader_stale_ ? nullptr : leader();
 }
 
 void LeaderWatch::forget_leader() {
@@ -223,7 +223,10 @@ void LeaderWatch::accept(State state, MonoTime until) {
   certain_until_ = until;
   std::vector<ServerAddress> others = followers(state);
   if (sources_.is_fit) std::erase_if(others, std::not_fn(sources_.is_fit));
-  const bool is_same = !is_forgotten_ && before == (leader() != nullptr ? leader_ : std::nullopt) &&
+  const bool is_stale =
+      state.is_standby_cluster() && leader_ && sources_.is_fit && !sources_.is_fit(*leader_);
+  const bool is_same = std::exchange(is_leader_stale_, is_stale) == is_stale && !is_forgotten_ &&
+                       before == (leader() != nullptr ? leader_ : std::nullopt) &&
                        others == standbys_ && state_ && state_->lease == state.lease;
   standbys_ = std::move(others);
   state_ = std::move(state);

@@ -111,6 +111,7 @@ class LeaderWatch final : public Leadership {
   MonoTime lease_end_ = MonoTime::min();  ///< earliest expiry of the leader's lease
   std::int64_t promoted_ = 0;             ///< lease of the last leader that confirmed its promotion
   bool awaits_promotion_ = false;
+  bool is_leader_stale_ = false;  ///< the leader of a standby cluster is not fit to serve reads
   MonoTime doubted_until_ = MonoTime::min();
   bool is_forgotten_ = false;  ///< forget_leader() was called since the last state update
   std::vector<ServerAddress> standbys_;

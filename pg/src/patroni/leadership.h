@@ -18,6 +18,11 @@ struct ServerAddress {
   friend bool operator==(const ServerAddress&, const ServerAddress&) = default;
 };
 
+/// Returns "HOST:PORT", as in `postgres::ServerStatus::name`.
+[[nodiscard]] inline std::string server_name(const ServerAddress& server) {
+  return server.host + ":" + std::to_string(server.port);
+}
+
 /// Reports a cluster's leader only while that leader is certain.
 ///
 /// The source is the leader key in etcd or, while etcd is unreachable, the leader's Patroni in
@@ -31,8 +36,8 @@ class Leadership {
 
   /// Returns the leader, or null if there is none or it is unknown. Costs one clock read.
   [[nodiscard]] virtual const ServerAddress* leader() const = 0;
-  /// Returns the leader unless its PostgreSQL seems to be stopping or restarting. That suspicion
-  /// delays new sessions, but is no reason to end a session.
+  /// Returns the leader unless its PostgreSQL seems to be stopping or restarting, or is a lagging
+  /// standby in a standby cluster. That delays new sessions, but is no reason to end a session.
   [[nodiscard]] virtual const ServerAddress* leader_for_new_sessions() const { return leader(); }
   /// Returns the running standbys that may serve reads.
   [[nodiscard]] virtual const std::vector<ServerAddress>& standbys() const = 0;

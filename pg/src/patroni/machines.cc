@@ -116,8 +116,8 @@ class RealMachines final : public Machines {
 
   Task<void> fence(const Context& context, const Member& leader) override {
     const std::vector<std::string> arguments{leader.name, leader.host};
-    const std::string command = "exec >&2; " + fence_command_;  // errors quote both streams
-    GODWIT_CO_CHECK(co_await run_command(context, command, arguments));
+    GODWIT_CO_CHECK(
+        co_await run_command(context, fence_command_, arguments, CommandOutput::merged));
     co_return Result<void>();
   }
 

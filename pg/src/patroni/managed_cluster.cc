@@ -9,6 +9,7 @@
 #include "patroni/failover.h"
 #include "patroni/leader_watch.h"
 #include "patroni/machines.h"
+#include "patroni/recorder.h"
 #include "patroni/server_monitor.h"
 
 namespace godwit::patroni {
@@ -57,7 +58,14 @@ class OpenCluster final : public ManagedCluster {
     const Failover::Options options{.prefix = prefix_of(config_.name_space, config_.scope),
                                     .has_fence_command = !config_.fence_command.empty(),
                                     .fence_timeout = config_.fence_timeout};
-    failover_.emplace(world, watch_, *etcd_, api_, *machines_, options, on_event);
+    recorder_.emplace(world, *etcd_, options.prefix, [this] { return servers_.observe(); });
+    failover_.emplace(world, watch_, *etcd_, api_, *machines_, options,
+                      [this, on_event](Event event) {
+                        if (event.type == EventType::failover_triggered) {
+                          recorder_->note_revocation(event.target);
+                        }
+                        on_event(std::move(event));
+                      });
   }
 
   /// Starts all tasks, or none if `Proxy::listen` fails.
@@ -68,6 +76,7 @@ class OpenCluster final : public ManagedCluster {
     watch_.start();
     servers_.start(watch_.state());
     if (failover_) failover_->start();
+    if (recorder_) recorder_->start();
     if (etcd_) etcd_members_.emplace(world_, transport_, config_.etcd, null_log());
     return {};
   }
@@ -90,6 +99,8 @@ class OpenCluster final : public ManagedCluster {
     status.sessions_ended = failover_->counts().sessions_ended;
     status.last_failover = failover_->counts().last_failover;
     if (status.last_error.empty()) status.last_error = failover_->counts().last_error;
+    if (status.last_error.empty()) status.last_error = recorder_->last_error();
+    status.incidents = recorder_->incidents(config_.name);
     if (status.last_error.empty() && status.state && status.state->members.empty()) {
       status.last_error = fmt::format("etcd has no Patroni members under {}; is the scope right?",
                                       prefix_of(config_.name_space, config_.scope));
@@ -100,6 +111,7 @@ class OpenCluster final : public ManagedCluster {
   asio::awaitable<void> close() override {
     if (proxy_) co_await proxy_->close();
     if (failover_) co_await failover_->stop();
+    if (recorder_) co_await recorder_->stop();
     if (etcd_members_) co_await etcd_members_->stop();
     co_await watch_.stop();
     co_await servers_.stop();
@@ -117,6 +129,7 @@ class OpenCluster final : public ManagedCluster {
   ServerMonitor servers_;
   const MemberApi api_;
   LeaderWatch watch_;
+  std::optional<Recorder> recorder_;                 ///< absent without etcd
   std::optional<Failover> failover_;                 ///< absent without etcd
   std::optional<etcd::MemberMonitor> etcd_members_;  ///< absent without etcd
   std::unique_ptr<Proxy> proxy_;                     ///< null if no port is configured

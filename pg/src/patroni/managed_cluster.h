@@ -10,13 +10,14 @@
 #include "godwit/events.h"
 #include "godwit/postgres.h"
 #include "patroni/cluster_config.h"
+#include "patroni/incidents.h"
 
 namespace godwit::patroni {
 
 /// A cluster's status, for display and metrics.
 struct Status {
   std::optional<State> state;  ///< absent until the first successful poll
-  std::string last_error;      ///< etcd is unreachable or denies lease revocation; otherwise empty
+  std::string last_error;      ///< etcd is unreachable or denies a request; otherwise empty
   postgres::ClusterStatus servers;
   std::string leader;  ///< receives new read-write sessions; empty if none or unknown
   bool is_leader_unresponsive = false;  ///< the leader ignores new connections; `leader` is empty
@@ -26,12 +27,17 @@ struct Status {
   std::uint64_t sessions_ended = 0;         ///< leases revoked from dead leaders
   std::optional<Duration> last_failover{};  ///< time from proof of death to the next leader
   std::vector<etcd::MemberMonitor::Member> etcd_members = {};
+  std::vector<Incident> incidents = {};  ///< oldest first
+
+  [[nodiscard]] bool is_standby_cluster() const { return state && state->is_standby_cluster(); }
+  /// Returns the member that accepts writes through this node, or "".
+  [[nodiscard]] std::string writable() const { return is_standby_cluster() ? "" : leader; }
 };
 
 /// Serves one Patroni cluster: tracks its leader, revokes the lease of a dead leader to speed up
-/// failover, and proxies clients. Never promotes a server and stores no state, so any number of
-/// nodes may serve the same cluster.
-/// Use only on the event loop thread. Await `close` before destroying this object.
+/// failover, proxies clients, and records incidents. Never promotes a server, and keeps its state
+/// in etcd, so any number of nodes may serve the same cluster. Use only on the event loop thread.
+/// Await `close` before destroying this object.
 class ManagedCluster {
  public:
   using OnEvent = std::function<void(Event)>;

@@ -74,6 +74,7 @@ asio::awaitable<void> ServerMonitor::stop() {
 asio::awaitable<void> ServerMonitor::follow_members(const std::optional<State>& state) {
   std::string system_id;
   do {
+    is_standby_cluster_ = state && state->is_standby_cluster();
     const std::vector<Member> members = members_in(state);
     const Context brief = context_.with_timeout(kProbeTimeout);
     ServerList servers = co_await list_servers(brief, hosts_, logins_, members);
@@ -197,15 +198,22 @@ postgres::ClusterStatus ServerMonitor::status() const {
   return status;
 }
 
+std::optional<Observation> ServerMonitor::observe() const {
+  if (is_wrong_cluster()) return std::nullopt;
+  return Observation{.servers = status().servers, .names = servers_.names};
+}
+
 bool ServerMonitor::is_fit(const ServerAddress& standby) const {
   const auto name = servers_.names.find(standby.name);
   if (name == servers_.names.end()) return true;
-  const std::vector<postgres::ServerStatus> servers = status().servers;
-  const auto found = std::ranges::find(servers, name->second, &postgres::ServerStatus::name);
-  if (found == servers.end()) return true;
-  const bool lags =
-      found->role == postgres::ServerRole::standby && found->health == Health::degraded;
-  return !lags && found->health != Health::unhealthy;
+  const postgres::ClusterStatus observed = status();
+  const auto found =
+      std::ranges::find(observed.servers, name->second, &postgres::ServerStatus::name);
+  if (found == observed.servers.end()) return true;
+  if (found->health == Health::unhealthy) return false;
+  if (found->role != postgres::ServerRole::standby || found->is_fresh) return true;
+  // During a failover within the cluster, a standby with all known WAL keeps serving.
+  return !is_standby_cluster_ && observed.primary.empty() && found->lag_bytes == 0;
 }
 
 }  // namespace godwit::patroni

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "godwit/postgres.h"
+#include "patroni/journal.h"
 #include "patroni/leadership.h"
 #include "patroni/machines.h"
 
@@ -44,6 +45,8 @@ class ServerMonitor {
 
   /// Returns the last observed status, which lists no servers until all have been polled once.
   [[nodiscard]] postgres::ClusterStatus status() const;
+  /// Returns the last polls for the journal, or nullopt if `is_wrong_cluster`.
+  [[nodiscard]] std::optional<Observation> observe() const;
   /// Returns true if the standby may serve reads. A standby of unknown health is assumed to be fit.
   [[nodiscard]] bool is_fit(const ServerAddress& standby) const;
   /// Returns true if the member's server is the only primary, and belongs to the cluster of
@@ -85,6 +88,7 @@ class ServerMonitor {
   Result<void> opened_;                         ///< the result of the last `reopen`
   std::optional<Result<void>> match_;           ///< the last result of `compare_clusters`
   std::map<std::string, Probe> probes_;         ///< by member name
+  bool is_standby_cluster_ = false;
   Duration round_trip_ = std::chrono::milliseconds(400);
   CancelSource stop_;
   Context context_ = Context(world_).with_cancel(stop_.token());

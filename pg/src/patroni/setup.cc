@@ -24,6 +24,8 @@ constexpr std::uint16_t kReadWritePort = 5000;
 constexpr std::uint16_t kReadOnlyPort = 5001;
 constexpr unsigned kFirstWithQuorum = 4;
 constexpr const char* kEtcdUser = "etcd";
+/// The slot that the primary's region keeps for the standby cluster.
+constexpr const char* kRegionSlot = "other_region";
 
 std::string at(const std::string& host, std::uint16_t port) {
   return http::Endpoint{.host = host, .port = port}.authority();
@@ -46,6 +48,13 @@ std::string slot_of(const Plan& plan, std::size_t machine) {
   std::string name = name_of(plan, machine);
   std::ranges::replace(name, '-', '_');
   return name;
+}
+
+/// Returns the machines of both regions.
+std::vector<std::string> all_machines(const Plan& plan) {
+  std::vector<std::string> machines = plan.machines;
+  machines.insert(machines.end(), plan.other_region.begin(), plan.other_region.end());
+  return machines;
 }
 
 bool is_address(const std::string& text) {
@@ -112,7 +121,7 @@ Json login(const Plan& plan, const char* role, const Passwords& passwords) {
 /// Returns the lines of pg_hba.conf. Applications connect through a proxy on one of the machines.
 Json access_rules(const Plan& plan) {
   Json rules = Json::array({"local all all peer"});
-  std::vector<std::string> sources = plan.machines;
+  std::vector<std::string> sources = all_machines(plan);
   sources.emplace_back("127.0.0.1");
   for (const std::string& source : sources) {
     const std::string host = source + (source.contains(':') ? "/128" : "/32");
@@ -217,16 +226,20 @@ Result<void> check(const Plan& plan) {
     return fail(Code::invalid_argument,
                 fmt::format("'{}' is not a valid name: use a-z, 0-9 and -", plan.scope));
   }
-  for (const std::string& machine : plan.machines) {
+  if (plan.is_standby && plan.other_region.empty()) {
+    return fail(Error(Code::invalid_argument, "a standby cluster needs a region to follow")
+                    .with_hint("list that region's machines with --other-region"));
+  }
+  const std::vector<std::string> machines = all_machines(plan);
+  for (const std::string& machine : machines) {
     if (is_address(machine)) continue;
     return fail(Error(Code::invalid_argument, fmt::format("'{}' is not an IP address", machine))
                     .with_hint("etcd requires IP addresses; try getent hosts " + machine));
   }
-  const std::size_t count = std::set(plan.machines.begin(), plan.machines.end()).size();
-  if (count != plan.machines.size()) {
+  if (std::set(machines.begin(), machines.end()).size() != machines.size()) {
     return fail(Code::invalid_argument, "an address is given twice");
   }
-  if (count == 3 || count == 5) return {};
+  if (plan.machines.size() == 3 || plan.machines.size() == 5) return {};
   return fail(Error(Code::invalid_argument, "a cluster needs 3 or 5 machines")
                   .with_hint("etcd is available while a majority of the machines is running"));
 }
@@ -269,21 +282,29 @@ Json dynamic_settings(const Plan& plan) {
   for (std::size_t i = 0; i < plan.machines.size(); ++i) {
     slots[slot_of(plan, i)] = {{"type", "physical"}};
   }
-  return {{"ttl", 30},
-          {"loop_wait", 10},
-          {"retry_timeout", 10},
-          {"maximum_lag_on_failover", 1 << 20},
-          {"synchronous_mode", std::move(synchronous)},
-          {"failsafe_mode", true},
-          {"primary_start_timeout", 0},
-          {"slots", std::move(slots)},
-          {"postgresql",
-           {{"use_pg_rewind", true},
-            {"use_slots", true},
-            {"parameters",
-             {{"max_slot_wal_keep_size", "10GB"},
-              {"max_standby_streaming_delay", "5s"},
-              {"wal_retrieve_retry_interval", "200ms"}}}}}};
+  Json settings{{"ttl", 30},
+                {"loop_wait", 10},
+                {"retry_timeout", 10},
+                {"maximum_lag_on_failover", 1 << 20},
+                {"synchronous_mode", std::move(synchronous)},
+                {"failsafe_mode", true},
+                {"primary_start_timeout", 0},
+                {"slots", std::move(slots)},
+                {"postgresql",
+                 {{"use_pg_rewind", true},
+                  {"use_slots", true},
+                  {"parameters",
+                   {{"hot_standby_feedback", "on"},
+                    {"max_slot_wal_keep_size", "10GB"},
+                    {"max_standby_streaming_delay", "5s"},
+                    {"wal_retrieve_retry_interval", "200ms"}}}}}};
+  if (!plan.is_standby) return settings;
+  settings["standby_cluster"] = {{"host", fmt::to_string(fmt::join(plan.other_region, ","))},
+                                 {"port", kPostgresPort},
+                                 {"primary_slot_name", kRegionSlot}};
+  // Keepalives then reveal a silent link within the default max_lag.
+  settings["postgresql"]["parameters"]["wal_receiver_timeout"] = "5s";
+  return settings;
 }
 
 std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine, const Passwords& passwords) {

@@ -10,19 +10,22 @@
 
 // Generates config files for Debian's etcd, Patroni and PostgreSQL packages. Does no I/O.
 // All traffic uses TLS with a private CA. etcd and Patroni require a client certificate, and
-// PostgreSQL requires a password and accepts connections only from the cluster's machines.
+// PostgreSQL requires a password and accepts connections only from the regions' machines.
 namespace godwit::patroni {
 
 /// The description of a cluster to create.
 struct Plan {
   std::string scope = "orders";
-  std::vector<std::string> machines;  ///< IP addresses; each machine runs all components
-  std::string postgres = "15";        ///< major version
-  unsigned patroni = 3;               ///< major version; quorum commit needs 4
+  std::vector<std::string> machines;           ///< IP addresses; each machine runs all components
+  std::string postgres = "15";                 ///< major version
+  unsigned patroni = 3;                        ///< major version; quorum commit needs 4
+  std::vector<std::string> other_region = {};  ///< IP addresses of the other region's machines
+  bool is_standby = false;  ///< the cluster begins as a copy of the other region, and follows it
 };
 
 /// Validates a plan. Errors: invalid_argument for a bad scope, a machine count other than 3 or 5, a
-/// duplicate machine, or a host name (etcd listens only on IP addresses).
+/// duplicate machine, a host name (etcd listens only on IP addresses), or a standby cluster
+/// without another region.
 [[nodiscard]] Result<void> check(const Plan& plan);
 
 /// The password of each role: kSuperuser, kReplicator, kMonitor.

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstring>
+#include <ctime>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <string_view>
@@ -11,6 +13,7 @@
 
 #include "base/text.h"
 #include "patroni/json.h"
+#include "world/wall_time.h"
 
 namespace godwit::patroni {
 namespace {
@@ -46,7 +49,8 @@ bool is_set(const json& tag) { return !tag.empty() && tag != false && tag != 0 &
 Member read_member(std::string name, const json& value) {
   Member member{.name = std::move(name),
                 .role = role_of(text_of(value, "role")),
-                .state = text_of(value, "state")};
+                .state = text_of(value, "state"),
+                .timeline = static_cast<std::uint32_t>(number_of(value, "timeline"))};
   read_address(text_of(value, "conn_url"), member);
   read_tags(value, member);
   const std::string api = text_of(value, "api_url");
@@ -77,6 +81,11 @@ void read_config(const json& value, State& state) {
   state.is_paused = is_on(value, "pause");
   if (is_on(value, "synchronous_mode")) state.synchronous = Synchronous::on;
   if (text_of(value, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
+  const json standby = value.contains("standby_cluster") ? value["standby_cluster"] : json();
+  if (!text_of(standby, "restore_command").empty()) state.upstream = "an archive";
+  if (!text_of(standby, "host").empty()) state.upstream = text_of(standby, "host");
+  // Patroni ignores `synchronous_mode` in a standby cluster.
+  if (state.is_standby_cluster()) state.synchronous = Synchronous::off;
 }
 
 /// Splits "a,b".
@@ -101,7 +110,7 @@ std::vector<Promotion> read_history(const json& value) {
     history.push_back({.timeline = line[0].get<std::uint32_t>(),
                        .position = line[1].get<std::uint64_t>(),
                        .why = word(line, 2),
-                       .when = word(line, 3),
+                       .when = parse_time(word(line, 3)),
                        .leader = word(line, 4)});
   }
   return history;
@@ -149,6 +158,16 @@ std::string prefix_of(const std::string& name_space, const std::string& scope) {
   return inner.empty() ? fmt::format("/{}/", scope) : fmt::format("/{}/{}/", inner, scope);
 }
 
+std::optional<WallTime> parse_time(const std::string& text) {
+  std::tm fields{};
+  const char* rest = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &fields);
+  if (rest == nullptr) return std::nullopt;
+  rest += std::strspn(rest, ".0123456789");
+  std::tm zone{};
+  if (*rest != '\0' && ::strptime(rest, "%z", &zone) == nullptr) return std::nullopt;
+  return wall_time(std::chrono::seconds(::timegm(&fields) - zone.tm_gmtoff), {});
+}
+
 Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& prefix) {
   State state;
   state.revision = snapshot.revision;
@@ -170,6 +189,17 @@ Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& pre
     } else if (name == "sync") {
       GODWIT_TRY(const json value, parse(each));
       state.synchronous_standbys = read_names(text_of(value, "sync_standby"));
+      state.synchronous_leader = text_of(value, "leader");
+    } else if (name == "status") {
+      const json value = json::parse(each.value, nullptr, false);
+      state.leader_position = static_cast<std::uint64_t>(number_of(value, "optime"));
+    } else if (name == "failover") {
+      // Patroni leaves an empty object when it has finished a request.
+      const json value = json::parse(each.value, nullptr, false);
+      if (text_of(value, "leader").empty() && text_of(value, "member").empty()) continue;
+      state.requested_for = parse_time(text_of(value, "scheduled_at")).value_or(WallTime());
+    } else if (name == kJournalKey) {
+      state.journal = each;
     } else if (name == "history") {
       GODWIT_TRY(const json value, parse(each));
       state.history = read_history(value);

@@ -82,6 +82,14 @@ Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
   co_return cluster;
 }
 
+Result<std::vector<patroni::Incident>> incidents_of(Session& session,
+                                                    const PatroniCluster& cluster) {
+  GODWIT_TRY(patroni::Journal journal, patroni::parse_journal(cluster.state.journal.value));
+  const patroni::Observation seen{.now = session.world().wall_now()};
+  journal = patroni::advance(std::move(journal), cluster.state, seen);
+  return patroni::incidents_of(journal, cluster.state, cluster.config.name, seen.now);
+}
+
 asio::awaitable<std::vector<postgres::Finding>> examine_etcd(Session& session,
                                                              const PatroniCluster& cluster) {
   const etcd::Options& options = cluster.config.etcd;

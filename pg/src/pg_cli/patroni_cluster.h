@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "patroni/cluster_config.h"
-#include "patroni/state.h"
+#include "patroni/incidents.h"
 #include "pg_cli/session.h"
 #include "postgres/doctor.h"
 
@@ -34,6 +34,10 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 /// Resolves `choice` and reads its state. Adds the members in etcd to the configured servers.
 /// Errors: invalid_argument if `choice` is unknown or ambiguous; those of `patroni::read_state`.
 [[nodiscard]] Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice);
+/// Returns the cluster's incidents, including those that no daemon has recorded.
+/// Errors: those of `patroni::parse_journal`.
+[[nodiscard]] Result<std::vector<patroni::Incident>> incidents_of(Session& session,
+                                                                  const PatroniCluster& cluster);
 /// Checks the health of each member of the cluster's etcd. Includes passes.
 [[nodiscard]] asio::awaitable<std::vector<postgres::Finding>> examine_etcd(
     Session& session, const PatroniCluster& cluster);

@@ -1,6 +1,7 @@
 #include <memory>
 
 #include "cli/common/command.h"
+#include "patroni/drills.h"
 #include "patroni/setup.h"
 #include "pg_cli/app.h"
 #include "pg_cli/patroni_cluster.h"
@@ -121,10 +122,22 @@ Task<int> run_resume(Session& session, const PatroniArguments& a) {
 
 Task<int> run_history(Session& session, const PatroniArguments& a) {
   GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a.choice));
-  const std::vector<patroni::Drill> drills =
-      patroni::drills_of(patroni::settings_of(cluster.state));
-  const ServiceJson history = history_json(cluster.state, drills);
+  GODWIT_CO_TRY(const std::vector<patroni::Incident> incidents, incidents_of(session, cluster));
+  const ServiceJson history = incidents_json(incidents);
   print_list(session, history, history_view(history));
+  co_return kDone;
+}
+
+Task<int> run_close_incident(Session& session, const PatroniArguments& a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a.choice));
+  etcd::KeyValue key = cluster.state.journal;
+  GODWIT_CO_TRY(patroni::Journal journal, patroni::parse_journal(key.value));
+  GODWIT_CO_TRY(const std::uint64_t id,
+                patroni::close_incident(journal, session.world().wall_now()));
+  key.value = patroni::to_text(journal);
+  GODWIT_CO_CHECK(co_await cluster.etcd->replace(session.context(), key));
+  const ServiceJson closed{{"closed", id}};
+  print_result(session, closed, fmt::format("Incident {} is closed.\n", id));
   co_return kDone;
 }
 
@@ -189,12 +202,19 @@ void add_patroni_commands(CLI::App& app, ChosenCommand& chosen) {
           "Examples:\n  godwit-pg pause orders");
   add_cluster_command(app, chosen, a, "resume", "resume Patroni's cluster management", &run_resume)
       .footer("\nExamples:\n  godwit-pg resume orders");
-  add_cluster_command(app, chosen, a, "history", "list the leader changes and their causes",
-                      &run_history)
+  add_cluster_command(app, chosen, a, "history",
+                      "list the incidents: what happened, and what was lost", &run_history)
       .footer(
-          "\nSECONDS is the time without commits, and is known only for drills.\n\n"
+          "\nThe list has the last 32 incidents, oldest first. It includes switchovers and "
+          "drills.\n\n"
           "Examples:\n  godwit-pg history\n"
           "  godwit-pg history orders --json");
+  add_cluster_command(app, chosen, a, "close-incident", "close the open incident",
+                      &run_close_incident)
+      .footer(
+          "\nAn incident closes by itself when its members have returned. Use this command if a "
+          "member is\ngone for good, or after the promotion of a standby cluster.\n\n"
+          "Examples:\n  godwit-pg close-incident orders");
 }
 
 }  // namespace godwit::pg

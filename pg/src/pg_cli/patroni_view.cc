@@ -8,7 +8,10 @@
 #include "base/duration.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/json_fields.h"
+#include "cli/common/layout.h"
+#include "cli/common/status_view.h"
 #include "patroni/doctor.h"
+#include "pg_daemon/shapes.h"
 
 namespace godwit::pg {
 
@@ -18,8 +21,19 @@ namespace {
 
 using patroni::Candidate;
 
-/// The reason that PostgreSQL records for an ordinary promotion.
-constexpr const char* kOrdinaryPromotion = "no recovery target specified";
+/// Formats a record like `cli::status_view`, with `heading` in the first column.
+std::string incident_view(const ServiceJson& incident, std::string_view heading,
+                          const std::string& subject) {
+  constexpr std::size_t kIndent = 11;
+  const std::string title =
+      fmt::format("{:{}}{}: {}", heading, kIndent, subject, text_of(incident, "summary"));
+  std::string text =
+      wrap_line(title, kIndent) + labelled_lines(incident, {"when", "cause", "lost", "risk"});
+  for (const ServiceJson& step : list_of(incident, "steps")) {
+    text += wrap_line(fmt::format("{:{}}do: {}", "", kIndent, text_of(step, "text")), kIndent + 4);
+  }
+  return text;
+}
 
 double seconds_of(Duration duration) {
   return std::chrono::duration<double>(std::chrono::round<std::chrono::milliseconds>(duration))
@@ -52,32 +66,27 @@ std::string plan_view(const patroni::State& state, const std::vector<Candidate>&
                      loss.empty() ? "" : fmt::format("A failover may lose {}.\n", loss));
 }
 
-ServiceJson history_json(const patroni::State& state, const std::vector<patroni::Drill>& drills) {
-  ServiceJson history = ServiceJson::array();
-  for (const patroni::Promotion& each : state.history) {
-    const std::uint32_t timeline = each.timeline + 1;
-    const auto drill = std::ranges::find(drills, timeline, &patroni::Drill::timeline);
-    const bool is_drill = drill != drills.end();
-    ServiceJson seconds;
-    if (is_drill) seconds = seconds_of(drill->outage);
-    const std::string why = each.why == kOrdinaryPromotion ? "promotion" : each.why;
-    history.push_back({{"timeline", timeline},
-                       {"time", each.when},
-                       {"leader", each.leader},
-                       {"why", is_drill ? "drill" : why},
-                       {"seconds", std::move(seconds)}});
-  }
-  return history;
+ServiceJson incidents_json(const std::vector<patroni::Incident>& incidents) {
+  return JsonValue::list_of(incidents, incident_shape).json;
 }
 
-std::string history_view(const ServiceJson& history) {
-  std::vector<std::vector<std::string>> rows{{"TIMELINE", "SINCE", "LEADER", "WHY", "SECONDS"}};
-  for (const ServiceJson& each : history) {
-    rows.push_back({each["timeline"].dump(), text_of(each, "time").substr(0, 19),
-                    text_of(each, "leader"), text_of(each, "why"),
-                    each["seconds"].is_null() ? "-" : each["seconds"].dump()});
+std::string history_view(const ServiceJson& incidents) {
+  std::string text;
+  for (const ServiceJson& each : incidents) {
+    text += incident_view(each, text_of(each, "state") == "open" ? "INCIDENT" : "EARLIER",
+                          "incident " + count_text(each, "id"));
   }
-  return table(rows);
+  return text.empty() ? "No incident has been recorded.\n" : text;
+}
+
+std::string recent_incidents_view(const ServiceJson& incidents, const std::string& cluster) {
+  std::string text;
+  for (auto each = incidents.rbegin(); each != incidents.rend(); ++each) {
+    const std::string state = text_of(*each, "state");
+    if (state == "closed") continue;
+    text += incident_view(*each, state == "open" ? "INCIDENT" : "EARLIER", cluster);
+  }
+  return text.empty() ? "" : text + "\n";
 }
 
 ServiceJson drill_json(const postgres::DrillReport& report) {

@@ -5,7 +5,7 @@
 
 #include "cli/common/format.h"
 #include "patroni/candidates.h"
-#include "patroni/drills.h"
+#include "patroni/incidents.h"
 #include "patroni/state.h"
 #include "postgres/drill.h"
 
@@ -19,12 +19,13 @@ namespace godwit::pg {
 [[nodiscard]] std::string plan_view(const patroni::State& state,
                                     const std::vector<patroni::Candidate>& candidates);
 
-/// Returns one {"timeline", "time", "leader", "why", "seconds"} per promotion, oldest first.
-/// `seconds` is the write outage if a drill measured it, otherwise null.
-[[nodiscard]] cli::ServiceJson history_json(const patroni::State& state,
-                                            const std::vector<patroni::Drill>& drills);
-/// Formats the result of `history_json` as a table.
-[[nodiscard]] std::string history_view(const cli::ServiceJson& history);
+/// Returns the records as in the daemon's API.
+[[nodiscard]] cli::ServiceJson incidents_json(const std::vector<patroni::Incident>& incidents);
+/// Formats all records of `incidents_json`, oldest first.
+[[nodiscard]] std::string history_view(const cli::ServiceJson& incidents);
+/// Formats the open and the recent records, newest first, followed by an empty line.
+[[nodiscard]] std::string recent_incidents_view(const cli::ServiceJson& incidents,
+                                                const std::string& cluster);
 
 /// Returns {"before", "after", "timeline", "seconds", "commits", "lost_commits"}.
 [[nodiscard]] cli::ServiceJson drill_json(const postgres::DrillReport& report);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "cli/common/exit_code.h"
+#include "cli/common/status_view.h"
 
 namespace godwit::pg {
 
@@ -29,23 +30,30 @@ TEST(PatroniView, lists_failover_candidates) {
   EXPECT_TRUE(json["standbys"][1]["lag_bytes"].is_null());
 }
 
-TEST(PatroniView, distinguishes_drills_from_other_promotions) {
-  patroni::State state;
-  state.history = {{.timeline = 1,
-                    .position = 100,
-                    .why = "no recovery target specified",
-                    .when = "2026-01-31T05:00:00.123+00:00",
-                    .leader = "b"},
-                   {.timeline = 2,
-                    .position = 200,
-                    .why = "no recovery target specified",
-                    .when = "2026-02-01T05:00:00+00:00",
-                    .leader = "a"}};
-  const std::vector<patroni::Drill> drills{
-      {.when = {}, .timeline = 3, .outage = std::chrono::milliseconds(612), .lost = 0}};
-  const std::string text = history_view(history_json(state, drills));
-  EXPECT_THAT(text, HasSubstr("2         2026-01-31T05:00:00  b       promotion  -\n"));
-  EXPECT_THAT(text, HasSubstr("3         2026-02-01T05:00:00  a       drill      0.612\n"));
+TEST(PatroniView, prints_an_incident_exactly_as_the_daemons_status_does) {
+  const ServiceJson incidents = incidents_json({{.id = 1, .summary = "an old one"},
+                                                {.id = 2,
+                                                 .state = patroni::IncidentState::open,
+                                                 .summary = "the primary moved from a to b",
+                                                 .when = "now",
+                                                 .cause = "A cause.",
+                                                 .lost = "Nothing.",
+                                                 .risk = "A risk.",
+                                                 .next_step = "A step."}});
+  const std::string record =
+      "INCIDENT   orders: the primary moved from a to b\n"
+      "           when:  now\n"
+      "           cause: A cause.\n"
+      "           lost:  Nothing.\n"
+      "           risk:  A risk.\n"
+      "           do: A step.\n";
+  EXPECT_EQ(recent_incidents_view(incidents, "orders"), record + "\n");
+  ServiceJson cluster{{"name", "orders"}, {"incidents", incidents}};
+  cluster["attention"][0]["message"] = "incident 2 is open";
+  const auto describe = [](const ServiceJson&) { return std::string(); };
+  EXPECT_THAT(status_view(ServiceJson::array({cluster}), describe).text,
+              testing::StartsWith(record));
+  EXPECT_THAT(history_view(incidents), testing::StartsWith("EARLIER    incident 1: an old one\n"));
 }
 
 TEST(PatroniView, drill_result_depends_on_lost_commits) {

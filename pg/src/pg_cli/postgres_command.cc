@@ -7,9 +7,11 @@
 #include "base/duration.h"
 #include "cli/common/command.h"
 #include "cli/common/doctor_view.h"
+#include "cli/common/json_fields.h"
 #include "patroni/doctor.h"
 #include "pg_cli/app.h"
 #include "pg_cli/patroni_cluster.h"
+#include "pg_cli/patroni_view.h"
 #include "pg_cli/postgres_view.h"
 #include "postgres/doctor.h"
 #include "postgres/setup.h"
@@ -60,39 +62,51 @@ Task<FoundServers> find_servers(Session& session, const PostgresArguments& a) {
   co_return found;
 }
 
-/// Returns the servers' status. With --json, also prints the status.
 Task<ClusterStatus> fetch_status(Session& session, postgres::ClusterOptions options) {
   const auto work = [options]() -> Result<ClusterStatus> {
     GODWIT_TRY(const auto cluster, postgres::Cluster::open(options));
     return cluster->health();
   };
-  GODWIT_CO_TRY(ClusterStatus status, co_await run_blocking(session.world(), work));
-  if (wants_json(session)) print(session, postgres::to_json(status) + "\n");
-  co_return status;
+  co_return co_await run_blocking(session.world(), work);
+}
+
+/// Prints a Patroni cluster: its incidents, its servers, and then any further risks.
+Task<int> show_managed(Session& session, const PatroniCluster& cluster,
+                       const ClusterStatus& status) {
+  const Result<std::vector<patroni::Incident>> incidents = incidents_of(session, cluster);
+  if (!incidents) session.output().error(incidents.error());
+  const patroni::State& state = cluster.state;
+  ServiceJson json = ServiceJson::parse(postgres::to_json(status));
+  json["upstream"] = state.upstream;
+  json["incidents"] = incidents ? incidents_json(*incidents) : ServiceJson();
+  std::string text = recent_incidents_view(list_of(json, "incidents"), cluster.config.name);
+  text += cluster_view(status, state.upstream);
+  const std::string loss = patroni::possible_loss(state);
+  if (!loss.empty()) text += fmt::format("A failover may lose {}.\n", loss);
+  print(session, wants_json(session) ? cli::dump(json) + "\n" : text);
+  bool is_well = incidents && (incidents->empty() || incidents->back().ended);
+  const std::vector<postgres::Finding> members = co_await examine_etcd(session, cluster);
+  for (const postgres::Finding& member : members) {
+    if (member.severity == Severity::ok) continue;
+    is_well = false;
+    print_text(session, fmt::format("{}: {}\n", member.about, member.what));
+  }
+  if (state.is_standby_cluster() && state.leader.empty()) is_well = false;
+  co_return is_well ? exit_code_of(status, state.upstream) : kDifferences;
 }
 
 Task<int> show_servers(Session& session, const PostgresArguments& a) {
   GODWIT_CO_TRY(const FoundServers found, co_await find_servers(session, a));
   GODWIT_CO_TRY(const ClusterStatus status, co_await fetch_status(session, found.options));
-  print_text(session, cluster_view(status));
-  const std::string loss = found.managed ? patroni::possible_loss(found.managed->state) : "";
-  if (!loss.empty()) print_text(session, fmt::format("A failover may lose {}.\n", loss));
-  bool has_etcd_failed = found.has_etcd_failed;
-  if (found.managed) {
-    const std::vector<postgres::Finding> members = co_await examine_etcd(session, *found.managed);
-    for (const postgres::Finding& member : members) {
-      if (member.severity == Severity::ok) continue;
-      has_etcd_failed = true;
-      print_text(session, fmt::format("{}: {}\n", member.about, member.what));
-    }
-  }
-  co_return has_etcd_failed ? kDifferences : exit_code_of(status);
+  if (found.managed) co_return co_await show_managed(session, *found.managed, status);
+  print(session, wants_json(session) ? postgres::to_json(status) + "\n" : cluster_view(status));
+  co_return found.has_etcd_failed ? kDifferences : exit_code_of(status);
 }
 
 Task<int> show_lag(Session& session, const PostgresArguments& a) {
   GODWIT_CO_TRY(const FoundServers found, co_await find_servers(session, a));
   GODWIT_CO_TRY(const ClusterStatus status, co_await fetch_status(session, found.options));
-  print_text(session, cluster_lag_view(status));
+  print(session, wants_json(session) ? postgres::to_json(status) + "\n" : cluster_lag_view(status));
   if (a.max_lag.empty()) co_return kDone;
   GODWIT_CO_TRY(const Duration max_lag, parse_duration(a.max_lag));
   for (const postgres::ServerStatus& server : status.servers) {
@@ -150,12 +164,14 @@ void add_servers(CLI::App& command, PostgresArguments& a) {
 
 void add_inspection_commands(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<PostgresArguments>();
-  CLI::App& status = add_command(app, chosen, a, "status",
-                                 "print the role and health of each server", &show_servers);
+  CLI::App& status =
+      add_command(app, chosen, a, "status",
+                  "print recent incidents, and the role and health of each server", &show_servers);
   add_servers(status, *a);
   status.footer(
-      "\nGiven only a primary, the command also lists the standbys connected to it.\n\n"
-      "Exit codes: 0 healthy, 1 not healthy.\n\n"
+      "\nGiven only a primary, the command also lists the standbys connected to it. Incidents\n"
+      "are known only for a cluster in godwit-pg.toml.\n\n"
+      "Exit codes: 0 healthy, 1 not healthy, or an incident is open.\n\n"
       "Examples:\n  godwit-pg status postgres://a,b,c/orders\n"
       "  godwit-pg status orders");
 

@@ -80,6 +80,11 @@ Result<patroni::Secrets> load_secrets(World& world, const Plan& plan, std::size_
     if (!parsed) return fail(std::move(parsed).error().with_context(path));
     return parsed;
   }
+  if (plan.is_standby) {
+    return fail(Error(Code::precondition_failed, path + " does not exist on this machine")
+                    .with_hint("copy the other region's secrets to this path: both regions share "
+                               "the passwords and the CA"));
+  }
   if (machine > 0) {
     return fail(Error(Code::precondition_failed, path + " does not exist on this machine")
                     .with_hint(fmt::format("run this on {} first, and copy that file from there: "
@@ -100,10 +105,10 @@ bool has_settings(const std::string& text) {
   });
 }
 
-/// Fails if writing would overwrite existing settings.
-Result<void> check_file(Disk& disk, const SetupFile& file) {
+/// Fails if writing would overwrite existing settings, other than the text `replaceable`.
+Result<void> check_file(Disk& disk, const SetupFile& file, const std::string& replaceable) {
   GODWIT_TRY(const auto existing, read_file_if_there(disk, file.path, kMaxFileSize));
-  if (existing && *existing != file.text && has_settings(*existing)) {
+  if (existing && *existing != file.text && *existing != replaceable && has_settings(*existing)) {
     return fail(
         Error(Code::precondition_failed, file.path + " already exists with different settings")
             .with_hint("only certificates were written; to replace the file, move it elsewhere"));
@@ -152,10 +157,14 @@ Result<void> write_section(Disk& disk, const Plan& plan, std::size_t machine) {
 }
 
 std::string next_steps(const Plan& plan, std::size_t machine) {
+  if (!plan.other_region.empty() && !plan.is_standby) {
+    return "Admit the other region:\n  sudo systemctl reload patroni\n"
+           "The guide \"PostgreSQL in two regions\" has the further steps.\n";
+  }
   std::string text =
       "Start the services:\n  sudo systemctl enable etcd patroni\n"
       "  sudo systemctl restart --no-block etcd patroni\n";
-  if (machine == 0) {
+  if (machine == 0 && !plan.is_standby) {
     text += fmt::format(
         "Copy {} to the other machines (readable only by root), and run the same command there.\n",
         patroni::secrets_path(plan.scope));
@@ -181,7 +190,13 @@ Result<void> write_files(Session& session, const Plan& plan) {
              patroni::certificate_files(plan, machine, secrets.ca, session.world().wall_now()));
   GODWIT_CHECK(write_all(session, certificates));
   const std::vector<SetupFile> files = patroni::files_of(plan, machine, secrets.passwords);
-  for (const SetupFile& file : files) GODWIT_CHECK(check_file(disk, file));
+  // A running cluster may gain a second region.
+  Plan alone = plan;
+  if (!plan.is_standby) alone.other_region.clear();
+  const std::vector<SetupFile> earlier = patroni::files_of(alone, machine, secrets.passwords);
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    GODWIT_CHECK(check_file(disk, files[i], earlier[i].text));
+  }
   GODWIT_CHECK(write_all(session, files));
   GODWIT_CHECK(write_section(disk, plan, machine));
   session.output().line(std::string("wrote ") + kConfigFile);
@@ -262,6 +277,13 @@ void add_setup_command(CLI::App& app, ChosenCommand& chosen) {
       ->required();
   command.add_option("--scope", a->plan.scope, "name of the cluster (Patroni's scope)")
       ->capture_default_str();
+  command
+      .add_option("--other-region", a->plan.other_region,
+                  "addresses of the other region's machines as A,B,C, which may then replicate")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  command.add_flag("--standby", a->plan.is_standby,
+                   "create a standby cluster, which copies and follows --other-region");
   command.add_flag("--write", a->write, "write this machine's files (default: only print them)");
   command.add_flag("--check", a->check,
                    "report how an existing cluster differs from this setup, and why it matters");
@@ -279,7 +301,8 @@ certificate, and PostgreSQL a password. Repeating the command renews the machine
 Examples:
   godwit-pg setup 10.0.0.1 10.0.0.2 10.0.0.3
   sudo godwit-pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --write
-  sudo godwit-pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check)");
+  sudo godwit-pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check
+  godwit-pg setup 10.0.1.1 10.0.1.2 10.0.1.3 --standby --other-region 10.0.0.1,10.0.0.2,10.0.0.3)");
 }
 
 }  // namespace godwit::pg

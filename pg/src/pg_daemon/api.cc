@@ -51,7 +51,7 @@ Reply port_reply(const std::string& server) {
 /// Health check for load balancers in front of several nodes, which read only the status code.
 Task<Reply> read_write_port(Service& service, ApiRequest& request) {
   GODWIT_CO_TRY(const ServedCluster* served, service.clusters().find(request.path["cluster"]));
-  co_return port_reply(served->cluster->status().leader);
+  co_return port_reply(served->cluster->status().writable());
 }
 
 Task<Reply> read_only_port(Service& service, ApiRequest& request) {
@@ -139,7 +139,7 @@ std::vector<Route> cluster_routes() {
            {.method = "GET",
             .path = cluster,
 
-            .summary = "Returns the leader, standby lag and problems of a cluster",
+            .summary = "Returns the leader, standby lag, incidents and problems of a cluster",
             .response = "PostgresCluster"}},
           {cluster_events,
            {.method = "GET",
@@ -151,7 +151,7 @@ std::vector<Route> cluster_routes() {
            {.method = "GET",
             .path = cluster + "/read-write",
 
-            .summary = "Returns 200 if this node can open sessions to the leader, otherwise 503",
+            .summary = "Returns 200 if this node can open sessions to the primary, otherwise 503",
             .response = "PostgresPort",
             .error_status_with_body = 503}},
           {read_only_port,

@@ -16,9 +16,12 @@ patroni::Status healthy() {
   return status;
 }
 
+/// Lists the problems that are not symptoms.
 std::string kinds(const patroni::Status& status) {
   std::string text;
-  for (const daemon::Attention& each : attention_of("orders", status)) text += each.kind + " ";
+  for (const daemon::Attention& each : attention_of("orders", status)) {
+    if (!each.is_symptom) text += each.kind + " ";
+  }
   return text;
 }
 
@@ -32,6 +35,20 @@ TEST(PostgresAttention, reports_current_and_imminent_problems) {
   status.leader.clear();
   status.last_error = "etcd does not answer";
   EXPECT_EQ(kinds(status), "no_leader etcd failover_paused server_unhealthy ");
+}
+
+TEST(PostgresAttention, an_open_incident_explains_its_symptoms_and_no_other_problem) {
+  patroni::Status status = healthy();
+  status.leader.clear();
+  status.servers.servers[0].health = Health::unhealthy;
+  status.servers.servers[1].health = Health::degraded;
+  status.etcd_members = {{.endpoint = "http://a:2379", .error = "refused"}};
+  EXPECT_EQ(kinds(status), "no_leader etcd_member server_unhealthy server_unhealthy ");
+  status.incidents = {{.kind = patroni::IncidentKind::outage, .missing = {{"a", "a", 5432}}}};
+  EXPECT_EQ(kinds(status), "");
+  status.incidents[0].kind = patroni::IncidentKind::failover;
+  status.etcd_members.push_back({.endpoint = "http://c:2379", .error = "refused"});
+  EXPECT_EQ(kinds(status), "no_leader etcd_member server_unhealthy ");
 }
 
 TEST(PostgresAttention,

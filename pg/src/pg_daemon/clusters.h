@@ -45,6 +45,7 @@ class Clusters {
   /// Returns an open cluster. Errors: not_found (with a suggestion); unavailable if it is not open.
   [[nodiscard]] Result<ServedCluster*> find(const std::string& name);
   [[nodiscard]] const std::map<std::string, ServedCluster>& all() const { return clusters_; }
+  [[nodiscard]] WallTime now() const { return world_.wall_now(); }
 
  private:
   /// Returns true on success.

@@ -1,5 +1,7 @@
 #include "pg_daemon/metrics.h"
 
+#include <fmt/ranges.h>
+
 #include "daemon/common/process_metrics.h"
 #include "pg_daemon/attention.h"
 
@@ -20,7 +22,9 @@ const std::vector<ClusterMetric>& cluster_metrics() {
   using S = const patroni::Status&;
   static const std::vector<ClusterMetric> metrics = {
       {"godwit_postgres_writable", Kind::gauge, "1 if a server accepts writes.",
-       [](S s) { return s.leader.empty() ? 0.0 : 1.0; }},
+       [](S s) { return s.writable().empty() ? 0.0 : 1.0; }},
+      {"godwit_postgres_standby_cluster", Kind::gauge, "1 if the cluster follows another cluster.",
+       [](S s) { return s.is_standby_cluster() ? 1.0 : 0.0; }},
       {"godwit_postgres_may_lose_bytes", Kind::gauge,
        "WAL bytes that no standby has received; absent if unknown.",
        [](S s) {
@@ -55,7 +59,7 @@ void add_clusters(prometheus::MetricsWriter& out, const std::vector<ClusterSampl
   }
   for (const ClusterMetric& metric : cluster_metrics()) out.add(metric, clusters);
   out.begin("godwit_postgres_server_healthy", Kind::gauge,
-            "0 if the server is unreachable, frozen, lagging or diverged.");
+            "0 if the server is unreachable, frozen, lagging, not streaming or diverged.");
   for (const auto& [labels, cluster] : clusters) {
     for (const postgres::ServerStatus& server : cluster->servers.servers) {
       out.value(fmt::format("{},{}", labels, label("server", server.name)),
@@ -69,6 +73,51 @@ void add_clusters(prometheus::MetricsWriter& out, const std::vector<ClusterSampl
       if (!server.lag) continue;
       out.value(fmt::format("{},{}", labels, label("server", server.name)),
                 prometheus::seconds(*server.lag));
+    }
+  }
+  out.begin("godwit_postgres_slot_retained_bytes", Kind::gauge,
+            "WAL that a replication slot makes the server retain.");
+  for (const auto& [labels, cluster] : clusters) {
+    for (const postgres::ServerStatus& server : cluster->servers.servers) {
+      for (const postgres::Slot& slot : server.slots) {
+        out.value(
+            fmt::format("{},{},{}", labels, label("server", server.name), label("slot", slot.name)),
+            double(slot.retained));
+      }
+    }
+  }
+}
+
+/// Exports the records as labels, so that an alert can print them.
+void add_incidents(prometheus::MetricsWriter& out, const std::vector<ClusterSample>& inputs,
+                   WallTime now) {
+  constexpr Duration kExportedFor = std::chrono::hours(1);
+  const auto labels_of = [](const ClusterSample& input) {
+    return label("cluster", input.name) + "," + label("system_id", input.status.state->system_id);
+  };
+  out.begin("godwit_postgres_cluster_info", Kind::gauge,
+            "Always 1. The regions of one database share the label system_id.");
+  for (const ClusterSample& input : inputs) {
+    if (input.status.state && !input.status.state->system_id.empty())
+      out.value(labels_of(input), 1);
+  }
+  out.begin("godwit_postgres_incident", Kind::gauge,
+            "The Unix time at which an incident began, until an hour after its end.");
+  for (const ClusterSample& input : inputs) {
+    for (const patroni::Incident& each : input.status.incidents) {
+      if (!input.status.state || (each.ended && now - *each.ended > kExportedFor)) continue;
+      const std::vector<std::string> labels{labels_of(input),
+                                            label("id", std::to_string(each.id)),
+                                            label("kind", enum_name(each.kind)),
+                                            label("state", each.ended ? "closed" : "open"),
+                                            label("lossless", each.is_lossless ? "true" : "false"),
+                                            label("summary", each.summary),
+                                            label("cause", each.cause),
+                                            label("lost", each.lost),
+                                            label("risk", each.risk),
+                                            label("next_step", each.next_step)};
+      const auto began = std::chrono::floor<std::chrono::seconds>(each.began.time_since_epoch());
+      out.value(fmt::to_string(fmt::join(labels, ",")), double(began.count()));
     }
   }
 }
@@ -89,6 +138,7 @@ std::string metrics_text(Service& service) {
                       {.is_ready = service.is_ready(), .connections = service.connections()});
   daemon::add_problems(out, "godwit_postgres_", "cluster", problems);
   add_clusters(out, samples);
+  add_incidents(out, samples, service.clusters().now());
   return out.take();
 }
 

@@ -10,15 +10,6 @@
 namespace godwit::pg {
 namespace {
 
-Shape promotion_shape(const patroni::Promotion& promotion) {
-  return {"PostgresPromotion",
-          {{"timeline", promotion.timeline, "the timeline that ended"},
-           {"position", promotion.position, "where"},
-           {"when", promotion.when},
-           {"leader", promotion.leader, "leader of the next timeline; \"\" if not recorded"},
-           {"why", promotion.why}}};
-}
-
 Shape proxy_shape(const patroni::ProxyCounts& counts) {
   return {"PostgresProxy",
           {{"sessions", counts.sessions, "now"},
@@ -40,14 +31,37 @@ std::vector<daemon::Schema> cluster_schemas() {
             {"timeline", "integer"},
             {"position", "integer"},
             {"lag_ms", "number?", "null for a primary, or if unknown"},
-            {"lag_bytes", "integer?"}}},
-          daemon::derive(promotion_shape({})),
+            {"lag_bytes", "integer?"},
+            {"streaming", "boolean", "true for a standby that receives WAL"},
+            {"upstream", "string", "the server that a standby streams from; \"\" if unknown"}}},
+          daemon::derive(incident_shape({})),
           daemon::derive(proxy_shape({})),
           {"PostgresPort",
            {{"server", "string", "the server that receives the next session; \"\" if none"}}}};
 }
 
 }  // namespace
+
+Shape incident_shape(const patroni::Incident& incident) {
+  daemon::Remedy steps;
+  if (!incident.next_step.empty()) steps.push_back({.text = incident.next_step});
+  return {"Incident",
+          {{"id", incident.id, "increases with each incident of the cluster"},
+           {"kind", incident.kind},
+           {"state", incident.state, "recent: over, but `godwit-pg status` still shows it"},
+           {"began", incident.began},
+           {"ended", or_null(incident.ended)},
+           {"summary", incident.summary},
+           {"when", incident.when, "the times as text"},
+           {"cause", incident.cause},
+           {"recovery_point", or_null(incident.recovery_point),
+            "time of the last commit that the new primary took over; null if unknown"},
+           {"lost", incident.lost},
+           {"lossless", incident.is_lossless, "true only if it is proven that no commit was lost"},
+           {"risk", incident.risk, "at present"},
+           {"next_step", incident.next_step, "\"\" if there is nothing to do"},
+           {"steps", steps, "`next_step` in the form of a problem's remedy"}}};
+}
 
 Shape cluster_shape(const std::string& name, const patroni::Status& status) {
   const auto observed = daemon::Json::parse(postgres::to_json(status.servers));
@@ -56,6 +70,7 @@ Shape cluster_shape(const std::string& name, const patroni::Status& status) {
           {{"name", name},
            {"open", true},
            {"leader", state.leader, "according to Patroni; \"\" if none"},
+           {"upstream", state.upstream, "what a standby cluster follows; otherwise \"\""},
            {"failover_paused", state.is_paused, "true if Patroni's automatic failover is paused"},
            {"cluster", {observed["cluster"], "string"}, "PostgreSQL's system identifier"},
            {"primary", status.servers.primary, "the server that reports itself as writable"},
@@ -65,7 +80,7 @@ Shape cluster_shape(const std::string& name, const patroni::Status& status) {
             {status.state ? to_string(state.synchronous) : "unknown", "unknown|off|on|quorum"}},
            {"may_lose_bytes", or_null(wal_at_risk(status)),
             "WAL at risk if the leader were lost now; null if unknown"},
-           {"history", JsonValue::list_of(state.history, promotion_shape), "oldest first"},
+           {"incidents", JsonValue::list_of(status.incidents, incident_shape), "oldest first"},
            {"proxy", proxy_shape(status.proxy)},
            {"sessions_ended", status.sessions_ended,
             "number of leaders that this node has proven dead"},

@@ -11,6 +11,7 @@ namespace godwit::pg {
 
 /// Combines godwit-pg's observations of the servers with Patroni's cluster state.
 [[nodiscard]] Shape cluster_shape(const std::string& name, const patroni::Status& status);
+[[nodiscard]] Shape incident_shape(const patroni::Incident& incident);
 
 /// Returns the schemas of all responses, for the OpenAPI document.
 [[nodiscard]] std::vector<daemon::Schema> schemas();

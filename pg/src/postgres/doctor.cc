@@ -28,13 +28,15 @@ select json_build_object(
   'settings', (select json_object_agg(name, setting) from pg_settings where name in (
     'fsync', 'full_page_writes', 'wal_log_hints', 'data_checksums', 'synchronous_standby_names',
     'synchronous_commit', 'max_slot_wal_keep_size', 'max_standby_streaming_delay',
-    'primary_slot_name', 'archive_mode', 'archive_timeout')),
+    'primary_slot_name', 'archive_mode', 'archive_timeout', 'hot_standby_feedback',
+    'wal_receiver_timeout')),
   'archiver', (select json_build_object(
       'is_set_up', exists(select from pg_settings where setting not in ('', '(disabled)', 'true',
                           '/bin/true') and name in ('archive_command', 'archive_library')),
       'is_failing', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
       'failed_segment', last_failed_wal) from pg_stat_archiver),
   'slots', (select coalesce(json_agg(json_build_object('name', slot_name, 'is_active', active,
+      'is_logical', slot_type = 'logical' and not temporary, 'holds_rows', xmin is not null,
       'status', wal_status, 'kept', case when not pg_is_in_recovery()
                                          then pg_current_wal_lsn() - restart_lsn end)), '[]')
     from pg_replication_slots),
@@ -65,7 +67,8 @@ from pg_ls_archive_statusdir() where name like '%.ready')";
 constexpr std::string_view kFactsExample = R"({
   "is_standby": true, "sees_all": true, "settings": {"fsync": ""},
   "archiver": {"is_set_up": true, "is_failing": true}, "lowered": [""], "managers": [""],
-  "slots": [{"name": "", "is_active": true, "status": null, "kept": null}]})";
+  "slots": [{"name": "", "is_active": true, "is_logical": true, "holds_rows": true,
+             "status": null, "kept": null}]})";
 constexpr std::string_view kAccessExample = R"([{"line": 1, "databases": [""], "users": [""]}])";
 
 /// Returns true if `value` has the fields of `example`, with the same types.
@@ -135,13 +138,18 @@ void check_servers(const ClusterStatus& status, Findings& findings) {
          .todo = "stop the server that should not be primary, and run pg_rewind on it"});
   }
   for (const ServerStatus& server : status.servers) {
+    const bool is_cut_off = server.role == ServerRole::standby &&
+                            server.health == Health::degraded && !server.is_streaming;
     add_check(findings, server.health != Health::healthy,
-              {.id = "server",
+              {.id = is_cut_off ? "streaming" : "server",
                .severity = Severity::problem,
                .about = server.name,
                .what = server.why.empty() ? "no response received" : server.why,
-               .why = "the server serves no reads and cannot take over",
-               .todo = "check the server's log"});
+               .why = is_cut_off ? "the standby and all standbys that follow it grow stale"
+                                 : "the server serves no reads and cannot take over",
+               .todo = is_cut_off ? "check primary_conninfo, and the upstream server's pg_hba.conf "
+                                    "and slot"
+                                  : "check the server's log"});
   }
 }
 
@@ -204,6 +212,9 @@ void check_slots(const ServerFacts& server, Findings& findings) {
         .what = fmt::format("the slot '{}' is inactive and retains {}", name, format_bytes(kept)),
         .why = "the retained WAL grows until the standby returns or the disk is full",
         .todo = fmt::format("start the standby, or select pg_drop_replication_slot('{}')", name)};
+    if (slot.value("holds_rows", false)) {
+      finding.why += ", and hot_standby_feedback keeps vacuum from removing dead rows";
+    }
     if (is_lost) {
       finding.what = fmt::format("the slot '{}' is lost", name);
       finding.why = "the standby was unreachable for too long and can no longer catch up";
@@ -211,6 +222,65 @@ void check_slots(const ServerFacts& server, Findings& findings) {
     }
     add_check(findings, is_lost || !slot.value("is_active", false), std::move(finding));
   }
+}
+
+/// Checks that each standby has a copy of each of the primary's logical slots.
+void check_logical_slots(const ServerFacts& primary, const std::vector<ServerFacts>& servers,
+                         Findings& findings) {
+  for (const Json& slot : primary.values["slots"]) {
+    if (!slot.value("is_logical", false)) continue;
+    const auto has_copy = [&slot](const ServerFacts& server) {
+      const Json& slots = server.values["slots"];
+      return std::any_of(slots.begin(), slots.end(),
+                         [&slot](const Json& each) { return each["name"] == slot["name"]; });
+    };
+    std::vector<std::string> lacking;
+    for (const ServerFacts& server : servers) {
+      if (!has_copy(server)) lacking.push_back(server.name);
+    }
+    if (servers.size() == 1) lacking.emplace_back("a standby that was not listed");
+    add_check(findings, !lacking.empty(),
+              {.id = "logical_slot",
+               .severity = Severity::warning,
+               .about = primary.name,
+               .what = fmt::format("a failover to {} would lose the logical slot '{}'",
+                                   fmt::join(lacking, " or "), slot.value("name", "")),
+               .why = "the slot's consumer would miss changes, and need a new snapshot",
+               .todo = "list the slot in Patroni's `slots`, or use PostgreSQL 17's "
+                       "sync_replication_slots"});
+  }
+}
+
+void check_feedback(const ServerFacts& standby, Findings& findings) {
+  const Json& slots = standby.values["slots"];
+  const bool has_logical_slot = std::any_of(
+      slots.begin(), slots.end(), [](const Json& each) { return each.value("is_logical", false); });
+  add_check(findings, setting(standby, "hot_standby_feedback") == "off",
+            {.id = "feedback",
+             .severity = has_logical_slot ? Severity::warning : Severity::advice,
+             .about = standby.name,
+             .what = "hot_standby_feedback is off",
+             .why = has_logical_slot
+                        ? "vacuum on the primary can make this standby's logical slots unusable"
+                        : "vacuum on the primary cancels queries on this standby, or delays replay",
+             .todo = "set hot_standby_feedback = on, here and on every upstream standby"});
+}
+
+/// Without a primary to compare with, only keepalives reveal that a link has failed.
+void check_keepalives(const ServerFacts& standby, Findings& findings) {
+  constexpr long kMaxTimeoutMs = 8000;  // half of it, plus a round trip, is the default max_lag
+  const long timeout = number(standby, "wal_receiver_timeout");
+  const std::string how_long =
+      timeout == 0 ? "indefinitely"
+                   : "for " + format_duration(std::chrono::milliseconds(timeout / 2));
+  add_check(
+      findings, timeout == 0 || timeout > kMaxTimeoutMs,
+      {.id = "keepalive",
+       .severity = Severity::warning,
+       .about = standby.name,
+       .what = fmt::format("a silent link can go unnoticed {} (wal_receiver_timeout)", how_long),
+       .why = "meanwhile, clients that cannot see the primary read stale data",
+       .todo = "set wal_receiver_timeout = '5s'"});
 }
 
 void check_durability(const ServerFacts& server, Findings& findings) {
@@ -386,8 +456,11 @@ std::vector<Finding> judge(const ClusterStatus& status, const std::vector<Server
     check_durability(server, findings);
     if (is_standby(server)) {
       check_readers(server, findings);
+      check_feedback(server, findings);
+      if (status.primary.empty()) check_keepalives(server, findings);
     } else {
       check_commits(server, findings);
+      check_logical_slots(server, servers, findings);
       check_archive(server, findings);
     }
   }

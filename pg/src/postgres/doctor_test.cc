@@ -28,6 +28,8 @@ class DoctorTest : public testing::Test {
                             {"synchronous_standby_names", ""},
                             {"max_slot_wal_keep_size", "10240"},
                             {"max_standby_streaming_delay", "5000"},
+                            {"hot_standby_feedback", "on"},
+                            {"wal_receiver_timeout", "5000"},
                             {"archive_mode", "on"},
                             {"archive_timeout", "60"},
                             {"primary_slot_name", is_standby ? name : ""}}},
@@ -37,8 +39,12 @@ class DoctorTest : public testing::Test {
                           {"access", Json::array()},
                           {"managers", {"Patroni"}}}});
     }
-    servers[0].values["slots"].push_back(
-        {{"name", "b"}, {"is_active", true}, {"status", "reserved"}, {"kept", 100}});
+    servers[0].values["slots"].push_back({{"name", "b"},
+                                          {"is_active", true},
+                                          {"is_logical", false},
+                                          {"holds_rows", false},
+                                          {"status", "reserved"},
+                                          {"kept", 100}});
   }
 
   /// Returns the highest severity of the findings with this `id`.
@@ -86,6 +92,24 @@ TEST_F(DoctorTest, reports_an_inactive_slot) {
   EXPECT_EQ(of("slot_limit"), Severity::warning);
   setting(1, "primary_slot_name") = "";
   EXPECT_EQ(of("own_slot"), Severity::warning);
+}
+
+TEST_F(DoctorTest, a_logical_slot_needs_a_copy_on_each_standby_and_feedback) {
+  setting(1, "hot_standby_feedback") = "off";
+  EXPECT_EQ(of("feedback"), Severity::advice);
+  servers[0].values["slots"][0]["is_logical"] = true;
+  servers[1].values["slots"] = servers[0].values["slots"];
+  EXPECT_EQ(of("feedback"), Severity::warning);
+  EXPECT_EQ(of("logical_slot"), Severity::warning);
+  servers[2].values["slots"] = servers[0].values["slots"];
+  EXPECT_EQ(of("logical_slot"), Severity::ok);
+}
+
+TEST_F(DoctorTest, standbys_without_their_primary_need_frequent_keepalives) {
+  setting(1, "wal_receiver_timeout") = "60000";
+  EXPECT_EQ(of("keepalive"), Severity::warning);
+  status.servers[1].health = Health::degraded;
+  EXPECT_EQ(of("streaming"), Severity::problem);
 }
 
 TEST_F(DoctorTest, reports_a_lowered_synchronous_commit) {

@@ -17,7 +17,9 @@ nlohmann::ordered_json to_object(const ServerStatus& server) {
                               {"timeline", server.timeline},
                               {"position", server.position},
                               {"lag_ms", nullptr},
-                              {"lag_bytes", nullptr}};
+                              {"lag_bytes", nullptr},
+                              {"streaming", server.is_streaming},
+                              {"upstream", server.upstream}};
   if (server.lag) json["lag_ms"] = milliseconds(*server.lag);
   if (server.lag_bytes) json["lag_bytes"] = *server.lag_bytes;
   return json;

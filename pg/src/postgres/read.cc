@@ -77,12 +77,11 @@ class Cluster::Reading {
     if (left <= Duration::zero()) return no_server_error(cluster_.view.primary(now));
     const bool is_in_time = !options_.token || now < standby_until_;
     if (is_in_time) {
-      if (const auto found = next_standby(now, Wanted::fresh)) return Choice{*found, true};
+      if (const auto found = next_standby(now)) return Choice{*found, true};
     }
     const Result<std::size_t> primary = cluster_.view.primary(now);
     if (primary && may_read_primary(*primary)) return Choice{*primary, false};
-    const Wanted wanted = options_.max_lag ? Wanted::fresh : Wanted::usable;
-    if (const auto found = next_standby(now, wanted)) return Choice{*found, true};
+    if (const auto found = next_standby(now)) return Choice{*found, true};
     if (!cluster_.view.has_seen_primary()) return no_server_error(primary);
     // No server is usable. Wait for the next poll, then retry them all.
     cluster_.changed.wait_for(lock, std::min(left, kMaxPause));
@@ -90,14 +89,12 @@ class Cluster::Reading {
     return std::optional<Choice>();
   }
 
-  enum class Wanted : std::uint8_t { fresh, usable };
-  std::optional<std::size_t> next_standby(MonoTime now, Wanted wanted) {
+  std::optional<std::size_t> next_standby(MonoTime now) {
     const View& view = cluster_.view;
     for (std::size_t i = 0; i < has_failed_.size(); ++i) {
       const std::size_t server = (cluster_.turn + 1 + i) % has_failed_.size();
       if (has_failed_[server]) continue;
-      if (wanted == Wanted::fresh ? view.is_fresh(server, options_.max_lag, now)
-                                  : view.is_usable(server, now)) {
+      if (view.is_fresh(server, options_.max_lag, now)) {
         cluster_.turn = server;
         return server;
       }
@@ -116,7 +113,7 @@ class Cluster::Reading {
   std::unexpected<Error> no_server_error(const Result<std::size_t>& primary) {
     if (last_error_) return fail(*std::move(last_error_));
     const std::string problem =
-        options_.token ? "no standby has this write yet" : "no standby can serve the read";
+        options_.token ? "no standby has this write yet" : "no standby is within max_lag";
     if (primary) return fail(Code::unavailable, problem + ", and the primary is unavailable");
     return fail(
         Error(Code::unavailable, fmt::format("{}, and {}", problem, primary.error().message()))

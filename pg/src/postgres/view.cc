@@ -13,9 +13,33 @@ namespace {
 constexpr Duration kMinUnreachableTime = std::chrono::milliseconds(500);
 constexpr int kMaxMissedPolls = 5;
 constexpr int kMaxQueriesPerPoll = 4;
+constexpr Duration kKeepaliveRoundTrip = std::chrono::seconds(1);
 
 std::string timeline_of(const PollResult& report) {
   return fmt::format(" (timeline {})", report.timeline);
+}
+
+/// Returns the lower of two upper bounds.
+std::optional<Duration> least_of(std::optional<Duration> one, std::optional<Duration> other) {
+  return one && other ? std::min(one, other) : std::max(one, other);
+}
+
+/// Returns true if the sender has not answered the standby's request for a keepalive.
+bool is_overdue(const Stream& stream) {
+  return stream.silence && stream.receiver_timeout > Duration::zero() &&
+         *stream.silence > stream.receiver_timeout / 2 + kKeepaliveRoundTrip;
+}
+
+/// Returns the first of the view's `servers` that is a standby and streams a timeline after
+/// `timeline`. Such a stream proves that a promoted server runs. A later timeline without a stream
+/// may be the remnant of a stray promotion or of a restore, and proves nothing.
+std::optional<std::size_t> find_later_stream(const View& view, std::size_t servers,
+                                             std::uint32_t timeline, MonoTime now) {
+  for (std::size_t i = 0; i < servers; ++i) {
+    if (!view.is_usable(i, now)) continue;
+    if (view.report(i)->stream && view.report(i)->timeline > timeline) return i;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -37,10 +61,17 @@ void View::on_poll_succeeded(std::size_t server, const PollResult& report) {
   const std::optional<PollResult> before = std::exchange(state.report, report);
   if (cluster_ == 0) cluster_ = report.cluster;
   if (report.cluster != cluster_) return;
-  if (report.is_standby) {
-    record_standby(state, report);
-  } else {
-    record_primary(report, before);
+  // A restart can move a standby backwards.
+  if (before && report.position < before->position) state.current_at.reset();
+  const bool had_samples = !history_.is_empty();
+  if (!report.is_standby) record_primary(report, before);
+  // A server's first report, or the primary's first sample, changes what is known of all standbys.
+  const bool concerns_all = !before || (!had_samples && !history_.is_empty());
+  for (Server& each : servers_) {
+    if (!each.report || !each.report->is_standby || each.report->cluster != cluster_) continue;
+    if (!before) each.current_at.reset();
+    if (concerns_all) each.is_lagging = false;
+    if (concerns_all || &each == &state) record_standby(each, *each.report);
   }
 }
 
@@ -66,25 +97,25 @@ void View::record_primary(const PollResult& report, const std::optional<PollResu
   }
   clock_offset_ = report.clock - report.polled_at.time_since_epoch();
   primary_round_trip_ = report.round_trip;
-  const bool is_first_sample = history_.is_empty();
   history_.add(report.polled_at, report.position);
-  if (!is_first_sample) return;
-  // Measure the standbys that responded before the primary.
-  for (Server& server : servers_) {
-    const bool is_standby = server.report && server.report->is_standby;
-    if (is_standby && server.report->cluster == cluster_) record_standby(server, *server.report);
-  }
 }
 
 void View::record_standby(Server& server, const PollResult& report) {
-  server.is_caught_up = !history_.is_empty() && report.position >= history_.last_position();
+  // The samples of an earlier timeline say nothing about the standby's own primary.
+  const bool has_recent_sample = !history_.is_empty() && report.timeline <= timeline_ &&
+                                 report.polled_at - history_.last_time() <=
+                                     unreachable_after_ + kMaxQueriesPerPoll * primary_round_trip_;
+  const bool is_abandoned = is_diverged(server) || is_on_abandoned_timeline(report);
+  const std::optional<Duration> by_streams = lag_by_streams(server);
+  server.is_caught_up =
+      has_recent_sample && !is_abandoned && report.position >= history_.last_position();
   server.is_lag_estimated = false;
-  if (is_diverged(server)) {
+  if (is_abandoned) {
     server.lag.reset();
   } else if (server.is_caught_up) {
     server.lag = Duration::zero();
-  } else if (!has_seen_primary() && report.has_replayed_stream) {
-    server.lag = Duration::zero();
+  } else if (!has_recent_sample) {
+    server.lag = least_of(by_streams, proven_lag(report));
     server.is_lag_estimated = true;
   } else if (const auto until = history_.time_at(report.position)) {
     server.lag = std::max(report.polled_at - *until, Duration::zero());
@@ -92,15 +123,99 @@ void View::record_standby(Server& server, const PollResult& report) {
     server.lag = lag_by_commits(report);
     server.is_lag_estimated = true;
   }
-  // A standby that is behind the oldest WAL sample lags by at least the age of that sample.
-  const bool is_before_history = server.is_lag_estimated && !history_.is_empty();
+  // A standby that is behind the oldest WAL sample lags by at least the age of that sample. Without
+  // the primary, a standby of unknown lag may be arbitrarily old.
+  const bool is_before_history = has_recent_sample && !is_abandoned;
   const Duration least_lag = server.lag.value_or(
-      is_before_history ? report.polled_at - history_.first_time() : Duration::zero());
+      is_before_history ? report.polled_at - history_.first_time() : Duration::max());
   if (least_lag > max_lag_) {
     server.is_lagging = true;
   } else if (least_lag <= max_lag_ / 2) {
     server.is_lagging = false;
   }
+}
+
+/// Returns true if another server is on a later timeline, and the fork is unknown. The standby's
+/// position and commits may then come from a former primary.
+bool View::is_on_abandoned_timeline(const PollResult& report) const {
+  if (ends_.contains(report.timeline)) return false;
+  // Without pg_monitor, a streaming standby reports an outdated timeline for minutes. That is
+  // tolerated only among standbys, where no position is compared with a primary's.
+  if (report.stream && report.stream->sender.empty() && !has_seen_primary()) return false;
+  return report.timeline < timeline_ || std::ranges::any_of(
+                                            servers_,
+                                            [&](const Server& other) {
+                                              return other.report &&
+                                                     other.report->cluster == cluster_ &&
+                                                     other.report->timeline > report.timeline;
+                                            });
+}
+
+std::vector<const View::Server*> View::upstreams_of(const Server& server) const {
+  std::vector<const Server*> chain;
+  const auto is_new_standby = [&](const Server& each) {
+    return &each != &server && each.report && each.report->is_standby &&
+           std::ranges::count(chain, &each) == 0;
+  };
+  const Server* last = &server;
+  while (last->report->stream) {
+    const std::string& sender = last->report->stream->sender;
+    const auto next = std::ranges::find_if(servers_, [&](const Server& each) {
+      return !sender.empty() &&
+             (each.name == sender || (each.report && each.report->address == sender));
+    });
+    if (next != servers_.end() && is_new_standby(*next)) {
+      last = chain.emplace_back(&*next);
+      continue;
+    }
+    if (next != servers_.end()) break;
+    // The sender is hidden, not listed, or listed under another name. Any standby that sends WAL
+    // and has this standby's WAL may be the sender.
+    for (const Server& each : servers_) {
+      if (is_new_standby(each) && each.report->sends_wal &&
+          each.report->position >= last->report->position) {
+        chain.push_back(&each);
+      }
+    }
+    break;
+  }
+  return chain;
+}
+
+std::optional<Duration> View::lag_by_streams(Server& server) const {
+  const MonoTime now = server.report->polled_at;
+  std::vector<const Server*> chain = upstreams_of(server);
+  chain.push_back(&server);
+  bool is_current = true;
+  bool is_silence_known = true;
+  MonoTime heard_at = now;
+  for (const Server* link : chain) {
+    const std::optional<Stream>& stream = link->report->stream;
+    if (!stream || !stream->is_replayed || is_overdue(*stream) || !is_reachable(*link, now)) {
+      is_current = false;
+      break;
+    }
+    is_silence_known = is_silence_known && stream->silence;
+    heard_at = std::min(heard_at, link->report->polled_at - stream->silence.value_or(Duration()));
+  }
+  // An idle link is silent between keepalives. That silence counts as lag only if a listed server
+  // that may be the source of the WAL has failed.
+  const bool has_source_failed = std::ranges::any_of(servers_, [&](const Server& each) {
+    if (each.report) return !each.report->is_standby && !is_reachable(each, now);
+    return each.error && std::ranges::any_of(chain, [&each](const Server* link) {
+             return link->report->stream && link->report->stream->sender == each.name;
+           });
+  });
+  if (is_current && (is_silence_known || !has_source_failed)) server.current_at = heard_at;
+  if (is_current && !has_source_failed) return Duration::zero();
+  if (!server.current_at) return std::nullopt;
+  return std::max(now - *server.current_at, Duration::zero());
+}
+
+std::optional<Duration> View::proven_lag(const PollResult& report) const {
+  const std::optional<MonoTime> until = history_.time_at(report.position);
+  if (!until || report.timeline > timeline_) return lag_by_commits(report);
+  return least_of(std::max(report.polled_at - *until, Duration::zero()), lag_by_commits(report));
 }
 
 /// Returns an upper bound on the lag: the age of the last replayed commit.
@@ -160,7 +275,17 @@ Result<std::size_t> View::primary(MonoTime now) const {
     }
     found = i;
   }
-  if (found && servers_[*found].report->timeline >= timeline_) return *found;
+  if (found && servers_[*found].report->timeline >= timeline_) {
+    const std::optional<std::size_t> later =
+        find_later_stream(*this, servers_.size(), timeline_, now);
+    if (!later) return *found;
+    const Server& standby = servers_[*later];
+    // Writes wait, because without pg_monitor a failing attempt to stream briefly looks the same.
+    return fail(
+        Error(Code::unavailable, fmt::format("two servers are primary: {} and the upstream of {}{}",
+                                             claims, standby.name, timeline_of(*standby.report)))
+            .with_hint("writes are refused until one of the two is stopped"));
+  }
   std::vector<std::string> states;
   for (const Server& server : servers_) states.push_back(describe(server, now));
   return fail(Code::unavailable, fmt::format("there is no primary: {}", fmt::join(states, ", ")));
@@ -173,12 +298,17 @@ bool View::is_usable(std::size_t server, MonoTime now) const {
 
 bool View::is_fresh(std::size_t server, std::optional<Duration> max_lag, MonoTime now) const {
   if (!is_usable(server, now)) return false;
+  // Regions that were promoted independently share a timeline, and either may be the stale one.
+  const auto leads = [&](const Server& each) {
+    return claims_writes(each, now) && each.report->timeline == timeline_;
+  };
+  if (std::ranges::count_if(servers_, leads) > 1) return false;
   if (!max_lag) return !servers_[server].is_lagging;
   // A caller's limit is a guarantee. It makes no allowance for distance, and does not trust a
   // standby's own claim, because a standby notices a broken link only after `wal_receiver_timeout`.
   const Server& state = servers_[server];
   const std::optional<Duration> bound =
-      has_seen_primary() ? aged_lag(state, now, unreachable_after_) : lag_by_commits(*state.report);
+      state.is_lag_estimated ? proven_lag(*state.report) : aged_lag(state, now, unreachable_after_);
   return bound && *bound <= *max_lag;
 }
 
@@ -273,6 +403,11 @@ ServerStatus View::status_of(std::size_t server, MonoTime now) const {
     status.position = state.report->position;
     status.lag = lag(server, now);
     status.has_local_commits = state.report->has_local_commits;
+    if (state.report->last_commit) status.last_replayed_commit.emplace(*state.report->last_commit);
+    status.is_streaming = is_streaming(state);
+    if (status.is_streaming) status.upstream = state.report->stream->sender;
+    status.is_fresh = is_fresh(server, std::nullopt, now);
+    if (is_reachable(state, now)) status.slots = state.report->slots;
   }
   const bool is_comparable = status.role == ServerRole::standby && !history_.is_empty() &&
                              state.report->cluster == cluster_ && !is_diverged(state);
@@ -294,14 +429,39 @@ ServerStatus View::status_of(std::size_t server, MonoTime now) const {
         "diverged on timeline {}, which the cluster has left: run pg_rewind or take a new base "
         "backup",
         state.report->timeline);
-  } else if (state.report->is_standby && state.is_lagging) {
-    status.why = "lags more than " + format_duration(max_lag_);
-  } else if (!status.lag && status.lag_bytes.value_or(0) > 0) {
-    status.why = "lagging, and has replayed no commit since startup";
   } else {
-    status.health = Health::healthy;
+    if (state.report->is_standby) status.why = standby_problem(state, status);
+    if (status.why.empty()) status.health = Health::healthy;
   }
   return status;
+}
+
+bool View::is_streaming(const Server& server) const {
+  const std::optional<Stream>& stream = server.report->stream;
+  return stream && !(server.is_lagging && is_overdue(*stream));
+}
+
+std::string View::standby_problem(const Server& server, const ServerStatus& status) const {
+  const std::optional<Stream>& stream = server.report->stream;
+  if (!stream) return "not streaming: the standby's log shows why it cannot connect";
+  if (!is_streaming(server)) {
+    return fmt::format("not streaming: {} is silent; check that server and the network",
+                       stream->sender);
+  }
+  if (!server.is_lagging) {
+    const bool is_behind = !status.lag && status.lag_bytes.value_or(0) > 0;
+    return is_behind ? "lagging, and has replayed no commit since startup" : "";
+  }
+  if (is_on_abandoned_timeline(*server.report)) {
+    return fmt::format("follows timeline {}, which the cluster has left{}", server.report->timeline,
+                       stream->sender.empty() ? ", or the role needs pg_monitor to see more" : "");
+  }
+  for (const Server* upstream : upstreams_of(server)) {
+    if (!is_streaming(*upstream)) {
+      return fmt::format("lags, because its upstream {} is not streaming", upstream->name);
+    }
+  }
+  return status.lag ? "lags more than " + format_duration(max_lag_) : "lags by an unknown time";
 }
 
 Bytes View::missing(std::uint64_t position) const {
@@ -313,6 +473,8 @@ ServerStatus View::status_of(const Follower& follower, const Server& primary) co
   ServerStatus status{.name = follower.name, .role = ServerRole::standby};
   status.health = follower.is_streaming ? Health::healthy : Health::unhealthy;
   if (!follower.is_streaming) status.why = "not streaming from " + primary.name;
+  status.is_streaming = follower.is_streaming;
+  if (follower.is_streaming) status.upstream = primary.name;
   status.cluster = primary.report->cluster;
   status.timeline = primary.report->timeline;
   if (!follower.position) return status;
@@ -328,7 +490,11 @@ ClusterStatus View::status(MonoTime now) const {
   ClusterStatus status{.cluster = cluster_};
   const Result<std::size_t> writer = primary(now);
   if (writer) status.primary = servers_[*writer].name;
-  if (!writer && writer.error().code() == Code::precondition_failed) {
+  const bool is_claimed =
+      std::ranges::any_of(servers_, [&](const Server& each) { return claims_writes(each, now); });
+  const bool is_superseded =
+      is_claimed && find_later_stream(*this, servers_.size(), timeline_, now);
+  if (!writer && (is_superseded || writer.error().code() == Code::precondition_failed)) {
     status.alarms.push_back(writer.error().message());
   }
   for (std::size_t i = 0; i < servers_.size(); ++i) {

@@ -20,13 +20,25 @@ struct Follower {
   std::optional<std::uint64_t> position;  ///< replay position; absent if we lack permission
 };
 
+/// A standby's connection to the server that sends it WAL. Only members of pg_monitor see the
+/// optional parts.
+struct Stream {
+  std::string sender;               ///< "HOST:PORT"; optional
+  std::optional<Duration> silence;  ///< time since the sender's last message
+  /// On an idle link, the standby asks for a message after half of `wal_receiver_timeout`.
+  Duration receiver_timeout{};
+  bool is_replayed = false;  ///< the standby has replayed all WAL that the sender last reported
+};
+
 /// The result of polling one server.
 struct PollResult {
   MonoTime polled_at{};   ///< taken just before the query was sent
   Duration round_trip{};  ///< of the fastest poll on this connection
   bool is_standby = false;
-  bool has_replayed_stream = false;  ///< a standby that streams, and has replayed all that it knows
-  bool has_local_commits = false;    ///< see `ServerStatus`
+  std::optional<Stream> stream;    ///< absent unless the server is a standby that streams
+  bool sends_wal = false;          ///< standbys stream from this server
+  std::string address;             ///< "IP:PORT" at which the poll arrived; empty for a Unix socket
+  bool has_local_commits = false;  ///< see `ServerStatus`
   std::uint64_t cluster = 0;
   std::uint32_t timeline = 0;
   std::uint64_t position = 0;  ///< WAL flushed (primary) or replayed (standby)
@@ -36,10 +48,16 @@ struct PollResult {
   std::optional<Duration> last_commit;  ///< last replayed commit, by the primary's clock
   std::optional<Duration> started;      ///< server start time, by its own clock
   std::vector<Follower> followers;  ///< set only for a primary that is the only configured server
+  std::vector<Slot> slots;
 };
 
 /// The known state of a cluster's servers. Takes poll results and decides which server may serve
 /// each call. Does no I/O and reads no clock. Not thread-safe.
+///
+/// While the primary responds, lag comes from its WAL positions. Otherwise, as in a second region,
+/// a standby's lag is the time since the last proof that the standby was current. The proofs are
+/// the primary's last known position, the last replayed commit, and a chain of streams in which
+/// every standby has replayed everything. A standby is therefore no fresher than its upstream.
 class View {
  public:
   View(std::vector<std::string> names, Duration max_lag, Duration check_interval);
@@ -92,11 +110,22 @@ class View {
     std::optional<MonoTime> pending_since;  ///< start of the outstanding poll
     std::optional<Duration> lag;            ///< lag at the time of `report`
     bool is_caught_up = false;              ///< had reached the primary's last known position
-    bool is_lag_estimated = false;          ///< `lag` is estimated from commit timestamps
-    bool is_lagging = false;                ///< set above `max_lag_`, cleared at half of it
+    bool is_lag_estimated = false;          ///< `lag` is not from the primary's positions
+    std::optional<MonoTime> current_at;  ///< when its chain of streams was last known to be current
+    bool is_lagging = false;             ///< set above `max_lag_`, cleared at half of it
   };
   void record_primary(const PollResult& report, const std::optional<PollResult>& before);
   void record_standby(Server& server, const PollResult& report);
+  /// Returns the listed standbys through which WAL reaches `server`, nearest first.
+  [[nodiscard]] std::vector<const Server*> upstreams_of(const Server& server) const;
+  /// Returns the lag that the chain of streams shows, and updates `Server::current_at`.
+  [[nodiscard]] std::optional<Duration> lag_by_streams(Server& server) const;
+  /// Returns an upper bound on the lag that does not rely on a standby's own claim.
+  [[nodiscard]] std::optional<Duration> proven_lag(const PollResult& report) const;
+  [[nodiscard]] bool is_on_abandoned_timeline(const PollResult& report) const;
+  [[nodiscard]] bool is_streaming(const Server& server) const;
+  /// Returns why a reachable standby that has not diverged is degraded, or "".
+  [[nodiscard]] std::string standby_problem(const Server& server, const ServerStatus& status) const;
   [[nodiscard]] std::optional<Duration> lag_by_commits(const PollResult& report) const;
   /// Returns the age beyond which a server's poll, pending or finished, is overdue.
   [[nodiscard]] Duration max_poll_age(const Server& server) const;

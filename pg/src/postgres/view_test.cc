@@ -17,6 +17,13 @@ constexpr std::uint64_t kCluster = 7;
 
 MonoTime at(Duration since) { return MonoTime(std::chrono::hours(1) + since); }
 
+Stream idle_stream(std::string sender, Duration silence) {
+  return {.sender = std::move(sender),
+          .silence = silence,
+          .receiver_timeout = seconds(60),
+          .is_replayed = true};
+}
+
 /// Three servers: a is primary, b and c follow it.
 class ViewTest : public testing::Test {
  protected:
@@ -33,6 +40,8 @@ class ViewTest : public testing::Test {
                std::uint32_t timeline = 1) {
     view.on_poll_succeeded(server, {.polled_at = at(when),
                                     .is_standby = true,
+                                    .stream = streams[server],
+                                    .sends_wal = server == 1,
                                     .cluster = kCluster,
                                     .timeline = timeline,
                                     .position = position,
@@ -43,6 +52,8 @@ class ViewTest : public testing::Test {
   View view{{"a", "b", "c"}, seconds(5), milliseconds(100)};
   std::optional<std::uint64_t> promoted_at;
   std::optional<Duration> last_commit;
+  /// The standbys' streams. Standbys also stream from b.
+  std::vector<std::optional<Stream>> streams{3, Stream{.sender = "a"}};
 };
 
 TEST(WalHistory, returns_when_the_primary_was_at_a_standbys_position) {
@@ -140,14 +151,73 @@ TEST_F(ViewTest, a_standby_that_is_cut_off_before_its_first_commit_is_not_health
   EXPECT_EQ(view.status(at(seconds(7))).servers[1].health, Health::healthy);
 }
 
-TEST_F(ViewTest, standbys_serve_reads_with_growing_lag_while_the_primary_is_unreachable) {
+TEST_F(ViewTest, standbys_serve_reads_up_to_max_lag_while_the_primary_is_unreachable) {
+  streams[1] = idle_stream("a", seconds(0));
   primary(0, seconds(0), 500);
   standby(1, seconds(0), 500);
   view.on_poll_failed(0, Error(Code::unavailable, "refused"), Reached::nobody);
+  streams[1]->silence = seconds(4);
+  standby(1, seconds(4), 500);
+  EXPECT_TRUE(view.is_fresh(1, std::nullopt, at(seconds(4))));
+  streams[1]->silence = seconds(20);
   standby(1, seconds(20), 500);
   EXPECT_EQ(view.lag(1, at(seconds(20))), seconds(20));
-  EXPECT_TRUE(view.is_fresh(1, std::nullopt, at(seconds(20))));
-  EXPECT_FALSE(view.is_fresh(1, seconds(5), at(seconds(20))));
+  EXPECT_FALSE(view.is_fresh(1, std::nullopt, at(seconds(20))));
+  EXPECT_TRUE(view.is_fresh(1, seconds(30), at(seconds(20))));
+}
+
+TEST_F(ViewTest, a_standby_is_no_fresher_than_its_upstream) {
+  // The sender is named, has another name, or is hidden from the role.
+  for (const char* sender : {"b", "10.0.0.2:5432", ""}) {
+    view = View({"a", "b", "c"}, seconds(5), milliseconds(100));
+    const auto poll = [this](Duration when) {
+      standby(1, when, 500);
+      standby(2, when, 500);
+      return view.status(at(when)).servers;
+    };
+    streams = {{}, idle_stream("far", seconds(0)), idle_stream(sender, seconds(0))};
+    EXPECT_EQ(poll(seconds(0))[2].lag, Duration::zero());
+    streams[1].reset();
+    EXPECT_THAT(poll(seconds(1))[1].why, testing::StartsWith("not streaming"));
+    const ServerStatus cascaded = poll(seconds(9))[2];
+    EXPECT_EQ(cascaded.lag, seconds(9)) << sender;
+    EXPECT_EQ(cascaded.why, "lags, because its upstream b is not streaming");
+    streams[1] = Stream{.sender = "far", .silence = seconds(0), .is_replayed = false};
+    EXPECT_FALSE(poll(seconds(10))[2].is_fresh) << "the upstream is still catching up";
+    streams[1]->is_replayed = true;
+    EXPECT_TRUE(poll(seconds(11))[2].is_fresh);
+  }
+}
+
+TEST_F(ViewTest, a_silent_link_counts_as_lag_once_a_keepalive_is_overdue) {
+  streams[1] = idle_stream("far", seconds(29));
+  standby(1, seconds(29), 500);
+  EXPECT_EQ(view.lag(1, at(seconds(29))), Duration::zero());
+  streams[1]->silence = seconds(32);
+  standby(1, seconds(32), 500);
+  const ServerStatus status = view.status(at(seconds(32))).servers[1];
+  EXPECT_EQ(status.lag, seconds(32));
+  EXPECT_THAT(status.why, HasSubstr("not streaming: far is silent"));
+}
+
+TEST_F(ViewTest, a_standby_of_a_former_primary_is_stale_although_its_position_is_higher) {
+  primary(1, seconds(1), 750, 2);
+  streams[2] = idle_stream("a", seconds(0));
+  last_commit = seconds(1);
+  standby(2, seconds(1), 900, 1);
+  EXPECT_FALSE(view.is_fresh(2, std::nullopt, at(seconds(1))));
+  EXPECT_FALSE(view.is_fresh(2, seconds(60), at(seconds(1))));
+}
+
+TEST_F(ViewTest, a_standby_of_a_former_primary_is_also_stale_without_pg_monitor) {
+  streams[2] = Stream{.is_replayed = true};
+  primary(1, seconds(1), 750, 2);
+  standby(2, seconds(1), 900, 1);
+  EXPECT_EQ(view.lag(2, at(seconds(1))), std::nullopt);
+  EXPECT_FALSE(view.is_fresh(2, std::nullopt, at(seconds(1))));
+  EXPECT_THAT(view.status(at(seconds(1))).servers[2].why, HasSubstr("pg_monitor"));
+  standby(2, seconds(1), 900, 2);
+  EXPECT_TRUE(view.is_fresh(2, std::nullopt, at(seconds(1))));
 }
 
 TEST_F(ViewTest, a_lagging_standby_is_used_again_at_half_of_max_lag) {
@@ -201,6 +271,14 @@ TEST_F(ViewTest, two_primaries_block_writes_and_are_reported) {
   EXPECT_THAT(view.status(at(seconds(1))).alarms, testing::SizeIs(1));
 }
 
+TEST_F(ViewTest, two_primaries_on_one_timeline_also_block_reads) {
+  primary(0, seconds(1), 900, 2);
+  standby(2, seconds(1), 900, 2);
+  EXPECT_TRUE(view.is_fresh(2, std::nullopt, at(seconds(1))));
+  primary(1, seconds(1), 750, 2);
+  EXPECT_FALSE(view.is_fresh(2, std::nullopt, at(seconds(1))));
+}
+
 TEST_F(ViewTest, a_former_primary_gets_no_writes_while_the_new_primary_is_unreachable) {
   primary(1, seconds(1), 750, 2);
   view.on_poll_failed(1, Error(Code::unavailable, "refused"), Reached::nobody);
@@ -208,6 +286,24 @@ TEST_F(ViewTest, a_former_primary_gets_no_writes_while_the_new_primary_is_unreac
   const auto writer = view.primary(at(seconds(2)));
   ASSERT_FALSE(writer);
   EXPECT_THAT(writer.error().message(), HasSubstr("a is a former primary (timeline 1)"));
+}
+
+TEST_F(ViewTest, a_primary_is_refused_only_while_a_standby_streams_a_later_timeline) {
+  streams[2] = idle_stream("b", seconds(0));
+  primary(0, seconds(1), 700);
+  standby(2, seconds(1), 900, 2);
+  const auto writer = view.primary(at(seconds(1)));
+  ASSERT_FALSE(writer);
+  EXPECT_THAT(writer.error().message(),
+              HasSubstr("a (timeline 1) and the upstream of c (timeline 2)"));
+  EXPECT_THAT(view.status(at(seconds(1))).alarms, testing::SizeIs(1));
+  EXPECT_TRUE(view.is_fresh(2, std::nullopt, at(seconds(1))));
+  EXPECT_FALSE(view.is_fresh(2, seconds(60), at(seconds(1)))) << "a's position proves nothing";
+  view.on_poll_failed(2, Error(Code::unavailable, "refused"), Reached::nobody);
+  EXPECT_TRUE(view.primary(at(seconds(1))));
+  streams[2].reset();
+  standby(2, seconds(1), 900, 2);
+  EXPECT_TRUE(view.primary(at(seconds(1)))) << "c may be a stray server";
 }
 
 TEST_F(ViewTest, only_standbys_are_named_with_their_roles) {

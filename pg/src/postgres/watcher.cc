@@ -12,25 +12,40 @@ namespace godwit::postgres {
 namespace {
 
 /// Reads the fields of a `PollResult`. Only members of pg_monitor can see a standby's current
-/// timeline. Other roles fall back to the control file, which lags by minutes.
+/// timeline. Other roles fall back to the control file, which lags by minutes. Until its first
+/// message, a WAL receiver reports its start as both message times, and an outdated end position.
 constexpr std::string_view kPollQuery = R"(
 select pg_is_in_recovery()::int,
   case when pg_is_in_recovery() then pg_last_wal_replay_lsn()
        else pg_current_wal_flush_lsn() end - '0/0',
   case when not pg_is_in_recovery()
        then ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int
-       else coalesce((select received_tli from pg_stat_wal_receiver),
+       else coalesce(nullif(received_tli, 0),
                      (select greatest(timeline_id, min_recovery_end_timeline)
                       from pg_control_checkpoint(), pg_control_recovery())) end,
   case when not pg_is_in_recovery() then pg_last_wal_replay_lsn() end - '0/0',
   extract(epoch from clock_timestamp()),
   extract(epoch from pg_last_xact_replay_timestamp()),
   extract(epoch from pg_postmaster_start_time()),
-  exists(select from pg_stat_wal_receiver where coalesce(status = 'streaming', true)
-         and pg_last_wal_replay_lsn() >= coalesce(latest_end_lsn, pg_last_wal_receive_lsn()))::int,
+  (pid is not null and coalesce(status = 'streaming', true))::int,
   (current_setting('synchronous_commit') in ('off', 'local')
    or exists(select from pg_db_role_setting, unnest(setconfig) one
-             where one ~* '^synchronous_commit=(off|local|false|no|0)$'))::int)";
+             where one ~* '^synchronous_commit=(off|local|false|no|0)$'))::int,
+  case when sender_host like '/%' then 'localhost' else sender_host end || ':' || sender_port,
+  extract(epoch from clock_timestamp() - last_msg_receipt_time),
+  extract(epoch from current_setting('wal_receiver_timeout')::interval),
+  (coalesce(last_msg_send_time <> last_msg_receipt_time, true)
+   and pg_last_wal_replay_lsn() >= coalesce(latest_end_lsn, pg_last_wal_receive_lsn()))::int,
+  exists(select from pg_stat_get_wal_senders())::int,
+  host(inet_server_addr()) || ':' || inet_server_port()
+from (select 1) one left join pg_stat_wal_receiver on true)";
+
+/// Lists the WAL that each slot retains.
+constexpr std::string_view kSlots = R"(
+select slot_name, greatest(0, case when pg_is_in_recovery() then pg_last_wal_replay_lsn()
+                                   else pg_current_wal_lsn() end - restart_lsn)
+from pg_replication_slots where restart_lsn is not null order by 1)";
+constexpr Duration kSlotInterval = std::chrono::seconds(2);
 
 /// Lists a primary's standbys. An inactive slot shows how far its disconnected standby got.
 constexpr std::string_view kFollowers = R"(
@@ -69,6 +84,8 @@ Result<Watcher::Poll> Watcher::poll(const WaitLimit& limit, Reached& reached) {
     GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::monitor, limit, reached));
     timeline_ = 0;
     round_trip_ = Duration::max();
+    // The first poll shares its time limit with the login.
+    slots_due_ = real_mono_now() + kSlotInterval;
   }
   Result<Poll> poll = query_server(limit);
   if (poll) return poll;
@@ -94,8 +111,20 @@ Result<Watcher::Poll> Watcher::query_server(const WaitLimit& limit) {
   report.clock = seconds(rows, 4).value_or(Duration::zero());
   report.last_commit = seconds(rows, 5);
   report.started = seconds(rows, 6);
-  report.has_replayed_stream = number<int>(rows, 7) == 1;
   report.has_local_commits = number<int>(rows, 8) == 1;
+  if (report.is_standby && number<int>(rows, 7) == 1) {
+    report.stream = {.sender = std::string(rows.at(0, 9).value_or("")),
+                     .silence = seconds(rows, 10),
+                     .receiver_timeout = seconds(rows, 11).value_or(Duration::zero()),
+                     .is_replayed = number<int>(rows, 12) == 1};
+  }
+  report.sends_wal = number<int>(rows, 13) == 1;
+  report.address = rows.at(0, 14).value_or("");
+  if (report.polled_at >= slots_due_) {
+    GODWIT_TRY(slots_, read_slots(limit));
+    slots_due_ = report.polled_at + kSlotInterval;
+  }
+  report.slots = slots_;
   if (!report.is_standby && followers_ == Followers::query) {
     GODWIT_TRY(report.followers, read_followers(limit));
   }
@@ -104,6 +133,16 @@ Result<Watcher::Poll> Watcher::query_server(const WaitLimit& limit) {
     read_history_of_ = report.timeline;
   }
   return poll;
+}
+
+Result<std::vector<Slot>> Watcher::read_slots(const WaitLimit& limit) {
+  GODWIT_TRY(const Rows rows, connection_->run({.sql = kSlots}, limit));
+  std::vector<Slot> slots;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    slots.push_back({.name = std::string(rows.at(i, 0).value_or("")),
+                     .retained = number<Bytes>(rows, 1, i).value_or(0)});
+  }
+  return slots;
 }
 
 Result<std::vector<Follower>> Watcher::read_followers(const WaitLimit& limit) {

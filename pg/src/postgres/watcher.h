@@ -28,6 +28,7 @@ class Watcher {
 
  private:
   [[nodiscard]] Result<Poll> query_server(const WaitLimit& limit);
+  [[nodiscard]] Result<std::vector<Slot>> read_slots(const WaitLimit& limit);
   [[nodiscard]] Result<std::vector<Follower>> read_followers(const WaitLimit& limit);
   [[nodiscard]] std::map<std::uint32_t, std::uint64_t> read_ends(std::uint32_t timeline,
                                                                  const WaitLimit& limit);
@@ -39,6 +40,8 @@ class Watcher {
   std::uint32_t timeline_ = 0;
   Duration round_trip_{};  ///< of the fastest poll on this connection
   std::optional<std::uint32_t> read_history_of_;
+  std::vector<Slot> slots_;
+  MonoTime slots_due_{};
 };
 
 /// Parses a timeline history file, with lines like "1\t0/40262A8\tno recovery target specified".

@@ -3,13 +3,14 @@
 #   DIRECTORY/etcd       Debian 12's
 #   DIRECTORY/patroni-3  Debian 12's 3.0.2, which has no quorum commit
 #   DIRECTORY/patroni-4  Debian 13's 4.0, which runs on Debian 12's Python
+#   DIRECTORY/ydiff      Debian 13's, which patronictl 4 imports
 # Nothing is installed, so no service starts. Debian 13's package lists are kept apart from the system's.
 set -euo pipefail
 directory=$(mkdir -p "$1" && realpath "$1")
 lists=$directory/apt
 exec 9>"$directory/lock"
 flock 9  # Tests may call this script concurrently.
-[ -x "$directory/patroni-4/usr/bin/patroni" ] && exit 0
+[ -d "$directory/ydiff" ] && exit 0
 
 # Download Debian 13 packages from the mirror that serves Debian 12.
 debian=$(apt-get indextargets --format '$(REPO_URI)' \
@@ -39,4 +40,5 @@ unpack etcd etcd-server -o APT::Sandbox::User=root
 unpack patroni-3 patroni -o APT::Sandbox::User=root
 apt-get -qq "${debian_13[@]}" update
 unpack patroni-4 patroni "${debian_13[@]}"
+unpack ydiff python3-ydiff "${debian_13[@]}"
 rm -rf "$lists"

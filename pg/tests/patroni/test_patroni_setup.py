@@ -1,150 +1,29 @@
 """Follows pg/docs/failover.md from three empty machines to a failover drill."""
 
 import contextlib
+import functools
 import json
 import os
-import re
-import shutil
 import socket
 import ssl
 import subprocess
-import tempfile
-from pathlib import Path
 
 import pytest
 
-from lab import ADDRESSES, PROGRAMS, SCOPE, Machine
+import empty_machines
+from lab import ADDRESSES, SCOPE
 from support.postgres import wait_for
 
 pytestmark = pytest.mark.patroni
 
 MACHINES = [ADDRESSES[name] for name in "abc"]
-PAGE = Path(__file__).resolve().parents[2] / "docs/failover.md"
-PACKAGES = "/usr/lib/python3/dist-packages"
-
-# Stand-ins for the programs that need a real machine. They do what Debian's packages and units do.
-STAND_INS = {
-    "sudo": 'exec env "$@"',
-    "apt": f"""
-        test "$*" = "install etcd-server patroni python3-etcd postgresql"
-        id etcd || useradd --system etcd
-        install -d -o etcd /var/lib/etcd
-        install -d -o postgres /var/lib/postgresql /run/postgresql
-        mount -t overlay -o lowerdir={PROGRAMS}/patroni-4{PACKAGES}:{PACKAGES} overlay {PACKAGES}""",
-    "systemctl": f"""
-        as() {{ setsid --fork setpriv --reuid=$1 --regid=$1 --init-groups sh -c "$2" >>$LOG 2>&1; }}
-        case "$*" in
-          "enable etcd patroni") ;;
-          "restart --no-block etcd patroni")
-            as etcd 'set -a; . /etc/default/etcd; exec {PROGRAMS}/etcd/usr/bin/etcd'
-            as postgres 'HOME=/var/lib/postgresql exec /usr/bin/python3 -m patroni /etc/patroni/config.yml' ;;
-          "enable --now godwit-pg")
-            install -d -o godwit /var/lib/godwit-pg
-            as godwit 'HOME=/var/lib/godwit-pg; cd; exec godwit-pg run' ;;
-          *) exit 1 ;;
-        esac""",
-}
-
-
-def commands_of(step):
-    """Returns the commands in a numbered section of the page."""
-    section = re.search(rf"^## {step}\. (.*?)^## ", PAGE.read_text(), re.DOTALL | re.MULTILINE)[1]
-    return re.findall(r"^\$ ((?:.*\\\n)*.*)", section.replace("10.0.0.", "10.7.0."), re.MULTILINE)
-
-
-class EmptyMachine(Machine):
-    """A machine with a private /etc and /var/lib, on which only godwit is installed."""
-
-    def __init__(self, name, address, directory):
-        super().__init__(name, address, directory)
-        own = f"{directory}/{name}.etc"
-        self.files = subprocess.Popen(
-            [
-                *super().inside(),
-                "unshare",
-                "--mount",
-                "sh",
-                "-ec",
-                f"""
-                cp -a /etc {own} && rm -rf {own}/godwit && mount --bind {own} /etc
-                mount --bind $GODWIT {directory}/bin/godwit-pg
-                for each in /var/lib /run; do mount -t tmpfs -o mode=755 tmpfs $each; done
-                id godwit >/dev/null 2>&1 || useradd --system godwit
-                echo ready && exec sleep infinity""",
-            ],
-            stdout=subprocess.PIPE,
-            text=True,
-        )
-        assert self.files.stdout.readline() == "ready\n"
-
-    def inside(self):
-        files = getattr(self, "files", None)
-        return super().inside() + ([f"--mount=/proc/{files.pid}/ns/mnt"] if files else [])
-
-    def close(self):
-        self.send(9)
-        for process in (self.files, self.holder):
-            process.kill()
-            process.communicate()
-
-
-class Site:
-    """The empty machines a, b and c."""
-
-    def __init__(self, directory, machines):
-        self.directory, self.machines = directory, machines
-
-    def shell(self, name, command, code=0, stdin=""):
-        """Runs a command on a machine, checks `code` unless None, and returns the output."""
-        machine = self.machines[name]
-        done = subprocess.run(
-            [*machine.inside(), "sh", "-c", command],
-            env={"PATH": f"{self.directory}/bin:/usr/sbin:/usr/bin", "LOG": machine.log},
-            input=stdin,
-            text=True,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            timeout=300,
-        )
-        assert code in (None, done.returncode), f"{command}\n{done.stdout}{self.logs()}"
-        return done.stdout
-
-    def godwit(self, name, *words, code=0):
-        return self.shell(name, " ".join(["godwit-pg", *words]), code)
-
-    def logs(self):
-        text = ""
-        for name, machine in self.machines.items():
-            with contextlib.suppress(FileNotFoundError), open(machine.log, errors="replace") as log:
-                text += f"\n== {name}\n" + "".join(log.readlines()[-60:])
-        return text
-
-    def wait_for_standbys(self):
-        def could_fail_over():
-            plan = self.godwit("a", "drill", "--json", code=None)
-            return plan.startswith("{") and not any(
-                each["why_not"] for each in json.loads(plan)["standbys"]
-            )
-
-        wait_for("two standbys that could take over", could_fail_over, 180)
+commands_of = functools.partial(empty_machines.commands_of, "failover.md")
 
 
 @pytest.fixture
 def site():
-    with contextlib.ExitStack() as stack:
-        directory = tempfile.mkdtemp(prefix="godwit-setup.", dir="/dev/shm")
-        stack.callback(shutil.rmtree, directory, ignore_errors=True)
-        os.chmod(directory, 0o755)
-        os.mkdir(f"{directory}/bin")
-        for program, script in {**STAND_INS, "godwit-pg": ""}.items():
-            path = Path(directory, "bin", program)
-            path.write_text(f"#!/bin/sh -e\n{script}\n")
-            path.chmod(0o755)
-        machines = {}
-        for name in "abc":
-            machines[name] = EmptyMachine(name, ADDRESSES[name], directory)
-            stack.callback(machines[name].close)
-        yield Site(directory, machines)
+    with empty_machines.empty_site(dict(zip("abc", MACHINES))) as site:
+        yield site
 
 
 def response_without_credentials(port, request, tls):
@@ -215,7 +94,7 @@ def test_three_empty_machines_become_a_secure_cluster_that_fails_over(site):
     assert after["before"] != after["after"]
     site.wait_for_standbys()
     assert "[drill]" not in site.godwit("b", "setup", *MACHINES, "--scope", SCOPE, "--check")
-    assert re.search(rf"{after['timeline']} .* drill +\d", site.godwit("c", "history", SCOPE))
+    assert f"A drill crashed PostgreSQL on {before['leader']}" in site.godwit("c", "history", SCOPE)
 
     site.godwit("c", "pause")
     assert "paused" in site.godwit("c", "switchover", "--yes", code=4)

@@ -360,7 +360,7 @@ def test_frozen_server_does_not_block_reads(durable_pg):
     with pytest.raises(NetworkError) as caught:
         pg.write(timeout=1)
     assert caught.value.outcome in ("unknown", "not_applied")
-    assert pg.cluster.read("select count(*) from t", token="") == [(50,)]
+    assert pg.cluster.read("select count(*) from t", token="", max_lag=3600) == [(50,)]
     pg.a.thaw()
     pg.write_and_read(5)
 
@@ -378,7 +378,7 @@ def test_failover_reports_every_lost_write(durable_pg):
     lost = pg.write().token
     pg.a.kill()
     # No server accepts writes. Reads continue, and do not include the lost write.
-    assert pg.cluster.read("select max(i) from t", token=kept) == [(pg.last_id - 1,)]
+    assert pg.cluster.read("select max(i) from t", token=kept, max_lag=3600) == [(pg.last_id - 1,)]
     pg.promote(pg.b)
     assert pg.cluster.read("select max(i) from t", token=kept) == [(pg.last_id - 1,)]
     with pytest.raises(LostWriteError):  # Reported once, for this thread's last write.
@@ -452,6 +452,28 @@ def test_commit_without_a_synchronous_standby_has_an_unknown_outcome(durable_pg)
     pg.b.thaw()
     pg.c.thaw()
     pg.write_and_read(5)
+
+
+@pytest.mark.parametrize("role", ["postgres", "app"])  # Only the first sees a standby's sender.
+def test_cascaded_standby_is_no_fresher_than_its_upstream(a, b, c, role):
+    c.follow(b)
+    wait_for("c streams from b", lambda: b.sql("select state from pg_stat_replication") == "streaming")
+    a.sql("insert into t values (1, '')")
+    urls = [each.url.replace("user=postgres", f"user={role}") for each in (b, c)]
+    with Cluster(*urls, max_lag=1) as cluster:
+        wait_for("the chain is current", lambda: cluster.read("select i from t") == [(1,)]
+                 and cluster.lag() == 0)
+        assert server_of(cluster, c)["upstream"] == ("" if role == "app" else f"127.0.0.1:{b.port}")
+        b.configure(primary_conninfo="")
+        wait_for("c is degraded", lambda: f"{b.port} is not streaming" in server_of(cluster, c)["why"])
+        assert server_of(cluster, c)["lag_ms"] > 1000
+        assert server_of(cluster, b)["why"].startswith("not streaming")
+        wait_for("b exceeds max_lag", lambda: server_of(cluster, b)["lag_ms"] > 1000)
+        with pytest.raises(NetworkError, match="no standby is within max_lag"):
+            cluster.read("select 1")
+        assert cluster.read("select i from t", max_lag=3600) == [(1,)]
+        b.follow(a)
+        wait_for("the chain recovers", lambda: cluster.is_synchronized(max_lag=0.1))
 
 
 def test_partitioned_standby_is_skipped(private_network, pg):

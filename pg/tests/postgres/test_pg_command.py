@@ -113,6 +113,7 @@ def test_connection_strings_work_although_the_config_is_unreadable(godwit_pg, se
     assert "/nowhere/token" in godwit_pg("status", "shop", "--config", str(config), code=2)
 
 
+# Elements: B17
 def test_doctor_finds_unsafe_settings(godwit_pg, servers, a):
     report = json.loads(godwit_pg("doctor", *servers.urls, "--json", code=1))
     found = {(each["id"], each["severity"]) for each in report["checks"]}
@@ -131,6 +132,19 @@ def test_doctor_finds_unsafe_settings(godwit_pg, servers, a):
     a.sql("alter role app set synchronous_commit = off")
     text = godwit_pg("doctor", *servers.urls, code=1)
     assert "role app: synchronous_commit=off" in text
+
+
+def test_doctor_finds_a_logical_slot_that_a_failover_would_lose(godwit_pg, servers, a, b):
+    a.configure(wal_level="logical")
+    a.stop()
+    a.start()
+    a.sql("select pg_create_logical_replication_slot('cdc', 'pgoutput')")
+    b.configure(hot_standby_feedback="off")
+    wait_for("the setting applies", lambda: b.sql("show hot_standby_feedback") == "off")
+    checks = json.loads(godwit_pg("doctor", a.url, b.url, "--json", code=1))["checks"]
+    found = {each["id"]: each["what"] for each in checks if each["severity"] != "ok"}
+    assert found["logical_slot"].endswith(f"{b.port} would lose the logical slot 'cdc'")
+    assert found["feedback"] == "hot_standby_feedback is off"
 
 
 def test_doctor_reports_malformed_replies_and_checks_the_other_servers(godwit_pg, a):
@@ -157,6 +171,7 @@ def test_doctor_reports_malformed_replies_and_checks_the_other_servers(godwit_pg
     assert "malformed" in problems(a.url)["reply"]
 
 
+# Elements: B6 B7
 def test_add_replica_creates_a_standby_with_a_slot(godwit_pg, servers, a, b, cleanup):
     place, port = f"{servers.lab}/new", reserve_port()
     words = ("add-replica", a.url, place, "--name", "new", "--port", str(port))

@@ -36,6 +36,7 @@ def connect(cleanup):
     return lambda server: cleanup.enter_context(contextlib.closing(psycopg2.connect(server.url)))
 
 
+# Elements: B2 B3 B4
 def test_guide_program_runs(servers, a, b, c):
     pytest.importorskip("psycopg2")  # for db.conn
     db = PrimaryDatabase(a.url)
@@ -56,6 +57,13 @@ def test_guide_program_runs(servers, a, b, c):
     assert pool.hosts == [b.url, c.url]
     with ReplicaPool(servers.urls).cluster as cluster:
         eventually(lambda: cluster.is_synchronized(max_lag=5))
+
+
+def test_the_cpp_example_runs(build, servers):
+    run = subprocess.run([build / "examples/example_read_your_writes", *servers.urls], capture_output=True, text=True)
+    assert (run.returncode, run.stderr) == (0, "")
+    assert run.stdout.startswith("Read: tea\nThe standbys are synchronized\nA standby serves the reads\n")
+    assert sorted(re.findall(r"(\w+): \w+$", run.stdout, re.MULTILINE)) == ["Read", "primary", "standby", "standby"]
 
 
 FORKING_PROGRAM = """
@@ -113,6 +121,7 @@ def test_psycopg2_adapters_and_error_classes_work(a, b):
         db.cluster.transaction(fail)
 
 
+# Elements: B5
 def test_a_pool_of_idle_standbys_is_synchronized_without_the_primary(a, b):
     a.sql("insert into t values (1, '')")
     pool = ReplicaPool([b.url])
@@ -123,6 +132,7 @@ def test_a_pool_of_idle_standbys_is_synchronized_without_the_primary(a, b):
     eventually(lambda: not pool.is_replica_synchronized())
 
 
+# Elements: B16
 def test_health_is_reported_for_each_server(a, b, c, connect):
     primary, first, second = map(connect, (a, b, c))
 

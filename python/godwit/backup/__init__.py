@@ -11,7 +11,7 @@ from .._review import ReviewItem, ReviewKind
 from .._versions import ObjectVersion, RestoreStep
 from ..errors import GodwitError, NetworkError
 from .backups import BackupManager
-from .metadata import BackupMetadata
+from .metadata import BackupMetadata, BackupType, RetentionDecision, RetentionPolicy
 from .replication import ReplicationManager
 from .runbook import Runbook
 from .s3_client import S3Client
@@ -20,12 +20,15 @@ from .status import ReplicationStatus
 __all__ = [
     "BackupManager",
     "BackupMetadata",
+    "BackupType",
     "GodwitError",
     "NetworkError",
     "ObjectVersion",
     "ReplicationManager",
     "ReplicationStatus",
     "RestoreStep",
+    "RetentionDecision",
+    "RetentionPolicy",
     "ReviewItem",
     "ReviewKind",
     "Runbook",

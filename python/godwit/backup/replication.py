@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _review, _versions
 from .._closing import CloseReport, stop
-from .._engine import Lazy, state_dir
+from .._engine import Lazy, cancellable, state_dir
 from .._native import ReplicatedStore
 from .._review import ReviewAction, ReviewItem, ReviewKind
 from .._versions import ObjectVersion, RestoreStep
 from ..errors import GodwitError, InvalidArgumentError, NetworkError
 from . import _environment
-from .metadata import BackupMetadata
+from .metadata import BackupMetadata, BackupType, RetentionDecision, RetentionPolicy, backup_of
 from .s3_client import S3Client
 from .status import ReplicationStatus
 
@@ -43,7 +43,8 @@ class ReplicationManager:
 
     Awaiting a method before `start` starts the manager. Lag above the threshold is logged as a
     warning. Deleted or replaced backups can be restored for the `keep_versions` period; see
-    `restore`.
+    `restore`. `before_failover_command` is a shell command that must succeed before a failover or
+    failback, and `after_failover_command` runs afterwards, until it succeeds.
 
     Omitted arguments come from the environment: the clients from `PRIMARY_BUCKET`, `PRIMARY_REGION`,
     `PRIMARY_ENDPOINT`, their `SECONDARY_` counterparts, `DO_SPACES_KEY` and `DO_SPACES_SECRET`; the
@@ -62,6 +63,9 @@ class ReplicationManager:
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
         keep_versions: timedelta | None = None,
+        before_failover_command: str = "",
+        after_failover_command: str = "",
+        failover_command_timeout_seconds: float = 30.0,
     ) -> None:
         self.primary_client = primary_client = primary_client or _environment.client("PRIMARY")
         self.secondary_client = secondary_client = secondary_client or _environment.client("SECONDARY")
@@ -85,6 +89,9 @@ class ReplicationManager:
             "others_write": True,
             "conflict_resolution": "primary_wins",  # so a corrupt copy never replaces the original
             "automatic_failover": False,  # backup tools would not follow a failover
+            "before_failover_command": before_failover_command,
+            "after_failover_command": after_failover_command,
+            "failover_command_timeout": failover_command_timeout_seconds,
         }
         for store in (self._config["primary"], secondary):
             store["max_retry_attempts"] = _environment.number("REPLICATION_RETRY_MAX", 8)
@@ -103,7 +110,7 @@ class ReplicationManager:
         With `drain_seconds`, waits at most that long and returns the remaining work instead.
         Cancellation ends the wait. The manager stops in every case.
         """
-        left = await stop(self._store, drain_seconds)
+        left = await stop(self._store, self._store.current, drain_seconds)
         if left.backlogs and drain_seconds is None:
             raise NetworkError(left.message)
         return left
@@ -122,9 +129,54 @@ class ReplicationManager:
             )
         return ReplicationStatus(await self._ask(lambda store: store.replicate(backup.key, urgent)))
 
+    async def list_backups(
+        self,
+        prefix: str = "",
+        *,
+        backup_type: BackupType | str | None = None,
+        since: datetime | None = None,
+        until: datetime | None = None,
+    ) -> list[BackupMetadata]:
+        """Returns the current primary's backups, newest first. `until` is exclusive.
+
+        Also finds other tools' backups, and starts to replicate them. Costs one listing per region,
+        and a HEAD for each object below `prefix`.
+        """
+        query = {
+            "prefix": prefix,
+            "backup_type": backup_type,
+            "since": since and since.timestamp(),
+            "until": until and until.timestamp(),
+        }
+        return [backup_of(found) for found in await self._ask(lambda store: store.list_backups(query))]
+
     async def delete_backup(self, backup: BackupMetadata) -> None:
-        """Deletes the backup in both regions."""
-        await self._ask(lambda store: store.remove(backup.key, "sync"))
+        """Deletes the backup in both regions, even if other backups depend on it."""
+        await self._ask(lambda store: store.delete_backup(backup.key))
+
+    async def apply_retention(
+        self,
+        policy: RetentionPolicy,
+        prefix: str = "",
+        *,
+        dry_run: bool = False,
+        default_type: BackupType | str = BackupType.UNKNOWN,
+    ) -> list[RetentionDecision]:
+        """Deletes expired backups in both regions, and returns all decisions, newest backup first.
+
+        Always keeps the newest backup and the newest full backup of each series, everything that a
+        kept backup depends on, and objects of unknown type. `default_type` is the type of objects
+        whose metadata names none. `dry_run` deletes nothing.
+
+        First copies the missing backups to the other region, and raises if that fails. Refuses to
+        delete while only the other region has an object below `prefix`; see `reverse_sync_backups`.
+        Raises `ConflictError` if an expired backup is replaced during the call. After any error,
+        each remaining backup has its base, and the call can be repeated.
+        """
+        options: dict[str, Any] = {"prefix": prefix, "dry_run": dry_run, "default_type": default_type}
+        retention = {**vars(policy), "within": policy.within.total_seconds(), **options}
+        decided = await self._ask(lambda store: store.apply_retention(retention))
+        return [RetentionDecision(backup_of(found), tuple(reasons)) for found, reasons in decided]
 
     async def versions(self, key: str) -> list[ObjectVersion]:
         """Returns the current and retained versions of a backup, newest first."""
@@ -231,6 +283,23 @@ class ReplicationManager:
             "last_error": last_error,
         }
 
+    async def get_kpis(
+        self,
+        *,
+        lag_seconds: float = 300,
+        success_rate_percent: float = 99.9,
+        queue: int = 10,
+        bytes_per_second: float = 10e6,
+    ) -> dict[str, Any]:
+        """Checks the key performance indicators against these limits, without contacting a region.
+
+        Returns `all_met`, and for each argument its `value`, `limit`, `has_data` and `met`. Low
+        throughput counts as missed only under load, or with backups of a megabyte or more.
+        """
+        limits = lag_seconds, success_rate_percent, queue, bytes_per_second
+        report: dict[str, Any] = json.loads(await self._ask(lambda store: store.kpis(*limits)))
+        return report
+
     def prometheus_metrics(self) -> str:
         """Returns the metrics in the Prometheus text format, named as in the daemon's `/metrics`.
 
@@ -303,14 +372,15 @@ class ReplicationManager:
 
     async def _move(self, kind: Any, to: str, dry_run: bool = False) -> dict[str, Any]:
         def run(store: ReplicatedStore) -> dict[str, Any]:
-            report = store.move_primary(kind, to, dry_run)
-            _set_workers(store, self._config)
-            return report
+            try:
+                return store.move_primary(kind, to, dry_run)
+            finally:  # The primary has moved even if the second command has failed.
+                _set_workers(store, self._config)
 
         return await self._ask(run)
 
     async def _ask(self, call: Callable[[ReplicatedStore], _T]) -> _T:
-        return await asyncio.to_thread(lambda: call(self._store()))
+        return await cancellable(partial(call, await self._store.awaited()))
 
 
 class ReplicationQueue:

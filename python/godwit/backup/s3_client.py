@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 import os
 import tempfile
@@ -12,7 +11,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO
 
-from .._engine import Lazy
+from .._engine import Lazy, cancellable
 from .._native import Store
 from .._s3 import s3_url
 from ..errors import GodwitError, InvalidArgumentError, NotFoundError
@@ -99,7 +98,7 @@ class S3Client:
                 self._store().upload(os.fspath(source), key, noted, progress)
             return BackupMetadata(key, size, checksum, metadata=metadata or {})
 
-        return await asyncio.to_thread(run)
+        return await cancellable(run)
 
     async def download_to(
         self, key: str, path: str | os.PathLike[str], progress: Progress | None = None
@@ -115,7 +114,7 @@ class S3Client:
                     self._check(key, checksum, _sha256_of(file))
                 whole.replace(os.fspath(path))
 
-        await asyncio.to_thread(run)
+        await cancellable(run)
 
     async def download(self, key: str) -> bytes:
         """Returns the content. Raises `NotFoundError`, or `GodwitError` on a checksum mismatch."""
@@ -126,7 +125,7 @@ class S3Client:
             self._check(key, checksum, hashlib.sha256(body).hexdigest())
             return body
 
-        return await asyncio.to_thread(run)
+        return await cancellable(run)
 
     def _check(self, key: str, noted: str, found: str) -> None:
         # Other tools may store a different kind of checksum under the same metadata key.
@@ -135,14 +134,14 @@ class S3Client:
 
     async def delete(self, key: str) -> None:
         """Deletes an object. Succeeds if the object does not exist."""
-        await asyncio.to_thread(lambda: self._store().remove(key))
+        await cancellable(lambda: self._store().remove(key))
 
     async def list_backups(self) -> list[ObjectInfo]:
         """Returns all backups. `metadata["checksum"]` falls back to the ETag if none was stored.
 
         Costs one listing, plus one HEAD per backup that is new or changed since the last call.
         """
-        return await asyncio.to_thread(self._list)
+        return await cancellable(self._list)
 
     def _list(self) -> list[ObjectInfo]:
         listed: list[ObjectInfo] = []

@@ -1,220 +1,189 @@
-"""The CRDT classes."""
+"""The CRDT classes: bindings of godwit/crdt.h that convert between Python values and JSON."""
 
 from __future__ import annotations
 
 import json
-import time
-import uuid
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from .. import _native
 from ..errors import InvalidArgumentError
-from ._join import join
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
 
 class State:
-    """Base class of the CRDTs: a monotonically growing dict that is merged by `join`."""
+    """Base class of the CRDTs. Elements and values are JSON values, with numbers of 64 bits."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {}
+    _KIND: ClassVar[Any]
 
     def __init__(self, state: Mapping[str, Any] | None = None) -> None:
         """Loads `state`, a result of `to_dict`. Without `state`, creates an empty value."""
-        if state is not None and not (isinstance(state, Mapping) and set(state) <= set(self._EMPTY)):
-            raise InvalidArgumentError(f"invalid {type(self).__name__} state: {state!r}")
-        self._state: dict[str, Any] = join(dict(self._EMPTY), dict(state or {}))
+        self._native = self._KIND(_text({} if state is None else state))
 
     def merge(self, other: Self) -> None:
         """Merges the state of `other` into this value."""
         if type(other) is not type(self):
             raise InvalidArgumentError(f"a {type(self).__name__} cannot be merged with {other!r}")
-        self._state = join(self._state, other._state)
+        self._native.merge(other._native)
 
     def to_dict(self) -> dict[str, Any]:
-        return self._state
+        """Returns a copy of the state."""
+        state: dict[str, Any] = json.loads(self._native.to_json())
+        return state
 
     def value(self) -> Any:
-        raise NotImplementedError
+        """Returns the current number or value, or None if none was ever set."""
+        return json.loads(self._native.value())
 
     def __eq__(self, other: object) -> bool:
-        return type(self) is type(other) and self._state == other._state  # type: ignore[attr-defined]
+        return isinstance(other, State) and type(self) is type(other) and self.to_dict() == other.to_dict()
 
     def __hash__(self) -> int:
         raise TypeError(f"a {type(self).__name__} changes")
 
+    def __reduce__(self) -> tuple[type[Self], tuple[dict[str, Any]]]:
+        return type(self), (self.to_dict(),)
+
     def __repr__(self) -> str:
-        return f"{type(self).__name__}({self._state!r})"
-
-
-def _counted(by: int) -> int:
-    if isinstance(by, int) and by >= 0:
-        return by
-    raise InvalidArgumentError(f"a count must change by a non-negative integer, not {by!r}")
-
-
-def _number(number: float) -> float:
-    if isinstance(number, (int, float)) and number == number and abs(number) != float("inf"):
-        return number
-    raise InvalidArgumentError(f"not a valid number: {number!r}")
+        return f"{type(self).__name__}({self.to_dict()!r})"
 
 
 class GCounter(State):
     """A grow-only counter. Each writer increments its own count, under a unique `node_id`."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"p": {}}
+    _KIND = _native.GCounter
 
     @property
     def counts(self) -> dict[str, int]:
-        """The count of each writer."""
-        counts: dict[str, int] = self._state["p"]
-        return counts
+        """A copy of each writer's count."""
+        return dict(self._native.counts())
 
     def increment(self, node_id: str, by: int = 1) -> None:
-        self.counts[node_id] = self.counts.get(node_id, 0) + _counted(by)
+        self._native.increment(_node(node_id), _counted(by))
 
     def value(self) -> int:
-        return sum(self.counts.values())
+        return int(self._native.value())
 
 
 class PNCounter(State):
     """A counter that can be incremented and decremented. Each writer needs a unique `node_id`."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"p": {}, "n": {}}
+    _KIND = _native.PNCounter
 
     def increment(self, node_id: str, by: int = 1) -> None:
-        self._add("p", node_id, by)
+        self._native.increment(_node(node_id), _counted(by))
 
     def decrement(self, node_id: str, by: int = 1) -> None:
-        self._add("n", node_id, by)
+        self._native.decrement(_node(node_id), _counted(by))
 
     def value(self) -> int:
-        up, down = (sum(self._state[side].values()) for side in ("p", "n"))
-        return int(up - down)
-
-    def _add(self, side: str, node_id: str, by: int) -> None:
-        counts = self._state[side]
-        counts[node_id] = counts.get(node_id, 0) + _counted(by)
+        return int(self._native.value())
 
 
 class Max(State):
     """The greatest number that any writer has set."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"max": None}
+    _KIND = _native.Max
 
     def set(self, number: float) -> None:
-        self._state = join(self._state, {"max": _number(number)})
-
-    def value(self) -> float | None:
-        number: float | None = self._state["max"]
-        return number
+        self._native.set(_text(number))
 
 
 class Min(State):
     """The smallest number that any writer has set."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"negative": None}
+    _KIND = _native.Min
 
     def set(self, number: float) -> None:
-        self._state = join(self._state, {"negative": -_number(number)})
-
-    def value(self) -> float | None:
-        number = self._state["negative"]
-        return None if number is None else -number
+        self._native.set(_text(number))
 
 
 class GSet(State):
     """A grow-only set of JSON values."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"elements": []}
+    _KIND = _native.GSet
 
     def add(self, element: Any) -> None:
-        self._state = join(self._state, {"elements": [element]})
+        self._native.add(_text(element))
 
     def value(self) -> list[Any]:
-        return list(self._state["elements"])
+        return [*map(json.loads, self._native.value())]
 
     def __contains__(self, element: object) -> bool:
-        return element in self._state["elements"]
+        return bool(self._native.contains(_text(element)))
 
 
 class ORSet(State):
     """An observed-remove set of JSON values.
 
-    An addition wins over a concurrent removal. Each removal leaves a tombstone of about 40 bytes.
+    An addition wins over a concurrent removal. A removed element leaves a tombstone of its own size
+    plus about 80 bytes.
     """
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"added": {}, "removed": []}
+    _KIND = _native.ORSet
 
     def add(self, element: Any) -> None:
-        self._state = join(self._state, {"added": {_text(element): [_tag()]}})
+        self._native.add(_text(element))
 
     def remove(self, element: Any) -> None:
         """Removes `element`. Does nothing if the element is absent."""
-        seen = self._state["added"].get(_text(element), [])
-        self._state = join(self._state, {"removed": seen})
+        self._native.remove(_text(element))
 
     def value(self) -> list[Any]:
-        gone = set(self._state["removed"])
-        return [json.loads(text) for text, tags in sorted(self._state["added"].items()) if set(tags) - gone]
+        return [*map(json.loads, self._native.value())]
 
     def __contains__(self, element: object) -> bool:
-        return bool(set(self._state["added"].get(_text(element), ())) - set(self._state["removed"]))
+        return bool(self._native.contains(_text(element)))
 
 
 class LWWRegister(State):
     """A last-writer-wins register. On equal timestamps, the greatest `node_id` wins."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"writes": {}}
+    _KIND = _native.LWWRegister
 
     def set(self, value: Any, node_id: str, timestamp: float | None = None) -> None:
         """Sets the value. `timestamp` is Unix time in seconds and defaults to now."""
-        moment = time.time_ns() if timestamp is None else round(timestamp * 1e9)
-        self._state = join(self._state, {"writes": {f"{moment:020} {node_id}": value}})
-        self._keep_last()
-
-    def merge(self, other: Self) -> None:
-        super().merge(other)
-        self._keep_last()
-
-    def value(self) -> Any:
-        """Returns the latest value, or None if the register was never set."""
-        writes = self._state["writes"]
-        return writes[max(writes)] if writes else None
-
-    def _keep_last(self) -> None:
-        writes = self._state["writes"]
-        if writes:
-            self._state["writes"] = {max(writes): writes[max(writes)]}
+        self._native.set(_text(value), _node(node_id), timestamp)
 
 
 class MVRegister(State):
     """A multi-value register, which keeps all concurrently written values."""
 
-    _EMPTY: ClassVar[dict[str, Any]] = {"values": {}, "replaced": []}
+    _KIND = _native.MVRegister
 
     def set(self, value: Any) -> None:
         """Replaces all values that this copy has seen."""
-        replaced = [*self._state["values"], *self._state["replaced"]]
-        self._state = join({"values": {_tag(): value}, "replaced": []}, {"replaced": replaced})
-
-    def merge(self, other: Self) -> None:
-        super().merge(other)
-        gone = set(self._state["replaced"])
-        values = self._state["values"]
-        self._state["values"] = {tag: value for tag, value in values.items() if tag not in gone}
+        self._native.set(_text(value))
 
     def value(self) -> list[Any]:
-        """Returns the concurrent values: one without a conflict, none if never set."""
-        gone = set(self._state["replaced"])
-        return [value for tag, value in sorted(self._state["values"].items()) if tag not in gone]
+        """Returns the distinct concurrent values: one without a conflict, none if never set."""
+        return [*map(json.loads, self._native.value())]
 
 
-def _tag() -> str:
-    """Returns a globally unique tag."""
-    return uuid.uuid4().hex
+def _node(node_id: str | int) -> str:
+    if isinstance(node_id, (str, int)):
+        return str(node_id)
+    raise InvalidArgumentError(f"a node_id must be a str or an int, not {node_id!r}")
 
 
-def _text(element: Any) -> str:
-    return json.dumps(element, ensure_ascii=False, separators=(",", ":"), sort_keys=True)
+def _counted(by: int) -> int:
+    if isinstance(by, int) and 0 <= by < 1 << 63:
+        return by
+    raise InvalidArgumentError(f"a count must change by a non-negative integer below 2**63, not {by!r}")
+
+
+def _exact(digits: str) -> int:
+    if not -(1 << 63) <= int(digits) < 1 << 64:
+        raise ValueError(f"{digits} has more than 64 bits")
+    return int(digits)
+
+
+def _text(value: Any) -> str:
+    try:
+        text = json.dumps(dict(value) if isinstance(value, Mapping) else value, allow_nan=False)
+        json.loads(text, parse_int=_exact)
+    except (TypeError, ValueError) as error:
+        raise InvalidArgumentError(f"a CRDT holds only JSON values: {error}") from error
+    return text

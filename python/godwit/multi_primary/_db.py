@@ -12,13 +12,13 @@ from functools import partial
 from numbers import Real
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar
 
-from .._closing import CloseReport, close
-from .._engine import Lazy, interruptible
+from .._closing import CloseReport, close, stop
+from .._engine import Lazy, awaitable, interruptible
 from .._review import ReviewKind, review
 from .._words import unknown
 from ..crdt import State
 from ..errors import InvalidArgumentError, NotFoundError
-from ..stores._items import OWN_IDS, check_id
+from ..stores._items import check_id
 from ..stores._store import settled
 from ._group import Group, open_group
 from ._nodes import named
@@ -112,7 +112,7 @@ class MultiMasterDB:
             )
         to = self._node_in(region)
         body, metadata = pack(value)
-        return _receipt_of(self._group().put(key, body, metadata, to if timestamp is None else "", timestamp))
+        return _receipt_of(self._ask(lambda group: group.db.write(key, body, metadata, to, timestamp)))
 
     def read(self, key: str) -> Any:
         """Returns the latest value, or None if the key does not exist.
@@ -121,7 +121,7 @@ class MultiMasterDB:
         reachable.
         """
         check_id(key)
-        found = self._group().get(key)
+        found = self._ask(lambda group: group.db.read(key))
         return unpack(found[0], found[1]["metadata"]) if found else None
 
     def merge(self, key: str, state: S, *, region: str = "") -> S:
@@ -131,8 +131,7 @@ class MultiMasterDB:
         """
         check_id(key)
         type(state)(self.read(key))  # raises if the stored value has a different type
-        body, metadata = pack(state)
-        self._group().put(key, body, metadata, self._node_in(region), merge=True)
+        self._ask(lambda group: group.db.merge(key, pack(state)[0], self._node_in(region)))
         return type(state)(self.read(key))
 
     def delete(self, key: str, *, region: str = "") -> WriteReceipt:
@@ -142,12 +141,11 @@ class MultiMasterDB:
         unreachable node reappears when that node returns.
         """
         check_id(key)
-        return _receipt_of(self._group().remove(key, self._node_in(region)))
+        return _receipt_of(self._ask(lambda group: group.db.remove(key, self._node_in(region))))
 
     def keys(self, prefix: str = "") -> list[str]:
         """Returns the sorted keys that start with `prefix`, as listed by a single node."""
-        keys = self._ask(lambda group: group.keys(prefix))
-        return [key for key in keys if not key.startswith(OWN_IDS)]
+        return self._ask(lambda group: group.db.keys(prefix))
 
     def conflicts(self) -> list[Conflict]:
         """Returns the losing values, sorted by key. Unreachable nodes are skipped; see `status`."""
@@ -155,7 +153,7 @@ class MultiMasterDB:
 
     def restore(self, conflict: Conflict) -> None:
         """Rewrites a losing value as the key's latest value. The replaced value is kept in turn."""
-        self._ask(lambda group: group.restore(conflict.key, conflict.id, conflict.kept_by))
+        self._ask(lambda group: group.db.restore(conflict.id, conflict.key, conflict.kept_by))
 
     def drop(self, conflict: Conflict) -> None:
         """Permanently deletes a losing value. Succeeds if the value is already gone."""
@@ -180,6 +178,23 @@ class MultiMasterDB:
         """
         group = self._group.current
         return close(self._group, group.engine if group else None, drain_for)
+
+    write_async = awaitable(write)
+    read_async = awaitable(read)
+    merge_async = awaitable(merge)
+    delete_async = awaitable(delete)
+    keys_async = awaitable(keys)
+    conflicts_async = awaitable(conflicts)
+    restore_async = awaitable(restore)
+    drop_async = awaitable(drop)
+    status_async = awaitable(status)
+    pause_async = awaitable(pause)
+    resume_async = awaitable(resume)
+
+    async def stop(self, drain_for: float | None = None) -> CloseReport:
+        """Like `close`, but does not block the event loop. Cancellation ends the wait."""
+        group = self._group.current
+        return await stop(self._group, group.engine if group else None, drain_for)
 
     def __enter__(self) -> Self:
         self._group()

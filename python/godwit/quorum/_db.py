@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._closing import CloseReport, close
-from .._engine import Lazy, interruptible
+from .._closing import CloseReport, close, stop
+from .._engine import Lazy, awaitable, interruptible
 from ..crdt import State
 from ..errors import GodwitError, InvalidArgumentError, NotFoundError
 from ..multi_primary._db import NodeStatus, status_of
@@ -128,6 +128,17 @@ class LeaderlessDB:
         Waits, reports and fails like `godwit.ReplicatedStore.close`.
         """
         return close(self._engine, self._engine.current, drain_for)
+
+    write_async = awaitable(write)
+    read_async = awaitable(read)
+    merge_async = awaitable(merge)
+    delete_async = awaitable(delete)
+    keys_async = awaitable(keys)
+    status_async = awaitable(status)
+
+    async def stop(self, drain_for: float | None = None) -> CloseReport:
+        """Like `close`, but does not block the event loop. Cancellation ends the wait."""
+        return await stop(self._engine, self._engine.current, drain_for)
 
     def __enter__(self) -> Self:
         self._engine()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
+from typing import Any
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
 from .._s3 import s3_url
@@ -22,7 +23,7 @@ def s3(
     access_key: str = "",
     secret_key: str = "",
     session_token: str = "",
-) -> Store:
+) -> Store[Any]:
     if not bucket:
         raise InvalidArgumentError('a bucket is missing: bucket="..."')
     secrets = _given(access_key=access_key, secret_key=secret_key, session_token=session_token)
@@ -36,7 +37,7 @@ def gcs(
     endpoint: str = "https://storage.googleapis.com",
     access_key: str = "",
     secret_key: str = "",
-) -> Store:
+) -> Store[Any]:
     """Uses the S3 interface of Google Cloud Storage, which requires an HMAC key."""
     return s3(
         bucket=bucket, region="auto", prefix=prefix, endpoint=endpoint, access_key=access_key, secret_key=secret_key
@@ -52,7 +53,7 @@ def azure(
     account_url: str = "",
     account_key: str = "",
     sas_token: str = "",
-) -> Store:
+) -> Store[Any]:
     """Uses Azure Blob Storage. The other options override the fields of `connection_string`."""
     if not container:
         raise InvalidArgumentError('a container is missing: container="..."')
@@ -79,7 +80,7 @@ def _account_in(endpoint: str) -> str:
     return url.netloc.split(".")[0] if ".blob." in url.netloc else url.path.strip("/")
 
 
-def database(*, connection_url: str, prefix: str = "", password: str = "") -> Store:
+def database(*, connection_url: str, prefix: str = "", password: str = "") -> Store[Any]:
     """Uses PostgreSQL. Removes a password from the URL, because a store's URL appears in logs."""
     url = urlsplit(connection_url)
     if url.scheme.partition("+")[0] not in ("postgres", "postgresql"):  # SQLAlchemy appends a driver.
@@ -104,11 +105,11 @@ def _given(**values: str | None) -> dict[str, str]:
     return {name: value for name, value in values.items() if value}
 
 
-def filesystem(*, path: str | os.PathLike[str] = "", base_path: str | os.PathLike[str] = "") -> Store:
-    return Store(_absolute(path or base_path))
+def filesystem(*, path: str | os.PathLike[str] = "") -> Store[Any]:
+    return Store(_absolute(path))
 
 
-def rocksdb(*, path: str | os.PathLike[str]) -> Store:
+def rocksdb(*, path: str | os.PathLike[str]) -> Store[Any]:
     return Store("rocksdb://" + _absolute(path))
 
 
@@ -118,5 +119,5 @@ def _absolute(path: str | os.PathLike[str]) -> str:
     return os.path.abspath(os.path.expanduser(path))
 
 
-def memory() -> Store:
+def memory() -> Store[Any]:
     return MemoryStore(f"memory:{next(_memories)}")

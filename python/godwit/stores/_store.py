@@ -7,13 +7,13 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, overload
 
 from .. import _native
 from .._engine import bind_to_process
 from .._s3 import redirected
 from ..errors import InvalidArgumentError, NotFoundError
-from ._items import Item, Items, all_keys, names_in, pack, unpack
+from ._items import Item, Items, T, all_keys, names_in, pack, unpack
 
 if TYPE_CHECKING:
     from .._native import StoreSpec
@@ -28,14 +28,23 @@ def _open_store(url: str, secrets: Mapping[str, str], stack: ExitStack) -> _nati
     return stack.enter_context(closing(_native.Store(url, secrets)))
 
 
-class Store(Items[_native.Store]):
+class Store(Items[_native.Store, T]):
     """An item store identified by a URL. The constructor performs no I/O."""
 
-    def __init__(self, url: str, region: str = "", secrets: Mapping[str, str] | None = None) -> None:
+    @overload
+    def __init__(self: Store[Any], url: str, region: str = "", secrets: Mapping[str, str] | None = None) -> None: ...
+    @overload
+    def __init__(
+        self, url: str, region: str = "", secrets: Mapping[str, str] | None = None, *, item_type: type[T]
+    ) -> None: ...
+
+    def __init__(
+        self, url: str, region: str = "", secrets: Mapping[str, str] | None = None, *, item_type: type[T] | None = None
+    ) -> None:
         self.url = url
         self.region = region
         self._secrets = keys = dict(secrets or {})
-        super().__init__(partial(_open_store, url, keys))
+        super().__init__(partial(_open_store, url, keys), item_type)
 
     def __repr__(self) -> str:
         return f"<godwit store {self.url}>"
@@ -49,7 +58,7 @@ class Store(Items[_native.Store]):
         return {"url": self.url, "secrets": self._secrets}
 
 
-class MemoryStore(Store):
+class MemoryStore(Store[T]):
     """An in-memory store for tests. The contents are lost when the process exits."""
 
     def spec(self) -> StoreSpec:

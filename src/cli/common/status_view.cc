@@ -53,7 +53,7 @@ std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
     for (const ServiceJson& each : list_of(subject, "attention")) {
       const std::string target = text_of(each, "target");
       const std::string message = (target.empty() ? "" : target + " ") + text_of(each, "message");
-      const std::string remedy = step_lines(each);
+      const std::string remedy = each.value("symptom", false) ? "" : step_lines(each);
       auto found = std::ranges::find_if(problems, [&](const ListedProblem& problem) {
         return problem.message == message && problem.remedy == remedy;
       });
@@ -66,6 +66,22 @@ std::vector<ListedProblem> distinct_problems(const ServiceJson& subjects) {
   return problems;
 }
 
+/// Formats the incidents of all `subjects` that are in `state`, newest first.
+std::string incidents_of(const ServiceJson& subjects, const std::string& state,
+                         std::string_view heading) {
+  std::string text;
+  for (const ServiceJson& subject : subjects) {
+    for (const ServiceJson& each : std::views::reverse(list_of(subject, "incidents"))) {
+      if (text_of(each, "state") != state) continue;
+      text += wrap_line(fmt::format("{:{}}{}: {}", heading, kProblemIndent.size(),
+                                    text_of(subject, "name"), text_of(each, "summary")),
+                        kProblemIndent.size());
+      text += labelled_lines(each, {"when", "cause", "lost", "risk"}) + step_lines(each);
+    }
+  }
+  return text;
+}
+
 std::string details_of(const ServiceJson& subjects, Describe describe) {
   std::string text;
   for (const ServiceJson& subject : subjects) text += "\n" + wrap_lines(describe(subject));
@@ -74,8 +90,21 @@ std::string details_of(const ServiceJson& subjects, Describe describe) {
 
 }  // namespace
 
+std::string labelled_lines(const ServiceJson& incident, std::initializer_list<const char*> fields) {
+  constexpr std::size_t kLabelWidth = 7;
+  std::string lines;
+  for (const char* const field : fields) {
+    const std::string text = text_of(incident, field);
+    if (text.empty()) continue;
+    lines += wrap_line(
+        fmt::format("{}{:{}}{}", kProblemIndent, field + std::string(":"), kLabelWidth, text),
+        kProblemIndent.size() + kLabelWidth);
+  }
+  return lines;
+}
+
 StatusView status_view(const ServiceJson& subjects, Describe describe) {
-  StatusView view;
+  StatusView view{.text = incidents_of(subjects, "open", "INCIDENT")};
   for (const ListedProblem& problem : distinct_problems(subjects)) {
     view.attention.push_back(
         fmt::format("{}: {}", fmt::join(problem.subjects, ", "), problem.message));
@@ -83,6 +112,7 @@ StatusView status_view(const ServiceJson& subjects, Describe describe) {
     view.text += problem.remedy;
   }
   if (view.attention.empty()) view.text = "All is well.\n";
+  view.text += incidents_of(subjects, "recent", "EARLIER");
   view.text += details_of(subjects, describe);
   return view;
 }
@@ -106,7 +136,7 @@ std::string colored(std::string_view status) {
     const bool continues = line.starts_with(kProblemIndent) && !line.starts_with(kRemedyLabel);
     is_bad = (is_bad && continues) || line.starts_with("ATTENTION") ||
              line.starts_with("NO ANSWER") || line.contains("unhealthy");
-    std::string_view color = is_bad ? "\x1b[1;31m" : "";
+    std::string_view color = is_bad || line.starts_with("INCIDENT") ? "\x1b[1;31m" : "";
     if (line.starts_with("All is well")) color = "\x1b[32m";
     text += fmt::format("{}{}{}\n", color, line, color.empty() ? "" : "\x1b[0m");
   }

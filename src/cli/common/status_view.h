@@ -16,8 +16,12 @@ struct StatusView {
 /// Formats the details of one group or cluster.
 using Describe = std::string (*)(const ServiceJson& subject);
 
-/// Formats the problems of all `subjects` and their remedies (or "All is well"), then the details.
+/// Formats the open incidents of all `subjects`, their problems and remedies (or "All is well"),
+/// their recent incidents, and then the details.
 [[nodiscard]] StatusView status_view(const ServiceJson& subjects, Describe describe);
+/// Formats each of the `fields` that an incident has as an indented line: "cause: ...".
+[[nodiscard]] std::string labelled_lines(const ServiceJson& incident,
+                                         std::initializer_list<const char*> fields);
 /// Formats the error for an unreachable daemon.
 [[nodiscard]] std::string no_answer_view(WallTime since, const std::string& error);
 /// Formats `no_answer_view`, followed by the last known details.

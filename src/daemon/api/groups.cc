@@ -21,7 +21,7 @@ namespace {
 Json json_of(Service& service, const std::string& name, const GroupView& view) {
   if (!view.status) return shape_of_unopened(name, view.problems).json();
   const GroupConfig& config = *service.groups().all().at(name).config;
-  Json json = shape_of(*view.status, config, view.problems, view.last_drill).json();
+  Json json = shape_of(*view.status, config, view.problems, view.incidents, view.last_drill).json();
   if (service.config().layout.is_plain()) return json;
   for (std::uint32_t index = 0; const Result<Observation>& shard : view.shards) {
     const bool is_open = shard && shard->status;

@@ -124,27 +124,39 @@ Task<Reply> at_job_target(Call& call, Handler handler) {
   co_return reply;
 }
 
+/// Lists this node's jobs, and then those of the other nodes.
 Task<Reply> list_jobs(Call& call) {
-  Reply reply;
-  Json& jobs = reply.body["jobs"] = Json::array();
-  GODWIT_CO_TRY(const auto all, co_await Dispatcher(call).run<shard_calls::jobs>());
-  for (const JobView& job : all) {
-    auto visible = visible_job(call, job);
-    if (visible) jobs.push_back(*std::move(visible));
+  std::vector<std::string> groups;
+  std::vector<Dispatcher> dispatchers;
+  for (const auto& [name, group] : call.service.groups().all()) {
+    if (!call.via_group.empty() && name != call.via_group) continue;
+    CallOrigin origin = origin_of(call);
+    origin.group = groups.emplace_back(name);
+    dispatchers.emplace_back(call.service, std::move(origin));
+  }
+  const auto ask = [&](std::uint32_t i) { return dispatchers[i].run<shard_calls::jobs>(); };
+  auto lists = co_await node::ask_each<JobLists>(call.service.world(),
+                                                 static_cast<std::uint32_t>(groups.size()), ask);
+  std::map<std::string, std::vector<JobView>> by_at;  // "" for this node
+  Reply reply{.body = {{"jobs", Json::array()}}};
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    GODWIT_CO_TRY(JobLists list, std::move(lists[i]));
+    // The jobs of a node that only some shards have reached would appear to have failed.
+    for (const std::string& store : std::set(list.unreachable.begin(), list.unreachable.end())) {
+      list.by_node.erase(store);
+      reply.body["unreachable"].push_back(store);
+    }
+    for (const auto& [store, jobs] : list.by_node)
+      combine(by_at[store.empty() ? "" : NodeRef{groups[i], store}.text()], jobs);
+  }
+  for (const auto& [at, jobs] : by_at) {
+    for (const JobView& job : jobs) {
+      GODWIT_CO_TRY(Json json, visible_job(call, job));
+      if (!at.empty()) json["at"] = at;
+      reply.body["jobs"].push_back(std::move(json));
+    }
   }
   co_return reply;
-}
-
-/// Appends the jobs of the other nodes.
-Task<Reply> merge_jobs(Call& call, Handler handler) {
-  GODWIT_CO_TRY(Reply merged, co_await handler(call));
-  const std::vector<NodeRef> nodes = other_nodes(call);
-  std::vector<Reply> replies = co_await forward_to_all(call, nodes);
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    if (replies[i].status != 200) merged.body["unreachable"].push_back(nodes[i].store);
-    for (const Json& job : replies[i].body["jobs"]) merged.body["jobs"].push_back(job);
-  }
-  co_return merged;
 }
 
 Result<std::uint64_t> number_of(const Call& call) {
@@ -212,7 +224,7 @@ std::vector<Route> job_routes() {
       {.method = "GET",
        .path = "/api/v1/jobs",
        .handler = list_jobs,
-       .placement = merge_jobs,
+       .placement = at_this_node,
        .summary = "Lists the jobs of each node, newest first",
        .response = "Jobs"},
       {.method = "GET",

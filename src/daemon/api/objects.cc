@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/common/serve.h"
 #include "daemon/service/api.h"
+#include "daemon/service/audit.h"
 #include "daemon/service/dispatcher.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
@@ -35,9 +36,15 @@ Result<Duration> timeout_of(const Call& call) {
   return timeout.value_or(kDefaultRequestTimeout);
 }
 
+std::string traceparent_of(const Call& call) {
+  return std::string(call.exchange.head().headers.find(kTraceparentHeader).value_or(""));
+}
+
 Result<ReadOptions> read_options(const Call& call) {
-  ReadOptions options{
-      .from = call.argument("from"), .region = call.argument("region"), .request_id = call.id};
+  ReadOptions options{.from = call.argument("from"),
+                      .region = call.argument("region"),
+                      .request_id = call.id,
+                      .traceparent = traceparent_of(call)};
   if (const std::string preference = call.argument("preference"); !preference.empty()) {
     GODWIT_TRY(options.preference, parse_read_preference(preference));
   }
@@ -61,7 +68,9 @@ Result<std::string> expected_by(const Call& call) {
 }
 
 Result<WriteOptions> write_options(const Call& call) {
-  WriteOptions options{.region = call.argument("region"), .request_id = call.id};
+  WriteOptions options{.region = call.argument("region"),
+                       .request_id = call.id,
+                       .traceparent = traceparent_of(call)};
   if (const std::string mode = call.argument("mode"); !mode.empty()) {
     GODWIT_TRY(options.mode, parse_mode(mode));
   }
@@ -213,10 +222,13 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
   if (const std::string id = call.argument("version"); !id.empty()) {
     GODWIT_CO_TRY(source.key, objects::older_version_key(source.key, id));
   }
-  const Context context = session.streaming_context(options.timeout, options.request_id);
+  TracedRequest request(session.tracer(), session.streaming_context(options.timeout, {}), options,
+                        {"get", source.key});
+  source.bucket.context = source.bucket.context.with_trace(request.context().trace());
   std::unique_ptr<node::OpenObject::Stream> stream(
-      new node::OpenObject::Stream{.scope = {context, stop}});
-  GODWIT_CO_TRY(group::ReadResult read, co_await source.open(stream->scope.context(), requested));
+      new node::OpenObject::Stream{.scope = {request.context(), stop}});
+  GODWIT_CO_TRY(group::ReadResult read,
+                request.check(co_await source.open(stream->scope.context(), requested)));
   node::OpenObject object{.head = {read.object.info, read.version, read.from}};
   if (!read.object.body) co_return FoundObject{std::move(object)};
   stream->body = std::move(read.object.body);
@@ -227,7 +239,9 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
   // The extra byte makes the read reach the end of the body, where the store verifies the object.
   std::string chunk(std::min<Bytes>(range.size + 1, node::kChunkSize), '\0');
   const MutableByteSpan buffer = std::as_writable_bytes(std::span(chunk));
-  GODWIT_CO_TRY(const std::size_t count, co_await node::read_chunk(session, object, buffer));
+  const StageTimer reading(request.context(), StageKind::store, read.from, kReadBody);
+  GODWIT_CO_TRY(const std::size_t count,
+                request.check(co_await node::read_chunk(session, object, buffer)));
   if (count < chunk.size()) object.stream = {};
   chunk.resize(count);
   co_return FoundObject{std::move(object), range, std::move(chunk),
@@ -237,7 +251,9 @@ Task<FoundObject> find_object(node::Session& session, const Call& call, const Re
 Task<Head> find_head(node::Session& session, const Call& call, const ReadOptions& options) {
   GODWIT_CO_TRY(objects::Object object, object_to_read(session, call.path.at("key"), options));
   object.bucket.data_keys = data_keys_of(call);
-  GODWIT_CO_TRY(const auto read, co_await object.head(object.bucket.operation_context()));
+  TracedRequest request(session.tracer(), object.bucket.operation_context(), options,
+                        {"head", object.key});
+  GODWIT_CO_TRY(const auto read, request.check(co_await object.head(request.context())));
   co_return Head{read.object.info, read.version, read.from};
 }
 
@@ -347,12 +363,15 @@ Task<Receipt> put_at(node::Session& session, const WriteAddress& address,
   const Context timed = body.interrupt
                             ? session.streaming_context(options.timeout, options.request_id)
                             : session.context(options.timeout, options.request_id);
-  const Context context = timed.with_permit(address.permit);
-  GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
+  TracedRequest request(session.tracer(), timed.with_permit(address.permit), options,
+                        {"put", address.key, body.size.value_or(0)});
+  const Context& context = request.context();
+  GODWIT_CO_TRY(const objects::Object object,
+                request.check(co_await address.resolve(session, options)));
   CancelRegistration on_cancel;
   if (body.interrupt) on_cancel = context.cancel().on_cancel(body.interrupt);
   const WriteParams params = write_params(options);
-  co_return objects::to_result(co_await object.put(context, body, params));
+  co_return request.check(objects::to_result(co_await object.put(context, body, params)));
 }
 
 /// Writes the request's body to the group. Buffers a small body, and streams a large one.
@@ -409,10 +428,11 @@ Task<Reply> put_object(Call& call) {
 Task<Receipt> remove_at(node::Session& session, const WriteAddress& address,
                         const WriteOptions& options) {
   GODWIT_CO_TRY(const objects::Object object, co_await address.resolve(session, options));
-  const Context context =
-      session.context(options.timeout, options.request_id).with_permit(address.permit);
+  TracedRequest request(session.tracer(),
+                        session.context(options.timeout).with_permit(address.permit), options,
+                        {"remove", address.key});
   const WriteParams params = write_params(options);
-  co_return objects::to_result(co_await object.remove(context, params));
+  co_return request.check(objects::to_result(co_await object.remove(request.context(), params)));
 }
 
 Task<Reply> remove_object(Call& call) {
@@ -530,7 +550,8 @@ Task<Reply> serve_library_call(Call& call) {
   GODWIT_CO_CHECK(co_await group->host->library_calls().serve(
       call.service.world(), exchange, call.path.at("call"),
       std::bind_front(apply_s3_rules, std::cref(call)),
-      std::bind_front(run_for_library, std::cref(call))));
+      std::bind_front(run_for_library, std::cref(call)),
+      std::bind_front(audit_library_call, std::cref(call))));
   co_return Reply{.sent = true};
 }
 

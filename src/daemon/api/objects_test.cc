@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include <cstring>
+#include <regex>
 #include <vector>
 
 #include "support/service_fixture.h"
@@ -15,11 +16,11 @@ class ObjectsTest : public ServiceTest {
   [[nodiscard]] std::string store_calls_of(const std::string& id) const {
     std::istringstream lines(log_.str());
     std::string found;
+    const std::regex call(R"(store \w+ (head|get)( \d+x)? \d)");
     for (std::string line; std::getline(lines, line);) {
-      const bool is_call = line.find("slow store call") != std::string::npos;
-      if (!is_call || line.find("request_id=" + id + " ") == std::string::npos) continue;
-      const std::size_t word = line.find("operation=") + 10;
-      found += (found.empty() ? "" : " ") + line.substr(word, line.find(' ', word) - word);
+      if (!line.contains("request_id=" + id + " ")) continue;
+      for (std::sregex_iterator each(line.begin(), line.end(), call), end; each != end; ++each)
+        found += (found.empty() ? "" : " ") + each->str(1) + each->str(2);
     }
     return found;
   }

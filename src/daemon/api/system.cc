@@ -10,7 +10,6 @@
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
 #include "daemon/service/service.h"
-#include "http/url.h"
 #include "node/calls/combine_rules.h"
 
 namespace godwit::daemon {
@@ -62,7 +61,7 @@ Task<void> add_s3_metrics(ServedShard& shard, gateway::RequestMetrics& all) {
   using T = gateway::RequestMetrics;
   if (!shard.is_open() || shard.s3() == nullptr) co_return Result<void>();
   GODWIT_CO_TRY(const T part, co_await shard.s3()->metrics());
-  by_rules(all, part, per_key(kSum)(&T::requests, &T::durations, &T::expired),
+  by_rules(all, part, per_key(kSum)(&T::requests, &T::durations, &T::stages, &T::expired),
            per_key(fieldwise(kSum(&T::Traffic::received, &T::Traffic::sent)))(&T::traffic),
            per_key(fieldwise(kSum(&T::Events::waiting, &T::Events::dropped)))(&T::events));
   co_return Result<void>();
@@ -141,7 +140,9 @@ Task<Reply> metrics(Call& call) {
   GODWIT_CO_TRY(const Reply readiness, co_await readyz(call));
   ProcessMetricsInput process{.ready = readiness.status == 200,
                               .connections = service.connections(),
-                              .node = service.node_state()};
+                              .node = service.node_state(),
+                              .traces_exported = service.span_counts().exported,
+                              .traces_dropped = service.span_counts().dropped};
   process.open_shards.resize(service.config().layout.shards);
   for (const auto shards = service.shards(); const auto& shard : shards) {
     process.open_shards[shard->shard().index] = shard->is_open();
@@ -158,6 +159,7 @@ Task<Reply> metrics(Call& call) {
     GODWIT_CO_TRY(const GroupView view,
                   co_await observe_group(service, Dispatcher(service, {name})));
     std::ranges::copy(view.problems, std::back_inserter(process.problems));
+    process.incidents[name] = view.incidents;
     GODWIT_CO_CHECK(co_await add_series(service, view, groups));
   }
   std::string text = metrics_text(groups, process, service.config().api.metrics_alias);
@@ -228,50 +230,29 @@ Task<Reply> where_reloaded(Call& call, const Route& route) {
   return needs_owner ? in_first_shard(call, route) : in_this_process(call, route);
 }
 
-/// Adds the response of `node` to a reload to `merged`, with each key as "NODE: KEY".
-void add_reload_of(const std::string& node, Reply reply, Reply& merged) {
-  if (reply.body.contains("error")) {
-    const std::string why = reply.body["error"].value("message", "");
-    merged.body["refused"].push_back({{"key", node}, {"why", why}, {"needs_restart", false}});
-  }
-  const std::string prefix = node + ": ";
-  for (const Json& key : reply.body["applied"]) {
-    merged.body["applied"].push_back(prefix + key.get<std::string>());
-  }
-  for (Json& refused : reply.body["refused"]) {
-    refused["key"] = prefix + refused.value("key", "");
-    merged.body["refused"].push_back(std::move(refused));
-  }
-}
-
-/// Reloads the other nodes by their names in [nodes], because a standby node has no group's link.
-asio::awaitable<void> reload_by_name(Call& call, Reply& merged) {
-  Router& router = call.service.router();
-  const peers::Tunnelled request{peers::Door::node, 0, {"POST", target_of(call)}, 0};
-  for (const auto nodes = call.service.config().layout.nodes; const auto& [name, url] : nodes) {
-    if (name == router.addresses().node) continue;
-    http::Node node = router.addresses().credentials();
-    node.endpoint = http::parse_url(url).value_or(http::Url()).endpoint;
-    const Context limited = Context(call.service.world()).with_timeout(peers::kOwnerPatience);
-    auto reply = co_await read_reply(router.tunnels().open_at(limited, node, request, nullptr));
-    add_reload_of(name, reply_of(std::move(reply), call.id), merged);
+/// Adds the reload of the node `name` to `all`, with each key as "NAME: KEY".
+void add_reload_of(const std::string& name, Result<ReloadReport> report, ReloadReport& all) {
+  if (!report) return all.refused.push_back({name, report.error().message()});
+  const std::string prefix = name + ": ";
+  for (const std::string& key : report->applied) all.applied.push_back(prefix + key);
+  for (const std::string& note : report->notes) all.notes.push_back(prefix + note);
+  for (ReloadReport::Refused& refused : report->refused) {
+    refused.key.insert(0, prefix);
+    all.refused.push_back(std::move(refused));
   }
 }
 
 /// Reloads this node, and then the other nodes that its config lists both before and afterwards.
-/// Their keys are reported as "STORE: KEY".
-Task<Reply> reload_all(Call& call, Handler handler) {
-  std::vector<NodeRef> nodes = other_nodes(call);
-  GODWIT_CO_TRY(Reply merged, co_await handler(call));
-  if (!call.service.config().layout.shared_stores.empty()) {
-    co_await reload_by_name(call, merged);
-    co_return merged;
+Task<Reply> reload_all(Call& call, Handler /*handler*/) {
+  const ReloadMode mode = reload_mode_of(call);
+  const std::vector<OtherNode> before = other_nodes(call);
+  GODWIT_CO_TRY(ReloadReport all, co_await call.service.reload(mode));
+  const Dispatcher nodes(call);
+  for (const std::vector<OtherNode> after = other_nodes(call); const OtherNode& other : after) {
+    if (std::ranges::count(before, other) == 0) continue;
+    add_reload_of(other.name, co_await nodes.ask_node<node_calls::reload>(other, mode), all);
   }
-  const std::vector<NodeRef> kept = other_nodes(call);
-  std::erase_if(nodes, [&](const NodeRef& node) { return std::ranges::count(kept, node) == 0; });
-  for (const NodeRef& node : nodes)
-    add_reload_of(node.store, co_await forward_to(call, node), merged);
-  co_return merged;
+  co_return reload_reply(all, mode);
 }
 
 }  // namespace

@@ -15,9 +15,11 @@ namespace {
 constexpr std::uint64_t kMaxSteps = 1000;
 
 Task<Reply> list_versions(Call& call) {
-  GODWIT_CO_TRY(const auto versions,
-                co_await Dispatcher(call).run<node::versions>(call.argument("key")));
-  co_return Reply{.body = {{"versions", JsonValue(versions).json}}};
+  const std::string key = call.argument("key");
+  GODWIT_CO_TRY(const auto list, co_await Dispatcher(call).run<node::calls::list_versions>(key));
+  Reply reply{.body = {{"versions", JsonValue(list.versions).json}}};
+  if (!list.unreachable.empty()) reply.body["unreachable"] = list.unreachable;
+  co_return reply;
 }
 
 Result<RestoreOptions> restore_options(const Call& call) {

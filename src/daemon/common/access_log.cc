@@ -27,11 +27,15 @@ std::string access_line(const gateway::AccessRecord& record) {
   if (!record.person.empty()) json["person"] = record.person;
   if (!record.error.empty()) json["error"] = record.error;
   if (!record.source.empty()) json["source"] = record.source;
-  if (!record.deleted.empty()) json["deleted"] = record.deleted;
+  for (const gateway::DeleteOutcome& deletion : record.deletions) {
+    if (deletion.error.empty()) json["deleted"].push_back(deletion.key);
+  }
   return dump(json) + "\n";
 }
 
-Result<void> append_to_file(Disk& disk, const std::string& path, const std::string& text) {
+}  // namespace
+
+Result<void> append_to_file(Disk& disk, const std::string& path, std::string_view text) {
   auto file = disk.open(path, OpenMode::write_existing);
   if (!file && file.error().code() == Code::not_found) {
     file = disk.open(path, OpenMode::write_private);
@@ -43,8 +47,6 @@ Result<void> append_to_file(Disk& disk, const std::string& path, const std::stri
   if (!written) std::ignore = (*file)->truncate(stat.size);
   return written;
 }
-
-}  // namespace
 
 void AccessLog::set_path(std::string path) {
   const std::lock_guard lock(mutex_);

@@ -8,6 +8,11 @@
 
 namespace godwit::daemon {
 
+/// Appends all of `text` or nothing to a file, which is created for its owner only if it is
+/// missing. Blocks. Errors: those of the disk.
+[[nodiscard]] Result<void> append_to_file(Disk& disk, const std::string& path,
+                                          std::string_view text);
+
 /// Appends one JSON line per request to a file. Requests never wait for the disk: lines are
 /// buffered until `flush`. Each flush reopens the file, so log rotation needs no signal.
 /// Thread-safe, but calls of `flush` must not overlap.

@@ -74,7 +74,12 @@ asio::awaitable<void> ApiService::access_log_loop(CancelToken drained) {
     is_running = (co_await context.sleep(until_next(world_, kAccessLogInterval))).has_value();
     log_.summarize_due();
     flushing_since_ = world_.mono_now();
-    const Result<void> flushed = co_await flush(access_log_);
+    Result<void> flushed = co_await flush(access_log_);
+    if (audit_log_.is_due()) {
+      auto write = [this] { return audit_log_.flush(); };
+      Result<void> audited = co_await run_blocking(world_, std::move(write));
+      if (flushed) flushed = std::move(audited);
+    }
     flushing_since_.reset();
     last_flush_ = flushed;
     if (!flushed)
@@ -83,10 +88,19 @@ asio::awaitable<void> ApiService::access_log_loop(CancelToken drained) {
   }
 }
 
+Task<AuditPage> ApiService::search_audit_log(AuditQuery query) {
+  const Context context = Context(world_).with_timeout(kMaxFlushTime);
+  GODWIT_CO_CHECK(co_await audit_searches_.enter(context));
+  auto search = [&] { return audit_log_.search(query); };
+  Result<AuditPage> page = co_await run_blocking(world_, std::move(search));
+  audit_searches_.leave();
+  co_return page;
+}
+
 std::string ApiService::access_log_error() const {
   const Duration waited = world_.mono_now() - flushing_since_.value_or(world_.mono_now());
   if (waited < kMaxFlushTime) return last_flush_ ? "" : last_flush_.error().to_string();
-  return "log.access_file: the disk has not responded for " + format_duration(waited);
+  return "the disk has not responded for " + format_duration(waited);
 }
 
 Task<void> ApiService::try_access_log(const config::LogConfig& wanted) {

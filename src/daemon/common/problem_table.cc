@@ -27,6 +27,7 @@ Shape shape_of(const Attention& attention) {
            {"why", attention.consequence, "the consequence"},
            {"todo", attention.todo(), "suggested action"},
            {"steps", attention.remedy, "the parts of `todo`"},
+           {"symptom", only_if(attention.is_symptom, true), "an open incident explains this"},
            {"page", if_any(attention.console.page), "the console's page for the remedy"},
            {"refuses_writes", only_if(attention.console.refuses_writes, true)}}};
 }

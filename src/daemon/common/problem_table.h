@@ -44,6 +44,7 @@ struct Attention {
   std::string consequence = {};
   Remedy remedy = {};
   ConsoleHint console = {};
+  bool is_symptom = false;  ///< of an open incident, which has the remedy and raises the alert
 
   template <class Kind>
   [[nodiscard]] bool is(Kind other) const {

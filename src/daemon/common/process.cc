@@ -72,10 +72,13 @@ asio::awaitable<void> Daemon::reload_loop() {
   while (co_await reload_requested_.wait_until(context_, is_due)) {
     is_reload_due_ = false;
     notify_service_manager(world_, "RELOADING=1");
+    AuditRecord record{.operation = "SIGHUP", .access_key = "(signal)"};
     if (const auto report = co_await service_.reload(ReloadMode::apply); !report) {
+      record.error = to_string(report.error().code());
       service_.log().write(LogLevel::error, "config reload failed",
                            {{"error", report.error().to_string()}});
     }
+    service_.audit_log().add(std::move(record));
     notify_service_manager(world_, "READY=1");
   }
 }

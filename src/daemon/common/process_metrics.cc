@@ -24,8 +24,9 @@ void add_problems(MetricsWriter& out, const std::string& prefix, std::string_vie
   std::set<std::string> series;
   for (const Attention& problem : problems) {
     series.insert(fmt::format(
-        "{},{},{},{}", label("kind", problem.kind), label("severity", to_string(problem.severity)),
-        label(group_label, problem.subject.group), label("target", problem.subject.target)));
+        "{},{},{},{}{}", label("kind", problem.kind),
+        label("severity", to_string(problem.severity)), label(group_label, problem.subject.group),
+        label("target", problem.subject.target), problem.is_symptom ? ",symptom=\"true\"" : ""));
   }
   out.begin(prefix + "problem", Kind::gauge,
             "1 while the status reports a problem; otherwise absent.");

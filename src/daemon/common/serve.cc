@@ -129,14 +129,14 @@ asio::awaitable<std::optional<Reply>> admit(ApiService& service, http::Exchange&
   co_return check_rate(service, route, login.client, id);
 }
 
-Task<Reply> run_route(ApiService& service, std::size_t index, ApiRequest request) {
+Task<Reply> run_route(ApiService& service, std::size_t index, ApiRequest& request) {
   const RouteInfo& route = service.api_routes()[index];
   GODWIT_CO_CHECK(co_await read_arguments(request, route));
   // A client can withhold the body until after its token has been revoked.
   const Hook hook = check_hook(service, route, request);
   if (auto denied = check_access(service, request.exchange.head(), route, hook, request.id))
     co_return *std::move(denied);
-  co_return co_await service.handle(index, std::move(request));
+  co_return co_await service.handle(index, request);
 }
 
 asio::awaitable<Reply> reply_to(ApiService& service, http::Exchange& exchange,
@@ -166,12 +166,15 @@ asio::awaitable<Reply> reply_to(ApiService& service, http::Exchange& exchange,
                      .query = std::move(target->query)};
   const Hook hook = check_hook(service, route, request);
   if (auto refusal = co_await admit(service, exchange, route, hook, record)) {
+    service.audit(route, request, *refusal, record);
     co_return *std::move(refusal);
   }
   request.caller = record.person.empty() ? record.key : record.person;
   // An identity provider returns to the console with a query that only the page reads.
   if (route.path == "/" && request.query.contains("state")) request.query.clear();
-  co_return reply_of(co_await run_route(service, *found->index, std::move(request)), id);
+  Reply reply = reply_of(co_await run_route(service, *found->index, request), id);
+  service.audit(route, request, reply, record);
+  co_return reply;
 }
 
 /// A completed request, for logging.
@@ -293,10 +296,17 @@ Task<void> read_arguments(ApiRequest& request, const RouteInfo& route) {
 
 Reply alive_reply() { return {.body = {{"status", "ok"}, {"version", kVersion}}}; }
 
+ReloadMode reload_mode_of(const ApiRequest& request) {
+  return request.argument("dry_run") == "true" ? ReloadMode::dry_run : ReloadMode::apply;
+}
+
 Task<Reply> reload_reply(ApiService& service, const ApiRequest& request) {
-  const bool is_dry_run = request.argument("dry_run") == "true";
-  const ReloadMode mode = is_dry_run ? ReloadMode::dry_run : ReloadMode::apply;
-  GODWIT_CO_TRY(const ReloadReport report, co_await service.reload(mode));
+  GODWIT_CO_TRY(const ReloadReport report, co_await service.reload(reload_mode_of(request)));
+  co_return reload_reply(report, reload_mode_of(request));
+}
+
+Reply reload_reply(const ReloadReport& report, ReloadMode mode) {
+  const bool is_dry_run = mode == ReloadMode::dry_run;
   Reply reply{
       .body = {{"applied", report.applied}, {"refused", Json::array()}, {"dry_run", is_dry_run}}};
   for (const ReloadReport::Refused& refused : report.refused) {
@@ -304,7 +314,7 @@ Task<Reply> reload_reply(ApiService& service, const ApiRequest& request) {
         {{"key", refused.key}, {"why", refused.why}, {"needs_restart", refused.needs_restart}});
   }
   if (!report.notes.empty()) reply.body["notes"] = report.notes;
-  co_return reply;
+  return reply;
 }
 
 Task<Reply> stream_events(ApiService& service, ApiRequest& request, EventFilter filter) {

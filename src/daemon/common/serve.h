@@ -27,6 +27,8 @@ namespace godwit::daemon {
 // The responses of the routes that all daemons have.
 [[nodiscard]] Reply alive_reply();
 [[nodiscard]] Task<Reply> reload_reply(ApiService& service, const ApiRequest& request);
+[[nodiscard]] Reply reload_reply(const ReloadReport& report, ReloadMode mode);
+[[nodiscard]] ReloadMode reload_mode_of(const ApiRequest& request);
 /// Sends the events that pass `filter` as server-sent events, until the client or the server stops.
 [[nodiscard]] Task<Reply> stream_events(ApiService& service, ApiRequest& request,
                                         EventFilter filter);

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "base/duration.h"
+#include "coordination/incident_log.h"
 
 namespace godwit::daemon {
 namespace {
@@ -34,14 +35,16 @@ std::string last_error_of(const TargetStatus& target) {
   return target.last_error.empty() ? "" : "; last error: " + target.last_error;
 }
 
+/// Returns the failover that has replaced `store` as the primary, until the store has rejoined.
+const Incident* open_failover(const GroupStatus& status, const std::string& store) {
+  const Incident* const incident = open_incident(status.incidents, store);
+  return incident != nullptr && incident->kind == IncidentKind::failover ? incident : nullptr;
+}
+
 /// Returns true if `store` may have acknowledged writes that no other store has.
 bool may_have_own_writes(const TargetStatus& store, const GroupStatus& status) {
-  if (status.primary.empty()) return true;
-  const std::optional<LastMove>& move = status.last_move;
-  if (move && move->from == store.name) return move->is_fenced && move->may_lack_commits;
-  // The status describes only the last move. Any store that is behind may have lost an earlier one.
-  const bool has_earlier_move = status.epoch > (move ? 2 : 1);
-  return has_earlier_move && store.standing == Standing::behind;
+  const Incident* const failover = open_failover(status, store.name);
+  return status.primary.empty() || (failover != nullptr && !failover->is_lossless);
 }
 
 /// Lists the unreachable stores of other nodes whose recent writes are unknown: "nyc3, fra1".
@@ -75,23 +78,13 @@ std::string command_for(const GroupConfig& config, const std::string& words) {
   return fmt::format("godwit {} --group {}", words, config.name);
 }
 
-/// Returns the former primary that has not rejoined since the last failover, or "".
-std::string fenced_store(const GroupStatus& status) {
-  return status.last_move && status.last_move->is_fenced ? status.last_move->from : "";
-}
-
 /// Returns true if the unreachable `target` may hold writes that a failover has set aside.
-bool may_hold_set_aside(const TargetStatus& target, const GroupStatus& status,
-                        const GroupConfig& config) {
-  if (status.set_aside > 0) return true;
-  if (status.epoch <= 1) return false;
-  const std::optional<LastMove>& move = status.last_move;
-  if (move && move->from == target.name && !move->may_lack_commits) return false;
-  // After a restart, this node cannot count the set-aside writes of an unreachable store.
-  if (!target.is_remote || !target.is_known || !fenced_store(status).empty()) return true;
-  // The store's last report had none, but a store that was a primary may have yet to find some.
-  const StoreConfig* const store = config.find_store(target.name);
-  return store == nullptr || !store->is_read_replica;
+bool may_hold_set_aside(const TargetStatus& target, const GroupStatus& status) {
+  const auto has_involved = [&name = target.name](const Incident& each) {
+    return each.lost_writes > 0 && (each.store == name || each.successor == name);
+  };
+  return status.set_aside > 0 || may_have_own_writes(target, status) ||
+         std::ranges::any_of(status.incidents, has_involved);
 }
 
 RemedyStep check_daemon_step(const std::string& owner) {
@@ -106,7 +99,7 @@ Attention unhealthy_target(const ProblemSubject& at, const TargetStatus& target,
   const std::string cause =
       target.last_error.empty() ? "is unhealthy" : "is unhealthy: " + target.last_error;
   // The queue of a former primary also counts the changes that its return will undo.
-  const bool must_rejoin = target.is_known && target.name == fenced_store(status);
+  const bool must_rejoin = target.is_known && open_failover(status, target.name) != nullptr;
   const std::string queue =
       must_rejoin ? count_of(target.tasks, "change", "changes") + " to reconcile when it returns"
                   : pending_writes(target);
@@ -232,12 +225,11 @@ std::vector<Attention> target_problems(const TargetStatus& target, const GroupSt
   const ProblemSubject at{config.name, target.name};
   auto found = delivery_problem(at, target, status);
   if (found && found->is(Problem::target_unhealthy) && !status.primary.empty()) {
-    if (may_hold_set_aside(target, status, config)) {
-      found->remedy.push_back(
-          {"it may hold the only copy of writes that a failover has set aside"});
-    }
     found->remedy.push_back(
-        {"if the store is lost", command_for(config, "targets replace " + target.name)});
+        {may_hold_set_aside(target, status)
+             ? "if the store is lost, give up the set-aside writes that it alone may hold"
+             : "if the store is lost",
+         command_for(config, "targets replace " + target.name)});
   }
   if (!found) found = sync_problem(at, target);
   if (found) return {*std::move(found)};

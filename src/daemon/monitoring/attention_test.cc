@@ -113,14 +113,18 @@ TEST(Attention, warns_of_set_aside_writes_only_if_the_failover_may_have_lost_a_c
   GroupStatus status{.primary = "a", .primary_health = Health::healthy, .epoch = 2};
   status.targets = {target("b")};
   status.targets[0].health = Health::unhealthy;
-  status.last_move = LastMove{.from = "b", .is_fenced = true};
+  status.incidents = {{.kind = IncidentKind::failover, .store = "b", .successor = "a"}};
   const auto warns = [&status] {
-    return attention_of(status, group_config()).at(0).todo().contains("set aside");
+    return attention_of(status, group_config()).at(0).todo().contains("set-aside");
   };
   EXPECT_TRUE(warns());
-  status.last_move->may_lack_commits = false;
+  status.incidents[0].is_lossless = true;
   EXPECT_FALSE(warns());
-  status.last_move->from = "c";  // "b" may have been the primary before "c"
+  status.incidents = {{.kind = IncidentKind::failover,
+                       .store = "c",
+                       .ended = WallTime(),
+                       .successor = "b",
+                       .lost_writes = 1}};
   EXPECT_TRUE(warns());
 }
 
@@ -274,7 +278,8 @@ TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   EXPECT_EQ(summary_of(status.targets[0], with_primary), "has every write made through godwit");
   GroupStatus moved_twice = with_primary;
   moved_twice.epoch = 3;
-  moved_twice.last_move = LastMove{.from = "sgp1"};
+  moved_twice.incidents = {{.kind = IncidentKind::failover, .store = "nyc3"},
+                           {.kind = IncidentKind::failover, .store = "sgp1"}};
   moved_twice.targets.back().standing = Standing::behind;
   EXPECT_EQ(summary_of(status.targets[0], moved_twice),
             "has every known write; later writes to nyc3 are unknown");

@@ -156,6 +156,7 @@ void check(const Case& each) {
   EXPECT_EQ(examine(facts).front().severity, each.severity) << each.id << ": most severe first";
 }
 
+// Elements: B17
 TEST(Doctor, each_check_can_fail_with_a_reason_and_a_remedy) {
   for (const Case& each : cases()) check(each);
 }

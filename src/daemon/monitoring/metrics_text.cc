@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "base/public_enums.h"
 #include "daemon/common/process_metrics.h"
 #include "node/reports/group_metrics.h"
@@ -53,6 +55,11 @@ void add_s3_requests(MetricsWriter& out,
   for_each(&S3::durations, [&](auto& operation, auto& times, auto& more) {
     out.value(label("operation", operation) + more, times);
   });
+  out.begin("godwit_s3_stage_seconds", Kind::histogram,
+            "Time of the stages of the S3 requests that this node executes. Stages can overlap.");
+  for_each(&S3::stages, [&](auto& stage, auto& times, auto& more) {
+    out.value(label("stage", stage) + more, times);
+  });
   out.begin("godwit_s3_bytes_total", Kind::counter,
             "Bytes in the bodies of S3 requests and responses.");
   for_each(&S3::traffic, [&](auto& bucket, auto& traffic, auto& more) {
@@ -100,6 +107,25 @@ void add_node_state(MetricsWriter& out, const NodeState& node) {
   }
 }
 
+void add_incidents(MetricsWriter& out,
+                   const std::map<std::string, std::vector<IncidentReport>>& by_group) {
+  std::set<std::string> series;
+  for (const auto& [group, reports] : by_group) {
+    for (const IncidentReport& report : reports) {
+      if (!report.pages) continue;
+      series.insert(
+          fmt::format("{},{},{},{},{},{},{},{}", label("site", report.site), label("group", group),
+                      label("kind", enum_name(report.incident.kind)),
+                      label("summary", report.summary), label("cause", report.incident.cause),
+                      label("lost", report.lost), label("risk", report.risk),
+                      label("next_step", Attention{.remedy = report.remedy}.todo())));
+    }
+  }
+  out.begin("godwit_incident", Kind::gauge,
+            "1 while an incident needs an operator, and for 15 minutes after a failover.");
+  for (const std::string& labels : series) out.value(labels, 1);
+}
+
 }  // namespace
 
 std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
@@ -113,12 +139,19 @@ std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
   MetricsWriter out;
   add_process(out, "godwit_", {.is_ready = process.ready, .connections = process.connections});
   add_problems(out, "godwit_", "group", process.problems);
+  add_incidents(out, process.incidents);
   out.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
   out.value("", double(process.jobs_running));
   prometheus::add_groups(out, samples, alias);
   for (const GroupMetric& metric : drill_metrics()) out.add(metric, labeled);
   add_s3_requests(out, process.s3);
   add_node_state(out, process.node);
+  out.begin("godwit_traces_exported_total", Kind::counter,
+            "Requests whose spans the OTLP collector has accepted.");
+  out.value("", double(process.traces_exported));
+  out.begin("godwit_traces_dropped_total", Kind::counter,
+            "Requests whose spans were lost, because the collector was too slow or refused them.");
+  out.value("", double(process.traces_dropped));
   if (!process.open_shards.empty())
     out.begin("godwit_shard_open", Kind::gauge, "1 if this node serves the shard, otherwise 0.");
   for (std::size_t shard = 0; shard < process.open_shards.size(); ++shard)

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "daemon/common/json.h"
+#include "daemon/monitoring/incidents.h"
 #include "daemon/monitoring/node_state.h"
 #include "gateway/protocol/access_record.h"
 #include "godwit/status.h"
@@ -26,7 +27,10 @@ struct ProcessMetricsInput {
   std::map<std::string, gateway::RequestMetrics> s3 = {};  ///< by their further labels
   std::vector<bool> open_shards = {};  ///< empty without shards and standby nodes
   NodeState node = {};
+  std::uint64_t traces_exported = 0;  ///< see ExportCounts
+  std::uint64_t traces_dropped = 0;
   std::vector<Attention> problems = {};  ///< of all groups, open or not
+  std::map<std::string, std::vector<IncidentReport>> incidents = {};  ///< by group
 };
 
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four

@@ -96,6 +96,10 @@ std::vector<Attention> attention_of(const NodeState& node, const GroupStatus& gr
     problems.push_back(describe(Problem::access_log, {group.name},
                                 "cannot write the access log: " + node.access_log_error));
   }
+  if (!node.span_export_error.empty()) {
+    problems.push_back(describe(Problem::span_export, {group.name},
+                                "cannot export spans: " + node.span_export_error));
+  }
   if (node.imports.group == group.name) add_import_problems(node.imports, problems);
   return problems;
 }

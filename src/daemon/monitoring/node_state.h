@@ -45,7 +45,8 @@ struct NodeState {
   /// By group: a store of each node whose cluster secret does not match this node's.
   std::map<std::string, std::vector<std::string>> other_secrets = {};
   Imports imports = {};
-  std::string access_log_error = {};  ///< from `ApiService::access_log_error`
+  std::string access_log_error = {};   ///< from `ApiService::access_log_error`
+  std::string span_export_error = {};  ///< from `SpanExporter::error`
 };
 
 /// Returns the node's problems that affect a group.

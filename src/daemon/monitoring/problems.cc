@@ -208,6 +208,10 @@ const ProblemTable<Problem> kProblems{
      "the bucket lacks versions or settings that the service has",
      {{"read the details", "godwit bucket list"},
       {"then", "godwit bucket import BUCKET --accept"}}},
+    {Problem::span_export,
+     Severity::warning,
+     "traces lack this node's spans; requests are not affected",
+     {{"start the collector, or correct otlp_endpoint or otlp_headers in [trace] and reload"}}},
     // The shards of a group.
     {Problem::shard_unhealthy,
      Severity::problem,
@@ -221,6 +225,10 @@ const ProblemTable<Problem> kProblems{
      Severity::warning,
      "fewer nodes are left to take over the shards of its region",
      {{"start that node, or see its log; stop no other node of its region meanwhile"}}},
+    {Problem::node_silent,
+     Severity::warning,
+     "this status may omit problems that only that node knows",
+     {{"run `godwit status` at that node"}}},
 };
 
 }  // namespace

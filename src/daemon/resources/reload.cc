@@ -130,6 +130,8 @@ asio::awaitable<ReloadReport> Reload::run() {
   co_await apply_providers();
   running_.config.node.drain_timeout = new_config_.node.drain_timeout;
   mark_applied("node.drain_timeout");
+  running_.config.trace = new_config_.trace;
+  mark_applied("trace.");
   apply_credential_files();
   co_await apply_unused_nodes();
   apply_definitions("nodes.");
@@ -372,7 +374,7 @@ Task<void> Reload::change_primary(ServedGroup& group, const GroupConfig& wanted)
                        .with_hint("add the store as a target and switch over first"));
   }
   // In the first epoch, all nodes must have the same setting; see node::update_settings.
-  if (status.epoch <= catalog::kFirstEpoch || wanted.find_store(status.primary) == nullptr) {
+  if (status.epoch <= 1 || wanted.find_store(status.primary) == nullptr) {
     co_return fail(
         Error(Code::precondition_failed, fmt::format("'{}' is the primary", status.primary))
             .with_hint(fmt::format("run `godwit switchover {}`, then reload again", name)));

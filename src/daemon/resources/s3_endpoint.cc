@@ -64,13 +64,15 @@ std::optional<AdoptedService> adopted_service(const objects::Config& config, con
 }  // namespace
 
 S3Endpoint::S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
-                       AccessLog& access_log)
+                       AccessLog& access_log, AuditLog& audit_log)
     : engine_(kMaxCalls, loop_of(config.gateway, groups)),
       gateway_(std::in_place, engine_.world(), config.gateway, open_groups(config.gateway, groups),
                log),
       adopted_(adopted_service(config.gateway, groups)) {
+  gateway_->trace_with(groups.hosting().traces);
   gateway_->set_readiness(readiness_check(gateway_->registry(), groups));
   gateway_->observe([&access_log](const gateway::AccessRecord& record) { access_log.add(record); });
+  gateway_->audit(std::bind_front(&AuditLog::add, &audit_log));
 }
 
 Result<http::ServerOptions> port_options_of(const config::S3Config& config) {

@@ -4,6 +4,7 @@
 
 #include "config/config.h"
 #include "daemon/common/access_log.h"
+#include "daemon/common/audit_log.h"
 #include "daemon/monitoring/node_state.h"
 #include "daemon/resources/groups.h"
 #include "gateway/adoption/bucket_importer.h"
@@ -33,7 +34,7 @@ class S3Endpoint {
  public:
   /// Does not listen yet. `groups` must be open, and must be closed after this endpoint.
   S3Endpoint(const config::S3Config& config, const Groups& groups, LogSink& log,
-             AccessLog& access_log);
+             AccessLog& access_log, AuditLog& audit_log);
   S3Endpoint(S3Endpoint&&) = delete;
 
   /// See `gateway::Gateway::join_shards`. `addresses` must outlive this object.

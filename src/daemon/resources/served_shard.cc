@@ -60,6 +60,7 @@ node::Hosting hosting_of(const ServedShard::Node& node, std::uint32_t index,
   const config::Layout& layout = node.config.layout;
   node::Hosting hosting{.shard = {index, layout.shards},
                         .owners = layout.shared_stores.empty() ? nullptr : &node.addresses.owners,
+                        .traces = node.traces,
                         .tenure = std::move(tenure),
                         .region = node.addresses.region,
                         .node = node.addresses.node,
@@ -92,7 +93,7 @@ Task<void> ServedShard::open(RoutedPorts ports) {
 
 Task<void> ServedShard::open_s3(std::optional<http::Endpoint> routed) {
   const config::S3Config& config = *config_.s3;
-  s3_ = std::make_unique<S3Endpoint>(config, groups_, log(), node_.access_log);
+  s3_ = std::make_unique<S3Endpoint>(config, groups_, log(), node_.access_log, node_.audit_log);
   GODWIT_CO_CHECK(co_await s3_->set_providers(config_.providers));
   if (!shard().is_whole())
     GODWIT_CO_CHECK(

@@ -29,9 +29,11 @@ class ServedShard {
     LineLog& log;
     std::ostream& log_stream;
     AccessLog& access_log;
+    AuditLog& audit_log;
     const peers::Addresses& addresses;
     std::function<NodeState()> state;
     Groups::Publish publish;
+    std::shared_ptr<TraceListener> traces;
   };
 
   /// `tenure` is null unless the region has several nodes.

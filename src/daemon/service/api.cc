@@ -86,12 +86,7 @@ asio::awaitable<void> serve_tunnelled(Service& service, std::uint32_t shard,
       .id = request_id_of(service, head),
       .caller = http::uri_decode(head.headers.find(kCallerHeader).value_or("")).value_or("")};
   Call call{std::move(request), service, service.shard(shard)};
-  if (head.target.starts_with(kShardCallPath)) {
-    http::ServerResponse response;
-    response.body = co_await answer_shard_call(call);
-    std::ignore = co_await exchange.respond(std::move(response));  // the caller reports a loss
-    co_return;
-  }
+  if (head.target.starts_with(kShardCallPath)) co_return co_await respond_to_call(call);
   std::string unused;  // the client's node writes the access log
   Result<Reply> result = co_await run_forwarded(call, unused);
   Reply reply = reply_of(std::move(result), call.id);
@@ -102,9 +97,10 @@ const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
     std::vector<Route> routes;
     for (auto&& subject :
-         {system_routes(), group_routes(), target_routes(), review_routes(), version_routes(),
-          object_routes(), library_routes(), upload_routes(), bucket_routes(), key_routes(),
-          job_routes(), doctor_routes(), login_routes(), console_routes(), hook_routes()}) {
+         {system_routes(), trace_routes(), group_routes(), target_routes(), review_routes(),
+          version_routes(), audit_routes(), object_routes(), library_routes(), upload_routes(),
+          bucket_routes(), key_routes(), job_routes(), doctor_routes(), login_routes(),
+          console_routes(), hook_routes()}) {
       routes.insert(routes.end(), subject.begin(), subject.end());
     }
     for (Route& route : routes) {

@@ -69,10 +69,12 @@ void log_action(Call& call);
 
 // Each function returns the HTTP API's routes for one subject.
 [[nodiscard]] std::vector<Route> system_routes();
+[[nodiscard]] std::vector<Route> trace_routes();
 [[nodiscard]] std::vector<Route> group_routes();
 [[nodiscard]] std::vector<Route> target_routes();
 [[nodiscard]] std::vector<Route> review_routes();
 [[nodiscard]] std::vector<Route> version_routes();
+[[nodiscard]] std::vector<Route> audit_routes();
 [[nodiscard]] std::vector<Route> object_routes();
 [[nodiscard]] std::vector<Route> library_routes();
 [[nodiscard]] std::vector<Route> upload_routes();

@@ -86,7 +86,8 @@ asio::awaitable<void> keep_rewriting(node::Host& host, const bool& ended) {
   for (std::size_t i = 0;; ++i) {
     if (ended) break;
     const std::string body(4 + i % 50, static_cast<char>('a' + i % 26));
-    EXPECT_TRUE(co_await host.call(node::put_object, std::string("k"), body, WriteOptions()));
+    EXPECT_TRUE(co_await host.call(node::put_object, std::string("k"), body, WriteOptions(),
+                                   std::stop_token()));
   }
 }
 
@@ -550,19 +551,17 @@ TEST_F(ApiTest, the_request_id_appears_in_the_response_and_the_log) {
 }
 
 TEST_F(ApiTest, slow_operations_are_logged_with_the_request_id) {
-  slow = std::chrono::milliseconds(1);
+  slow = std::chrono::nanoseconds(1);
   open();
   ASSERT_EQ(ask("POST", "/api/v1/doctor", "", {{"X-Request-Id", "mine-2"}}).status, 200U);
   (void)ask("GET", "/healthz");  // A request is logged after its response is sent.
   EXPECT_NE(log_.str().find(" warning slow request request_id=mine-2 "), std::string::npos)
       << log_.str();
-  EXPECT_NE(log_.str().find("slow store call"), std::string::npos);
-  // Store calls carry the id of the request that caused them.
-  const std::string body(12 << 20, 'x');
-  ASSERT_EQ(ask("PUT", kGroup + "/objects/k", body, {{"X-Request-Id", "mine-3"}}).status, 200U);
-  EXPECT_NE(log_.str().find("slow store call group=g request_id=mine-3 operation=put_part"),
-            std::string::npos)
-      << log_.str();
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "x", {{"X-Request-Id", "mine-3"}}).status, 200U);
+  const std::string log = log_.str();
+  const std::size_t line = log.find("slow request group=g request_id=mine-3 operation=put key=k");
+  ASSERT_NE(line, std::string::npos) << log;
+  EXPECT_LT(log.find("store a put", line), log.find('\n', line)) << log;
 }
 
 TEST_F(ApiTest, recent_events_can_exclude_write_events) {

@@ -4,8 +4,9 @@
 
 #include "base/checksum.h"
 #include "base/version.h"
-#include "daemon/service/forwarding.h"
 #include "daemon/service/service.h"
+#include "http/url.h"
+#include "node/threads/stop_scope.h"
 
 namespace godwit::daemon {
 namespace {
@@ -35,6 +36,22 @@ struct CallRequest {
     } else {
       head.headers.set(http::kArgumentsHeader, to_base64(as_bytes(call.arguments)));
     }
+  }
+
+  /// Sends the call through a tunnel, which `open` opens, and returns the encoded value.
+  Task<std::string> through_tunnel(
+      peers::Door door, std::uint32_t shard,
+      std::function<Task<http::Response>(const peers::Tunnelled&, Body*)> open) const {
+    const peers::Tunnelled tunnelled{door, shard, head, body.size()};
+    ViewBody bytes(as_bytes(body));
+    GODWIT_CO_TRY(const http::Response response,
+                  co_await open(tunnelled, body.empty() ? nullptr : &bytes));
+    auto text = co_await read_all(*response.body, node::codec::kMaxFrameSize);
+    const Outcome outcome = is_write ? Outcome::unknown : Outcome::not_applied;
+    if (!text) co_return fail(std::move(text).error().with(outcome));
+    if (response.status == 200) co_return result_in(*text);
+    co_return fail(Code::unavailable,
+                   fmt::format("a node responded with status {}", response.status));
   }
 
   bool is_write;
@@ -92,12 +109,13 @@ Task<std::string> in_session(const ShardCall& call, SessionWork work) {
     };
   // NOLINTNEXTLINE(*-capturing-lambda-coroutines): the lambda outlives its call.
   const auto run = [&](node::Session& session) -> Task<std::string> {
-    node::Call local{
-        .session = session,
-        .server = group->host->library_calls(),
-        .context = session.streaming_context({}, call.origin.request_id).with_permit(call.permit),
-        .find_bucket = find,
-        .saved_events = [group] { return events_in(*group->record); }};
+    const Context context = session.streaming_context({}, call.origin.request_id);
+    const node::StopScope scope(context.with_permit(call.permit), call.stop);
+    node::Call local{.session = session,
+                     .server = group->host->library_calls(),
+                     .context = scope.context(),
+                     .find_bucket = find,
+                     .saved_events = [group] { return events_in(*group->record); }};
     co_return co_await work(local);
   };
   co_return co_await group->host->call(run);
@@ -116,6 +134,25 @@ Task<std::string> run_here(ShardCall& call, const std::string& arguments) {
   } else {
     return in_session(call, run_at);
   }
+}
+
+/// The link of an open group to the node of one of its stores.
+struct NodeLinkRef {
+  node::Host& host;
+  std::shared_ptr<const GroupConfig> config;
+  std::string store;
+  Duration timeout{};  ///< 0 leaves the limit to the other node
+};
+
+Task<std::string> send_over_link(NodeLinkRef link, const CallOrigin& origin, node::EncodedCall call,
+                                 std::shared_ptr<WritePermit> permit, std::stop_token stop) {
+  const CallRequest request(origin, std::move(call));
+  const http::Envelope envelope{.head = request.head,
+                                .route = caller_via(origin.caller, *link.config)};
+  auto response = co_await link.host.call(send_to_node, link.store, envelope, request.body, permit,
+                                          link.timeout, stop);
+  if (response) co_return result_in(*response);
+  co_return fail(std::move(response).error().with_context("the node of " + link.store));
 }
 
 /// Carries one shard's call to the nodes that its scope chooses (node/calls/node_scopes.h).
@@ -141,13 +178,8 @@ class ShardNodes {
                          Task<std::string> (*here)(ShardCall&, const std::string&)) const {
     const StoreConfig* const found = config_->find_store(store);
     if (found == nullptr || found->node.empty()) co_return co_await here(call_, encoded.arguments);
-    const CallRequest request(call_.origin, std::move(encoded));
-    const http::Envelope envelope{.head = request.head,
-                                  .route = caller_via(call_.origin.caller, *config_)};
-    auto response =
-        co_await host_.call(send_to_node, store, envelope, request.body, call_.permit, timeout_);
-    if (!response) co_return fail(std::move(response).error().with_context("the node of " + store));
-    co_return result_in(*response);
+    co_return co_await send_over_link({host_, config_, std::move(store), timeout_}, call_.origin,
+                                      std::move(encoded), call_.permit, call_.stop);
   }
 
   ShardCall& call_;
@@ -173,17 +205,30 @@ Task<std::string> run_at_nodes(ShardCall& call, const std::string& arguments) {
   return run_here<R::kFunction>(call, arguments);
 }
 
+template <auto function>
+Task<std::string> run_in_process(NodeCall& call, const std::string& arguments) {
+  return node::run_encoded<function>(
+      arguments, [&call](const auto&... each) { return function(call, each...); });
+}
+
+/// Has either `run` or `run_for_node`.
 struct RowHandler {
   node::CallInfo info;
   bool spans_nodes = false;
   Task<std::string> (*run)(ShardCall&, const std::string& arguments) = nullptr;
+  Task<std::string> (*run_for_node)(NodeCall&, const std::string& arguments) = nullptr;
 };
 
 Result<RowHandler> find_row(std::string_view name) {
   static const auto handlers = shard_calls::kDaemonCalls.map(
       []<class R>(const R& row) { return RowHandler{row, R::kSpansNodes, run_at_nodes<R>}; });
-  for (const RowHandler& handler : handlers) {
-    if (handler.info.name == name) return handler;
+  static const auto of_nodes = node_calls::kNodeCalls.map([]<class R>(const R& row) {
+    return RowHandler{row, R::kSpansNodes, nullptr, run_in_process<R::kFunction>};
+  });
+  for (const auto table : {std::span<const RowHandler>(handlers), {of_nodes}}) {
+    for (const RowHandler& handler : table) {
+      if (handler.info.name == name) return handler;
+    }
   }
   return fail(Error(Code::unsupported,
                     fmt::format("a node runs godwit {}, which lacks the call '{}'", kVersion, name))
@@ -200,21 +245,31 @@ Task<std::string> run_received(const Call& request) {
   const auto header = [&head](const char* name) {
     return head.headers.find(name).and_then(from_base64).value_or("");
   };
+  const Error forbidden(Code::unsupported, head.target + " cannot be forwarded to this node");
+  if (!head.target.starts_with(kShardCallPath)) co_return fail(forbidden);
   GODWIT_CO_TRY(const RowHandler handler, find_row(head.target.substr(kShardCallPath.size())));
   GODWIT_CO_TRY(CallOrigin origin, node::codec::decode<CallOrigin>(header(kOriginHeader)));
   const bool is_write = handler.info.kind == node::CallKind::write;
   // From another region, a group's node token authorizes only the calls that span nodes, and only
   // for that group. Such a call travels no further.
   const bool is_remote = !request.via_group.empty();
-  if (is_write != (head.method == "POST") ||
+  if (is_write != (head.method == "POST") || (handler.run != nullptr && !request.shard) ||
       (is_remote && (!handler.spans_nodes || origin.group != request.via_group)))
-    co_return fail(Code::unsupported, head.target + " cannot be forwarded to this node");
+    co_return fail(forbidden);
   if (is_remote) origin.spans_nodes = false;
   std::string arguments = header(http::kArgumentsHeader);
   if (is_write && request.exchange.body_size() != 0U) {
     GODWIT_CO_TRY(arguments, co_await request.exchange.read_body(node::codec::kMaxFrameSize));
   }
-  ShardCall call{request.service.world(), *request.shard, origin, request.exchange.permit()};
+  if (handler.run == nullptr) {
+    NodeCall call{request.service, origin};
+    co_return co_await handler.run_for_node(call, arguments);
+  }
+  std::stop_source stop;
+  const CancelRegistration if_abandoned =
+      request.exchange.abandoned().on_cancel([&stop] { stop.request_stop(); });
+  ShardCall call{request.service.world(), *request.shard, origin, request.exchange.permit(),
+                 stop.get_token()};
   co_return co_await handler.run(call, arguments);
 }
 
@@ -253,29 +308,40 @@ Task<std::string> Dispatcher::send(std::uint32_t index, node::EncodedCall call) 
     co_return co_await run_in_shard(local, std::move(call));
   }
   const CallRequest request(origin_, std::move(call));
-  // A tunnel issues a permit of its own, which would outlast that of a request from another region.
-  if (request.is_write && permit_ && !origin_.spans_nodes) {
-    co_return fail(
-        Error(Code::unsupported, "'at' cannot send a change to a region whose shards move")
-            .with_hint("omit 'at', or call a node of that region"));
+  const Context context = context_.with_permit(permit_);
+  const auto open = [&](const peers::Tunnelled& tunnelled, Body* body) {
+    return service_.router().tunnels().open(context, tunnelled, body, patience_);
+  };
+  co_return co_await request.through_tunnel(peers::Door::api, index, open);
+}
+
+Task<std::string> Dispatcher::send(OtherNode other, node::EncodedCall call) const {
+  CallOrigin origin = origin_;
+  if (!other.group.empty()) {
+    origin.group = other.group;
+    GODWIT_CO_TRY(ServedGroup* const group, service_.groups().find(other.group));
+    NodeLinkRef link{*group->host, group->config, other.name};
+    if (context_.deadline() != kNoDeadline)
+      link.timeout = std::max(context_.deadline() - world().mono_now(), Duration(1));
+    co_return co_await send_over_link(link, origin, std::move(call), permit_, {});
   }
-  const peers::Tunnelled tunnelled{peers::Door::api, index, request.head, request.body.size()};
-  ViewBody body(as_bytes(request.body));
-  GODWIT_CO_TRY(const http::Response response,
-                co_await service_.router().tunnels().open(
-                    context_, tunnelled, request.body.empty() ? nullptr : &body, patience_));
-  auto text = co_await read_all(*response.body, node::codec::kMaxFrameSize);
-  const Outcome outcome = request.is_write ? Outcome::unknown : Outcome::not_applied;
-  if (!text) co_return fail(std::move(text).error().with(outcome));
-  if (response.status == 200) co_return result_in(*text);
-  co_return fail(Code::unavailable,
-                 fmt::format("a node responded with status {}", response.status));
+  const auto& urls = service_.config().layout.nodes;
+  if (!urls.contains(other.name)) co_return fail(Code::not_found, "the node has left [nodes]");
+  GODWIT_CO_TRY(const http::Url url, http::parse_url(urls.at(other.name)));
+  http::Node address = service_.router().addresses().credentials();
+  address.endpoint = url.endpoint;
+  const Context limited = context_.with_timeout(peers::kOwnerPatience);
+  const auto open = [&](const peers::Tunnelled& tunnelled, Body* body) {
+    return service_.router().tunnels().open_at(limited, address, tunnelled, body);
+  };
+  const CallRequest request(origin, std::move(call));
+  co_return co_await request.through_tunnel(peers::Door::node, 0, open);
 }
 
 Task<std::string> run_for_library(const Call& request, node::EncodedCall call,
-                                  std::shared_ptr<WritePermit> permit) {
+                                  std::shared_ptr<WritePermit> permit, std::stop_token stop) {
   const ShardCall local{request.service.world(), *request.shard, origin_of(request),
-                        std::move(permit)};
+                        std::move(permit), std::move(stop)};
   co_return co_await run_in_shard(local, std::move(call));
 }
 
@@ -289,6 +355,13 @@ asio::awaitable<std::string> answer_shard_call(const Call& request) {
                   began);
   co_return node::codec::encode(result ? EncodedResult(std::nullopt, *std::move(result))
                                        : EncodedResult(result.error(), ""));
+}
+
+asio::awaitable<void> respond_to_call(const Call& request) {
+  http::ServerResponse response;
+  response.body = co_await answer_shard_call(request);
+  std::ignore =
+      co_await request.exchange.respond(std::move(response));  // the caller reports a loss
 }
 
 }  // namespace godwit::daemon

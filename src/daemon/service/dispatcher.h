@@ -1,7 +1,8 @@
 #pragma once
 
 #include "daemon/service/api.h"
-#include "daemon/service/shard_calls.h"
+#include "daemon/service/forwarding.h"
+#include "daemon/service/node_calls.h"
 
 // Makes the calls of the table: first to the shards of a row's scope, and from each shard to the
 // nodes of its scope. Arguments must outlive the tasks. Use only on the main event loop.
@@ -43,6 +44,13 @@ class Dispatcher {
     return node::decoded<node::ValueOf<function>>(
         send(index, shard_calls::kDaemonCalls.encode<function>(args...)));
   }
+  /// Runs a function of node_calls.h in another process.
+  template <auto function, class... Args>
+  [[nodiscard]] Task<node::ValueOf<function>> ask_node(const OtherNode& other,
+                                                       const Args&... args) const {
+    return node::decoded<node::ValueOf<function>>(
+        send(other, node_calls::kNodeCalls.encode<function>(args...)));
+  }
 
   [[nodiscard]] World& world() const { return context_.world(); }
   [[nodiscard]] std::uint32_t count() const;
@@ -50,6 +58,7 @@ class Dispatcher {
 
  private:
   [[nodiscard]] Task<std::string> send(std::uint32_t index, node::EncodedCall call) const;
+  [[nodiscard]] Task<std::string> send(OtherNode other, node::EncodedCall call) const;
 
   Service& service_;
   CallOrigin origin_;
@@ -60,9 +69,12 @@ class Dispatcher {
 
 /// A `node::RunAtNodes` for the library's `request`. REQUIRES: the request has reached its shard.
 [[nodiscard]] Task<std::string> run_for_library(const Call& request, node::EncodedCall call,
-                                                std::shared_ptr<WritePermit> permit);
+                                                std::shared_ptr<WritePermit> permit,
+                                                std::stop_token stop);
 /// Serves a request below `kShardCallPath`, and returns the body of the response.
-/// REQUIRES: the request has reached its shard.
+/// A request without a shard can make only the calls of node_calls.h.
 [[nodiscard]] asio::awaitable<std::string> answer_shard_call(const Call& request);
+/// Like `answer_shard_call`, but sends the response.
+[[nodiscard]] asio::awaitable<void> respond_to_call(const Call& request);
 
 }  // namespace godwit::daemon

@@ -8,6 +8,7 @@
 #include "daemon/service/service.h"
 #include "http/inlet.h"
 #include "http/url.h"
+#include "node/threads/stop_scope.h"
 
 namespace godwit::daemon {
 namespace {
@@ -43,9 +44,9 @@ Task<Reply> try_forward(const Call& call, const NodeRef& node) {
   const http::Envelope envelope = envelope_of(call, *group->config);
   const std::string body = call.body.is_null() ? "" : dump(call.body);
   const std::shared_ptr<WritePermit> permit = call.exchange.permit();
-  GODWIT_CO_TRY(
-      const std::string response,
-      co_await group->host->call(send_to_node, node.store, envelope, body, permit, Duration()));
+  GODWIT_CO_TRY(const std::string response,
+                co_await group->host->call(send_to_node, node.store, envelope, body, permit,
+                                           Duration(), std::stop_token()));
   co_return decode_reply(response);
 }
 
@@ -119,9 +120,11 @@ std::string caller_via(const std::string& caller, const GroupConfig& group) {
 
 Task<std::string> send_to_node(node::Session& session, const std::string& store,
                                const http::Envelope& envelope, const std::string& body,
-                               const std::shared_ptr<WritePermit>& permit, Duration timeout) {
-  const Context context = session.streaming_context(timeout, "forward").with_permit(permit);
-  co_return co_await session.admin().other_nodes().send(context, store, envelope, body);
+                               const std::shared_ptr<WritePermit>& permit, Duration timeout,
+                               const std::stop_token& stop) {
+  const node::StopScope scope(session.streaming_context(timeout, "forward").with_permit(permit),
+                              stop);
+  co_return co_await session.admin().other_nodes().send(scope.context(), store, envelope, body);
 }
 
 std::vector<std::string> other_nodes_of(const GroupConfig& group) {
@@ -133,43 +136,37 @@ std::vector<std::string> other_nodes_of(const GroupConfig& group) {
   return stores;
 }
 
-std::vector<NodeRef> other_nodes(const Call& call) {
-  std::vector<NodeRef> nodes;
-  for (const GroupConfig* const group : groups_in_scope(call)) {
-    for (const std::string& store : other_nodes_of(*group)) nodes.push_back({group->name, store});
+std::vector<OtherNode> other_nodes(const Call& call) {
+  std::vector<OtherNode> nodes;
+  const config::Config& config = call.service.config();
+  if (!config.layout.shared_stores.empty()) {
+    for (const auto& [name, url] : config.layout.nodes) {
+      if (name != config.node.name) nodes.push_back({name, ""});
+    }
+    return nodes;
+  }
+  for (const auto& [name, group] : call.service.groups().all()) {
+    if (call.path.contains("group") && call.path.at("group") != name) continue;
+    for (const std::string& store : other_nodes_of(*group.config)) nodes.push_back({store, name});
   }
   return nodes;
-}
-
-asio::awaitable<Reply> forward_to(const Call& call, NodeRef node) {
-  Result<Reply> reply = co_await try_forward(call, node);
-  if (reply) co_return *std::move(reply);
-  co_return error_reply(std::move(reply).error().with_context("the node of " + node.store),
-                        call.id);
-}
-
-asio::awaitable<std::vector<Reply>> forward_to_all(const Call& call, std::vector<NodeRef> nodes) {
-  std::vector<Reply> replies(nodes.size());
-  TaskGroup tasks(call.service.world().executor());
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    tasks.spawn(store_result(forward_to(call, nodes[i]), replies[i]));
-  }
-  co_await tasks.join();
-  co_return replies;
 }
 
 Task<Reply> at_store(Call& call, Handler handler, std::string store) {
   // The handler reports an unknown store.
   const std::optional<NodeRef> node = find_node(call, store).value_or(std::nullopt);
   if (!node) co_return co_await handler(call);
-  co_return co_await forward_to(call, *node);
+  Result<Reply> reply = co_await try_forward(call, *node);
+  if (reply) co_return reply;
+  co_return error_reply(std::move(reply).error().with_context("the node of " + node->store),
+                        call.id);
 }
 
 Task<Reply> at_this_node(Call& call, Handler handler) { return handler(call); }
 
 Task<Reply> at_primary(Call& call, Handler handler) {
-  if (other_nodes(call).empty()) co_return co_await handler(call);
   GODWIT_CO_TRY(ServedGroup * group, find_group(call));
+  if (group->config->remote_stores().empty()) co_return co_await handler(call);
   GODWIT_CO_TRY(const GroupStatus status, co_await group->host->status());
   co_return co_await at_store(call, handler, status.primary);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,7 +21,14 @@ struct NodeRef {
 
   /// Returns the value of the `at` parameter that selects this node.
   [[nodiscard]] std::string text() const { return group + "/" + store; }
-  bool operator==(const NodeRef&) const = default;
+};
+
+/// Another process.
+struct OtherNode {
+  std::string name;   ///< of a store in `group`, or else of an entry in [nodes]
+  std::string group;  ///< whose link leads to the node; may be empty
+
+  bool operator==(const OtherNode&) const = default;
 };
 
 /// Returns the path of `call`, with its current query.
@@ -31,8 +39,9 @@ struct NodeRef {
 [[nodiscard]] std::string caller_via(const std::string& caller, const GroupConfig& group);
 /// Returns the first store of each other node.
 [[nodiscard]] std::vector<std::string> other_nodes_of(const GroupConfig& group);
-/// Returns the other nodes of the call's group, or of all open groups if the call names none.
-[[nodiscard]] std::vector<NodeRef> other_nodes(const Call& call);
+/// Returns the other nodes of the call's group, or of all groups if the call names none. If any
+/// region has several nodes, returns all others in [nodes], because a standby node has no group.
+[[nodiscard]] std::vector<OtherNode> other_nodes(const Call& call);
 
 /// Calls `OtherNodes::send` on the group's thread. With a `timeout` of 0, the receiver applies the
 /// operation's own timeout, and the link detects a silent node.
@@ -40,12 +49,7 @@ struct NodeRef {
                                              const http::Envelope& envelope,
                                              const std::string& body,
                                              const std::shared_ptr<WritePermit>& permit,
-                                             Duration timeout);
-/// Executes `call` on `node`. Every failure is returned as an error reply.
-[[nodiscard]] asio::awaitable<Reply> forward_to(const Call& call, NodeRef node);
-/// Executes `call` on all `nodes` concurrently, and returns the replies in the same order.
-[[nodiscard]] asio::awaitable<std::vector<Reply>> forward_to_all(const Call& call,
-                                                                 std::vector<NodeRef> nodes);
+                                             Duration timeout, const std::stop_token& stop);
 /// Executes `call` on the node that serves `store`, or here if no other node does.
 [[nodiscard]] Task<Reply> at_store(Call& call, Handler handler, std::string store);
 

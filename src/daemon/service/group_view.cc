@@ -116,6 +116,9 @@ Task<GroupView> observe_group(Service& service, const Dispatcher& calls) {
   }
   GroupView view = view_of(config, std::move(shards), absent_nodes);
   name_nodes_in(view.problems, config, service.config().settings);
+  if (view.status)
+    view.incidents =
+        report_incidents(*view.status, config, service.config().settings, view.problems);
   co_return view;
 }
 

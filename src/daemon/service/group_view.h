@@ -1,6 +1,7 @@
 #pragma once
 
 #include "daemon/monitoring/history.h"
+#include "daemon/monitoring/incidents.h"
 #include "daemon/monitoring/problem_tracker.h"
 #include "daemon/resources/groups.h"
 #include "node/calls/combine.h"
@@ -15,9 +16,10 @@ struct GroupView {
   std::vector<Result<Observation>> shards;
   /// Absent unless some shard is open. Claims nothing that a silent shard could contradict.
   std::optional<GroupStatus> status = {};
-  std::vector<Attention> problems = {};  ///< each once, most severe first
-  Json last_drill = {};                  ///< of the worst shard
-  bool is_complete = true;               ///< every shard has reported its status
+  std::vector<Attention> problems = {};        ///< each once, most severe first
+  Json last_drill = {};                        ///< of the worst shard
+  bool is_complete = true;                     ///< every shard has reported its status
+  std::vector<IncidentReport> incidents = {};  ///< oldest first
 };
 
 /// Appends the problems of `more` whose kind and subject are new.

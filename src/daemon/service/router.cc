@@ -3,8 +3,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "daemon/common/request.h"
-#include "daemon/common/serve.h"
+#include "daemon/service/dispatcher.h"
 #include "daemon/service/service.h"
 #include "peers/port.h"
 #include "world/secret.h"
@@ -41,14 +40,6 @@ asio::awaitable<void> respond_if_silent(ApiService& service, Door door, http::Ex
         gateway::error_response(service.world(), {objects::kUnavailable, error.message()}, id);
   response.closes_connection = true;  // the client's next connection may reach a node that serves
   std::ignore = co_await exchange.respond(std::move(response));  // nobody is left to notify
-}
-
-asio::awaitable<void> serve_reload(ApiService& service, http::Exchange& link) {
-  const ApiRequest call{.exchange = link,
-                        .query = parse_target(link.head().target).value_or(RequestTarget()).query};
-  const Result<Reply> result = co_await reload_reply(service, call);
-  const Reply reply = result ? *result : error_reply(result.error(), service.new_request_id());
-  std::ignore = co_await link.respond({.status = reply.status, .body = dump(reply.body)});
 }
 
 /// Stops two servers concurrently. Either may be null.
@@ -170,7 +161,8 @@ asio::awaitable<void> Router::serve_loopback(http::Exchange& link) {
 
 asio::awaitable<bool> Router::deliver(Door door, std::uint32_t index, http::Exchange& exchange) {
   if (door == Door::node) {
-    co_await serve_reload(service_, exchange);
+    const Call call{{.exchange = exchange}, service_};
+    co_await respond_to_call(call);
     co_return true;
   }
   const std::shared_ptr<ServedShard> shard = service_.shard(index);

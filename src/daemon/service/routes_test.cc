@@ -66,6 +66,10 @@ const std::map<std::string, InvalidValue> kInvalid = {{"after", {"x", 400}},
                                                       {"recursive", {"x", 400}},
                                                       {"remove_newer", {"x", 400}},
                                                       {"since", {"x", 400}},
+                                                      {"slow", {"x", 400}},
+                                                      {"slower_than", {"x", 400}},
+                                                      {"failed", {"x", 400}},
+                                                      {"until", {"x", 400}},
                                                       {"store", {"x", 400}},
                                                       {"target", {"nobody", 404}},
                                                       {"timeout", {"x", 400}},
@@ -207,6 +211,7 @@ void add_queries(const Operation& operation, Table& table) {
     if (kFree.contains(name)) continue;
     // An unknown key has an empty version list.
     if (name == "key") continue;
+    if (name == "access_key") continue;  // the audit log also has keys that no longer exist
     InvalidValue wrong = kInvalid.at(name);
     // In a query, `store` and `at` name a member of the group, so an unknown name yields 404.
     if (name == "store" || name == "at") wrong.status = 404;
@@ -332,7 +337,7 @@ class ResponsesTest : public ServiceTest {
     EXPECT_EQ(succeed("GET", "/api/v1/buckets/docs/settings").json()["versioning"], "enabled");
     succeed("GET", kGroup + "/uploads");
     succeed("DELETE", kGroup + "/uploads/ended");
-    get_all(kGroup, {"/deleted", "/locations?key=k"});
+    get_all(kGroup, {"/deleted", "/locations?key=k", "/audit", "/audit?limit=1"});
     succeed("POST", kGroup + "/undelete", R"({"prefix": "", "since": "1h"})");
   }
   /// Runs one job of each kind to completion.

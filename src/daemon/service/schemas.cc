@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "daemon/common/audit_log.h"
 #include "daemon/monitoring/doctor.h"
 #include "daemon/monitoring/drill.h"
 #include "daemon/resources/jobs.h"
@@ -78,7 +79,7 @@ std::vector<Schema> group_schemas() {
   return {
       {"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
       derive(shape_of_unopened("", {})),
-      derive(shape_of(GroupStatus(), GroupConfig(), {}, Json())
+      derive(shape_of(GroupStatus(), GroupConfig(), {}, {}, Json())
                  .with({{"shards", only_if(false, JsonValue(Json(), "[Shard]")),
                          "by index; only with shards or a region of several nodes"}})),
       {"Shard",
@@ -88,7 +89,7 @@ std::vector<Schema> group_schemas() {
       derive(Refusal()),
       derive(FailoverHold()),
       derive(PendingFailback()),
-      derive(shape_of(LastMove())),
+      derive(IncidentReport()),
       derive(NodeVersion()),
       derive(Attention()),
       derive(RemedyStep()),
@@ -111,6 +112,7 @@ std::vector<Schema> group_schemas() {
       derive(WriteAtRisk()),
       derive(ReplicationMetrics()),
       derive(TargetMetrics()),
+      derive(StoreCallMetrics()),
       derive(DurationHistogram()),
       derive(ReplicationStatus()),
       derive(KpiReport()),
@@ -126,21 +128,26 @@ std::vector<Schema> group_schemas() {
       {"Replaced", {{"dry_run", "boolean"}, {"note", "string", "the effects, as text"}}},
       derive(ReviewPage()),
       derive(ReviewItem()),
-      {"Versions", {{"versions", "[ObjectVersion]", "newest first"}}},
+      {"Versions",
+       {{"versions", "[ObjectVersion]", "newest first"},
+        {"unreachable?", "string", "the primary, if this node has answered in its place"}}},
       derive(ObjectVersion()),
       derive(RestoreReport(), RestoreOptions()),
       derive(RestoreStep()),
-      derive(PurgeReport(), PurgeOptions()),
-      {"Jobs",
-       {{"jobs", "[Job]"}, {"unreachable?", "[string]", "stores whose nodes did not respond"}}},
-      derive(JobView()),
-      derive(Finding()),
-      derive(VerifyReport()),
-      derive(RepairReport()),
-      derive(SyncAllReport()),
-      derive(TargetSync()),
-      derive(DrillReport()),
-      derive(StoreDrill())};
+      derive(PurgeReport(), PurgeOptions())};
+}
+
+std::vector<Schema> job_schemas() {
+  return {{"Jobs",
+           {{"jobs", "[Job]"}, {"unreachable?", "[string]", "stores whose nodes did not respond"}}},
+          derive(JobView()),
+          derive(Finding()),
+          derive(VerifyReport()),
+          derive(RepairReport()),
+          derive(SyncAllReport()),
+          derive(TargetSync()),
+          derive(DrillReport()),
+          derive(StoreDrill())};
 }
 
 std::vector<Schema> object_schemas() {
@@ -154,6 +161,9 @@ std::vector<Schema> object_schemas() {
           {"Locations", {{"locations", "[Location]"}}},
           derive(ObjectLocation()),
           derive(DeletedPage()),
+          derive(AuditPage()),
+          derive(AuditRecord()),
+          derive(AuditCoverage()),
           {"Buckets", {{"buckets", "[Bucket]"}}},
           derive(objects::BucketInfo()),
           derive(objects::BucketSettings(), replica::VersioningPolicy()),
@@ -172,6 +182,7 @@ const std::vector<Schema>& schemas() {
     std::vector<Schema> result = system_schemas();
     std::ranges::move(process_schemas(), std::back_inserter(result));
     std::ranges::move(group_schemas(), std::back_inserter(result));
+    std::ranges::move(job_schemas(), std::back_inserter(result));
     std::ranges::move(object_schemas(), std::back_inserter(result));
     return result;
   }();

@@ -21,6 +21,23 @@ std::string parameter_of(const Call& call, const std::string& name) {
 
 Shard shards_of(const Call& call) { return {.count = call.service.config().layout.shards}; }
 
+/// Reads the JSON response of another node.
+Task<Reply> read_reply(Task<http::Response> sending) {
+  constexpr Bytes kMaxSize = 64 * kMiB;
+  GODWIT_CO_TRY(const http::Response response, co_await std::move(sending));
+  auto text = co_await read_all(*response.body, kMaxSize);
+  if (!text) co_return fail(std::move(text).error().with(Outcome::unknown));
+  Reply reply{.status = response.status};
+  for (const char* const name : {"Location", "Retry-After"}) {
+    if (const auto value = response.headers.find(name))
+      reply.headers.set(name, std::string(*value));
+  }
+  if (reply.status == 204) co_return reply;
+  reply.body = Json::parse(*text, nullptr, false);
+  if (reply.body.is_object()) co_return reply;
+  co_return fail(Code::unavailable, fmt::format("a node responded with status {}", reply.status));
+}
+
 Task<Reply> at_owner(const Call& call, const Route& route, std::uint32_t index) {
   peers::TunnelClient& tunnels = call.service.router().tunnels();
   peers::Tunnelled request{peers::Door::api, index, call.exchange.head(),
@@ -45,22 +62,6 @@ Task<Reply> at_owner(const Call& call, const Route& route, std::uint32_t index) 
 }
 
 }  // namespace
-
-Task<Reply> read_reply(Task<http::Response> sending) {
-  constexpr Bytes kMaxSize = 64 * kMiB;
-  GODWIT_CO_TRY(const http::Response response, co_await std::move(sending));
-  auto text = co_await read_all(*response.body, kMaxSize);
-  if (!text) co_return fail(std::move(text).error().with(Outcome::unknown));
-  Reply reply{.status = response.status};
-  for (const char* const name : {"Location", "Retry-After"}) {
-    if (const auto value = response.headers.find(name))
-      reply.headers.set(name, std::string(*value));
-  }
-  if (reply.status == 204) co_return reply;
-  reply.body = Json::parse(*text, nullptr, false);
-  if (reply.body.is_object()) co_return reply;
-  co_return fail(Code::unavailable, fmt::format("a node responded with status {}", reply.status));
-}
 
 Task<Reply> run_in_scope(Call& call, const Route& route) {
   if (call.service.has_only_shard()) {

@@ -1,7 +1,6 @@
 #pragma once
 
 #include "daemon/service/api.h"
-#include "http/transport.h"
 
 // Takes a request to the shards that it concerns. These routes return one shard's response, and
 // routes that combine values use dispatcher.h instead. Use only on the main event loop.
@@ -17,8 +16,6 @@ inline constexpr const char* kCallerHeader = "X-Godwit-Caller";
 /// Executes `call` in all shards concurrently. Every failure is returned as an error reply.
 [[nodiscard]] asio::awaitable<std::vector<Reply>> replies_of_all_shards(Call& call,
                                                                         const Route& route);
-/// Reads the JSON response of another node. Errors: those of `sending`; unavailable.
-[[nodiscard]] Task<Reply> read_reply(Task<http::Response> sending);
 
 // Values of `Route::scope`.
 [[nodiscard]] Task<Reply> in_shard_of_bucket(Call& call, const Route& route);

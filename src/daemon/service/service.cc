@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "daemon/monitoring/event_webhook.h"
 #include "daemon/monitoring/exposure.h"
+#include "daemon/service/audit.h"
 #include "daemon/service/dispatcher.h"
 #include "daemon/service/forwarding.h"
 #include "daemon/service/scopes.h"
@@ -80,6 +81,11 @@ Task<Reply> Service::handle(std::size_t route, ApiRequest request) {
   co_return co_await run_in_scope(call, routes()[route]);
 }
 
+void Service::audit(const RouteInfo& route, const ApiRequest& request, const Reply& reply,
+                    const gateway::AccessRecord& access) {
+  audit_api_request(*this, route, request, reply, access);
+}
+
 std::string Service::hook_secret(const ApiRequest& request) {
   const auto group = groups().all().find(request.path.at("group"));
   return group == groups().all().end() ? "" : group->second.detect.hook_secret;
@@ -95,9 +101,11 @@ std::shared_ptr<ServedShard> Service::make_shard(std::uint32_t index,
                          .log = log_,
                          .log_stream = log_stream_,
                          .access_log = access_log_,
+                         .audit_log = audit_log(),
                          .addresses = router_.addresses(),
                          .state = std::bind_front(&Service::node_state, this),
-                         .publish = publish};
+                         .publish = publish,
+                         .traces = traces_};
   return std::make_shared<ServedShard>(std::move(node), index, std::move(tenure));
 }
 
@@ -145,6 +153,7 @@ Task<void> Service::open() {
   GODWIT_CO_CHECK(
       co_await listen_with_token(*this, config_, [this] { return listen_and_list_groups(); }));
   background_.spawn(access_log_loop(drained_.token()));
+  background_.spawn(spans_.run(Context(world_).with_cancel(drained_.token())));
   log_.write(LogLevel::info, "listening",
              {{"address", server_->endpoint().to_string()}, {"node", config_.node.name}});
   GODWIT_CO_CHECK(router_.open());
@@ -156,6 +165,10 @@ Task<void> Service::open() {
     GODWIT_CO_CHECK(
         node::combined(co_await node::ask_each<void>(world_, config_.layout.shards, open_one)));
   }
+  // By now, a second daemon has failed to lock the groups in `data_dir`.
+  co_await make_data_dir_private(world_, config_);
+  GODWIT_CO_TRY(const Bytes audit_size, parse_bytes(config_.node.audit_size));
+  audit_log().open({config_.node.data_dir + "/audit_log", audit_size, config_.node.name});
   ready_ = true;
   helpers_.spawn(sampling_loop());
   helpers_.spawn(monitor_.run(Context(world_).with_cancel(closing_.token())));
@@ -251,6 +264,7 @@ void Service::start_webhooks() {
 NodeState Service::node_state() const {
   NodeState state = monitor_.state();
   state.access_log_error = access_log_error();
+  state.span_export_error = spans_.error();
   return state;
 }
 
@@ -316,6 +330,7 @@ asio::awaitable<ReloadReport> Service::apply(const config::Config& fresh, Reload
   Reload changes(running, fresh, mode);
   const ReloadReport report = co_await changes.run();
   if (mode == ReloadMode::dry_run) co_return report;
+  traces_->configure(config_.trace);
   for (const auto& [name, group] : blueprint_.all()) {
     *std::ranges::find(config_.groups, name, &GroupConfig::name) = *group.config;
     config_.detect[name] = group.detect;

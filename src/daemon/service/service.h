@@ -9,6 +9,7 @@
 #include "config/config.h"
 #include "coordination/ownership.h"
 #include "daemon/common/api_service.h"
+#include "daemon/monitoring/span_exporter.h"
 #include "daemon/resources/node_monitor.h"
 #include "daemon/resources/reload.h"
 #include "daemon/service/api.h"
@@ -50,6 +51,8 @@ class Service final : public ApiService {
   [[nodiscard]] const config::Config& config() const override { return config_; }
   [[nodiscard]] const std::vector<RouteInfo>& api_routes() const override { return route_infos(); }
   [[nodiscard]] Task<Reply> handle(std::size_t route, ApiRequest request) override;
+  void audit(const RouteInfo& route, const ApiRequest& request, const Reply& reply,
+             const gateway::AccessRecord& access) override;
   [[nodiscard]] std::optional<ApiUser> user_of(std::string_view token) const override {
     return sign_on_.user_of(token);
   }
@@ -71,6 +74,8 @@ class Service final : public ApiService {
   [[nodiscard]] std::string why_closed(std::uint32_t index) const;
 
   [[nodiscard]] Router& router() { return router_; }
+  [[nodiscard]] TraceHub& traces() { return *traces_; }
+  [[nodiscard]] ExportCounts span_counts() const { return spans_.counts(); }
   [[nodiscard]] SignOn& sign_on() { return sign_on_; }
   [[nodiscard]] const History& history(const std::string& group) const {
     return watches_.at(group).history();
@@ -100,6 +105,8 @@ class Service final : public ApiService {
   config::Config config_;
   Reader reader_;
   std::ostream& log_stream_;
+  const std::shared_ptr<TraceHub> traces_ = std::make_shared<TraceHub>(world_, config_.trace);
+  SpanExporter spans_{traces_->exported(), config_, log_};
   Router router_{*this, config_};
   std::map<std::string, GroupWatch> watches_;  ///< by group; the keys never change
   Groups blueprint_{world_, log_};             ///< empty with fixed shards

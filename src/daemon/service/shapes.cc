@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/integer.h"
+#include "daemon/common/audit_log.h"
 #include "objects/records/import_state.h"
 #include "objects/registry.h"
 #include "store/spec.h"
@@ -98,17 +99,60 @@ Shape shape_of(const KeyInfo& info, const std::string& new_secret) {
 
 }  // namespace godwit::objects
 
+namespace godwit::gateway {
+
+Shape shape_of(const AuditRecord& record) {
+  return {"AuditRecord",
+          {{"time", record.time, "when the request ended, by its node's clock"},
+           {"node", record.node},
+           {"kind", record.kind},
+           {"operation", record.operation},
+           {"group", if_any(record.group)},
+           {"key", if_any(record.key), "the object's key in the group"},
+           {"prefix", record.prefix, "instead of `key`, for a change of a bucket or of many keys"},
+           {"details", if_any(record.details), "further arguments, as NAME=VALUE"},
+           {"error", if_any(record.error), "absent after a success"},
+           {"access_key", if_any(record.access_key), "or a token's role; absent if a login failed"},
+           {"person", if_any(record.person)},
+           {"address", if_any(record.address)},
+           {"request_id", if_any(record.request_id)},
+           {"dropped", only_if(record.dropped > 0, record.dropped),
+            "the number of lost records for which this record stands"}}};
+}
+
+}  // namespace godwit::gateway
+
 namespace godwit::daemon {
 
-Shape shape_of(const LastMove& move) {
-  return {"LastMove",
-          {{"kind", move.kind},
-           {"from", move.from, "the former primary"},
-           {"at", move.at},
-           {"fenced", move.is_fenced, "`from` has not rejoined since the failover"},
-           {"may_lack_commits", move.may_lack_commits,
-            "false: the primary holds every write that was acknowledged in the group's mode"},
-           {"at_risk", or_null(move.at_risk), "writes that only `from` held; null if unknown"}}};
+Shape shape_of(const AuditCoverage& coverage) {
+  JsonValue since(Json::object(), "{string}");
+  const std::vector<std::string> kinds = enum_names<AuditKind>();
+  for (std::size_t i = 0; i < std::min(kinds.size(), coverage.since.size()); ++i)
+    since.json[kinds[i]] = JsonValue(coverage.since[i]).json;
+  return {"AuditCoverage",
+          {{"node", coverage.node},
+           {"since", only_if(!coverage.since.empty(), since),
+            "by kind: the time from which the node has kept its records"},
+           {"error", if_any(coverage.error), "why some or all of its records are missing"}}};
+}
+
+Shape shape_of(const AuditPage& page) {
+  const WallTime last = page.records.empty() ? WallTime() : page.records.back().time;
+  return {"Audit",
+          {{"records", page.records},
+           {"next", only_if(page.has_more, last.time_since_epoch() / std::chrono::microseconds(1)),
+            "present if older records match; pass as `before`"},
+           {"nodes", page.nodes}}};
+}
+
+Shape shape_of(const IncidentReport& report) {
+  return shape_of(report.incident)
+      .with({{"state", report.state, "recent: over, but `godwit status` still shows it"},
+             {"summary", report.summary},
+             {"when", report.when, "the times as text"},
+             {"lost", report.lost, "what was lost, as text"},
+             {"risk", if_any(report.risk), "the present risk, while the incident is open"},
+             {"steps", report.remedy, "the next steps"}});
 }
 
 Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
@@ -134,7 +178,8 @@ Health coordinator_health(const GroupStatus& status) {
 }  // namespace
 
 Shape shape_of(const GroupStatus& status, const GroupConfig& config,
-               const std::vector<Attention>& problems, const Json& last_drill) {
+               const std::vector<Attention>& problems, const std::vector<IncidentReport>& incidents,
+               const Json& last_drill) {
   const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
@@ -151,8 +196,7 @@ Shape shape_of(const GroupStatus& status, const GroupConfig& config,
        {"witness_health", only_if(!witness.empty(), coordinator_health(status)),
         "at this node's last call; see `coordinator_error`"},
        {"keep_versions_ms", config.keep_versions, "0: off"},
-       {"last_move",
-        only_if(status.last_move.has_value(), shape_of(status.last_move.value_or(LastMove())))},
+       {"incidents", incidents, "recent outages and moves of the primary, oldest first"},
        {"primary_remote", is_remote, "another node serves the primary"},
        {"attention", problems, "problems that need an operator"},
        {"open", true},

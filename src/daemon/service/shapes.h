@@ -6,6 +6,7 @@
 #include "daemon/common/json.h"
 #include "daemon/common/shapes.h"
 #include "daemon/monitoring/attention.h"
+#include "daemon/monitoring/incidents.h"
 #include "daemon/service/api.h"
 #include "group/interface/queries.h"
 #include "node/reports/json_shapes.h"
@@ -21,6 +22,11 @@ namespace godwit {
 
 }  // namespace godwit
 
+namespace godwit::gateway {
+struct AuditRecord;
+[[nodiscard]] Shape shape_of(const AuditRecord& record);
+}  // namespace godwit::gateway
+
 namespace godwit::objects {
 struct BucketInfo;
 struct BucketSettings;
@@ -35,12 +41,17 @@ struct KeyInfo;
 // The fields of the API's JSON responses (extending json/shape.h), and request argument parsers.
 namespace godwit::daemon {
 
-[[nodiscard]] Shape shape_of(const LastMove& move);
+struct AuditCoverage;
+struct AuditPage;
+[[nodiscard]] Shape shape_of(const AuditCoverage& coverage);
+[[nodiscard]] Shape shape_of(const AuditPage& page);
+[[nodiscard]] Shape shape_of(const IncidentReport& report);
 /// Returns a target's JSON fields: those of the library, plus human-readable summaries.
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
 /// Returns the JSON fields of an open group. `last_drill` comes from `DrillRecord::last`.
 [[nodiscard]] Shape shape_of(const GroupStatus& status, const GroupConfig& config,
-                             const std::vector<Attention>& problems, const Json& last_drill);
+                             const std::vector<Attention>& problems,
+                             const std::vector<IncidentReport>& incidents, const Json& last_drill);
 
 // These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.
 [[nodiscard]] Result<std::optional<Duration>> duration_argument(const std::string& name,

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "coordination/incident_watch.h"
 #include "daemon/service/group_view.h"
 #include "daemon/service/shapes.h"
 #include "node/calls/combine_rules.h"
@@ -90,6 +91,20 @@ void combine(Entries& all, const Entries& part) {
   by_rules(all, part, kAppend(&T::texts));
 }
 
+void combine(JobLists& all, const JobLists& part) {
+  using namespace combining;
+  using T = JobLists;
+  by_rules(all, part, per_key(kNested)(&T::by_node), kAppend(&T::unreachable));
+}
+
+void add_node(JobLists& all, const std::string& store, const Result<JobLists>& reply) {
+  if (reply && reply->by_node.contains("")) {
+    all.by_node[store] = reply->by_node.at("");
+  } else {
+    all.unreachable.push_back(store);
+  }
+}
+
 void combine(Reencrypted& all, const Reencrypted& part) {
   using namespace combining;
   using T = Reencrypted;
@@ -119,7 +134,14 @@ void add_node(Observation& all, const std::string& store, const Result<Observati
                                       secret_of_records,
                                       low_space,
                                       access_log};
-  if (!all.status || !reply || !reply->status) return;
+  if (!all.status) return;
+  if (!reply || !reply->status) {
+    if (std::ranges::count(outages_in(*all.status), store, &Incident::store) > 0) return;
+    all.problems.push_back(
+        describe(node_silent, {.group = all.status->name, .resource = store},
+                 fmt::format("the node of {} has not reported its status", store)));
+    return;
+  }
   add_node(*all.status, store, *reply->status);
   std::vector<Attention> theirs;
   for (const Attention& problem : reply->problems) {
@@ -202,7 +224,14 @@ Task<JobView> job(ShardCall& call, std::uint64_t number) {
   co_return call.shard.jobs().find(number);
 }
 
-Task<std::vector<JobView>> jobs(ShardCall& call) { co_return call.shard.jobs().list(); }
+Task<JobLists> jobs(ShardCall& call) {
+  std::vector<JobView> own = call.shard.jobs().list();
+  std::erase_if(own,
+                [&call](const JobView& job) { return job.request.group != call.origin.group; });
+  JobLists lists;
+  lists.by_node[""] = std::move(own);
+  co_return lists;
+}
 
 Task<void> cancel_job(ShardCall& call, std::uint64_t number) {
   co_return call.shard.jobs().cancel(number);

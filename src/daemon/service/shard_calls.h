@@ -26,6 +26,7 @@ struct ShardCall {
   ServedShard& shard;
   CallOrigin origin;
   std::shared_ptr<WritePermit> permit;  ///< may be null
+  std::stop_token stop = {};            ///< requested if the caller gives up
 
   [[nodiscard]] Result<ServedGroup*> group() const { return shard.groups().find(origin.group); }
 };
@@ -44,6 +45,11 @@ struct Entries {
 
   [[nodiscard]] Json json() const;
 };
+/// The jobs of a group. A node is named by a store, and this node by "".
+struct JobLists {
+  std::map<std::string, std::vector<JobView>> by_node;
+  std::vector<std::string> unreachable = {};  ///< from any shard
+};
 struct Reencryption {
   bool discards_lost = false;
   std::string request_id;
@@ -57,7 +63,9 @@ struct Reencrypted {
 void combine(ObjectPage& all, const ObjectPage& part);
 void combine(ObjectCount& all, const ObjectCount& part);
 void combine(Entries& all, const Entries& part);
+void combine(JobLists& all, const JobLists& part);
 void combine(Reencrypted& all, const Reencrypted& part);
+void add_node(JobLists& all, const std::string& store, const Result<JobLists>& reply);
 /// Adds the problems that only the node of `store` can see.
 void add_node(Observation& all, const std::string& store, const Result<Observation>& reply);
 
@@ -83,7 +91,7 @@ namespace shard_calls {
 [[nodiscard]] Task<std::uint64_t> last_job(ShardCall& call);
 [[nodiscard]] Task<JobView> start_job(ShardCall& call, const JobRequest& request);
 [[nodiscard]] Task<JobView> job(ShardCall& call, std::uint64_t number);
-[[nodiscard]] Task<std::vector<JobView>> jobs(ShardCall& call);
+[[nodiscard]] Task<JobLists> jobs(ShardCall& call);
 [[nodiscard]] Task<void> cancel_job(ShardCall& call, std::uint64_t number);
 
 // Other changes.
@@ -92,8 +100,8 @@ namespace shard_calls {
 /// See `Registry::reencrypt`. Refuses while another node could not read the result.
 [[nodiscard]] Task<Reencrypted> reencrypt(ShardCall& call, const Reencryption& request);
 
-using node::EveryShard, node::GivenShard, node::ShardsOfPrefix, node::PromptNodes, node::ThisNode,
-    node::Row;
+using node::EveryNode, node::EveryShard, node::GivenShard, node::ShardsOfPrefix, node::PromptNodes,
+    node::ThisNode, node::Row;
 using enum node::CallKind;
 using enum node::WritesKeys;
 
@@ -108,7 +116,7 @@ inline constexpr auto kDaemonCalls = node::calls::kGroupCalls.with(
   Row<last_job,   GivenShard,     ThisNode,    none>{"last_job", repeatable},
   Row<start_job,  EveryShard,     ThisNode,     any>{"start_job", write},
   Row<job,        GivenShard,     ThisNode,    none>{"job", repeatable},
-  Row<jobs,       EveryShard,     ThisNode,    none>{"jobs", repeatable},
+  Row<jobs,       EveryShard,     EveryNode,   none>{"jobs", repeatable},
   Row<cancel_job, GivenShard,     ThisNode,    none>{"cancel_job", write},
   Row<offer,      EveryShard,     ThisNode,     any>{"offer", write},
   Row<reencrypt,  GivenShard,     ThisNode,     any>{"reencrypt", write});

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <memory>
 
+#include "world/trace.h"
+
 namespace godwit::gateway {
 namespace {
 
@@ -33,6 +35,7 @@ S3Task<void> Download::wait() {
 S3Task<http::ServerResponse> Download::send_body(http::ServerResponse response, Body& body,
                                                  Bytes size) {
   if (size < kMinStreamedSize) {
+    const StageTimer reading(holder.trace, StageKind::store, store, kReadBody);
     response.body.resize(size + 1);
     GODWIT_CO_TRY(const std::size_t count,
                   co_await read_full(body, std::as_writable_bytes(std::span(response.body))));
@@ -48,10 +51,13 @@ S3Task<http::ServerResponse> Download::send_body(http::ServerResponse response, 
   const auto buffer = std::make_unique_for_overwrite<std::byte[]>(buffer_size);
   for (Bytes left = size; left > 0;) {
     const MutableByteSpan window(buffer.get(), std::min<Bytes>(buffer_size, left));
+    StageTimer reading(holder.trace, StageKind::store, store, kReadBody);
     GODWIT_CO_TRY(const std::size_t count, co_await body.read(window));
     left -= count;
     if (left == 0) GODWIT_CO_CHECK(co_await read_all(body, 0));
     if (count == 0) co_return refuse(kInternalError, "the store returned an unexpected length");
+    reading.end();
+    const StageTimer sending(holder.trace, StageKind::client);
     GODWIT_CO_CHECK(map_send_error(co_await holder.exchange.send(window.first(count))));
     bytes_streamed += count;
   }

@@ -34,6 +34,7 @@ struct Download {  // NOLINT(*-member-init): an aggregate of references has no d
   Bytes bytes_streamed = 0;
   AdmissionControl::Source source = AdmissionControl::Source::connection;  ///< of `stream`
   AdmissionControl::Share stream = {};
+  std::string store = {};  ///< the source of the body, for the request's stages
 };
 
 }  // namespace godwit::gateway

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "world/trace.h"
+
 namespace godwit::gateway {
 
 FairPool::Share::Share(FairPool& pool, const Holder& holder, Bytes size)
@@ -45,6 +47,7 @@ Task<std::unique_ptr<FairPool::Share>> FairPool::take(Holder holder, Bytes size)
   const Context context =
       Context(world_).with_cancel(holder.exchange.abandoned()).with_timeout(kMaxAdmissionWait);
   if (auto share = context.check() ? take_now(holder, size) : nullptr) co_return share;
+  const StageTimer waiting(holder.trace, StageKind::admission);
   const Result<KeyLocks::Held> first = co_await queues_.acquire(context, holder.key);
   while (first && context.check()) {
     if (auto share = take_if_free(holder, size)) co_return share;

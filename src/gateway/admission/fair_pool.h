@@ -24,6 +24,7 @@ class FairPool {
   struct Holder {
     const std::string& key;
     http::Exchange& exchange;
+    Trace* trace = nullptr;  ///< optional
   };
   /// A reservation, released on destruction.
   class Share {

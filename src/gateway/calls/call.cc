@@ -114,7 +114,8 @@ S3Task<std::string> with_heartbeats(const Call& call, S3Task<std::string> work, 
 Reply reply_when_done(const Call& call, S3Task<std::string> work, Silence silence) {
   const S3Result<std::string> document = co_await with_heartbeats(call, std::move(work), silence);
   if (call.exchange.has_responded()) {
-    const std::string remainder = document ? *document : error_document(document.error(), call.id);
+    const std::string remainder =
+        document ? *document : error_document(document.error(), call.id.text());
     const Result<void> sent = co_await call.exchange.send(as_bytes(remainder));
     // Ignore a send failure: the client has disconnected, so nobody is left to notify.
     if (sent) std::ignore = co_await call.exchange.end();

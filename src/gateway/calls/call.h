@@ -31,7 +31,7 @@ struct Call {
   Uploads& uploads;
   AdmissionControl& admission;
   http::Exchange& exchange;
-  const std::string& id;  ///< request ID
+  const RequestId& id;
   const Request& request;
   const AccessKey& signer;  ///< may be anonymous (see `is_anonymous`)
   Payload& payload;
@@ -50,7 +50,9 @@ struct Call {
   /// Fails if `signer` has expired, or has been revoked or changed, since the request began.
   std::function<S3Result<void>()> confirm_signer = {};
 
-  [[nodiscard]] AdmissionControl::Holder holder() const { return {signer.id, exchange}; }
+  [[nodiscard]] AdmissionControl::Holder holder() const {
+    return {signer.id, exchange, id.trace().get()};
+  }
   /// Returns a response with the common headers and no body.
   [[nodiscard]] http::ServerResponse response(unsigned status = 200) const;
   /// Returns a 200 response whose body is `document`.

@@ -138,7 +138,12 @@ Reply delete_objects(const Call& call) {
   XmlWriter xml("DeleteResult");
   for (std::size_t i = 0; i < requested.objects.size(); ++i) {
     const S3Result<VersionId>& outcome = queue.outcomes[i];
-    if (outcome) call.record.deleted.push_back(requested.objects[i].key);
+    DeleteOutcome recorded{requested.objects[i].key, requested.objects[i].version_id};
+    if (!outcome) {
+      recorded.error = outcome.error().code.name;
+      recorded.status = outcome.error().code.status;
+    }
+    call.record.deletions.push_back(std::move(recorded));
     if (!outcome || !requested.is_quiet) add_outcome(xml, requested.objects[i], outcome);
   }
   co_return call.xml_response(xml.finish());

@@ -85,7 +85,7 @@ Task<void> ForwardedExchange::end() {
 
 asio::awaitable<void> ForwardedExchange::finish(const AccessRecord& record) {
   add_frame(unsent_, kLastFrame,
-            pack(is_complete_, record.operation, record.source, record.deleted, record.status,
+            pack(is_complete_, record.operation, record.source, record.deletions, record.status,
                  record.error, record.bytes_received, record.bytes_sent));
   if (!link().has_responded()) {
     http::ServerResponse whole{.body = std::move(unsent_)};
@@ -106,10 +106,12 @@ Task<void> relay_response(const Call& call, Body& frames) {
   if (type != kHeadFrame || !http::read_head_end(packed, response.headers, size.bytes))
     co_return fail(malformed);
   // A slow client would hold a connection to the primary's node, so a small body is read first.
-  const bool is_small =
-      call.request.method == "HEAD" || (size.bytes && *size.bytes < kMinRelayedStream);
+  // The response to a write is a bounded document, which counts as small.
+  const bool is_write = !call.request.is_read();
+  const bool is_small = call.request.method == "HEAD" ||
+                        (size.bytes && (is_write || *size.bytes < kMinRelayedStream));
   AdmissionControl::Share stream;
-  if (!is_small && call.request.is_read()) {
+  if (!is_small && !is_write) {
     stream = call.admission.for_download_now(call.holder(), AdmissionControl::Source::connection);
     // This node then executes the read itself, and queues it without holding a connection.
     if (!stream) co_return fail(Code::throttled, "too many large objects are being read");
@@ -121,22 +123,26 @@ Task<void> relay_response(const Call& call, Body& frames) {
     GODWIT_CO_TRY(type, co_await read_frame(frames, content));
   }
   if (is_small) std::ignore = co_await read_all(frames, 0);
-  if (!co_await call.exchange.begin(std::move(response), size)) co_return fail(disconnected);
-  if (!buffered.empty() && !co_await call.exchange.send(as_bytes(buffered)))
-    co_return fail(disconnected);
+  Result<void> relayed = co_await call.exchange.begin(std::move(response), size);
+  if (relayed && !buffered.empty()) relayed = co_await call.exchange.send(as_bytes(buffered));
+  // A write is read to its last frame even without a client, because the logs need its outcome.
+  if (!relayed && !is_write) co_return fail(disconnected);
   while (type == kBodyFrame) {
-    if (!co_await call.exchange.send(as_bytes(content))) co_return fail(disconnected);
+    StageTimer sending(call.id.trace().get(), StageKind::client);
+    if (relayed) relayed = co_await call.exchange.send(as_bytes(content));
+    if (!relayed && !is_write) co_return fail(disconnected);
+    sending.end();
     call.record.bytes_sent += content.size();
     GODWIT_CO_TRY(type, co_await read_frame(frames, content));
   }
   AccessRecord& record = call.record;
   bool is_complete = false;
-  if (!unpack(content, is_complete, record.operation, record.source, record.deleted, record.status,
-              record.error, record.bytes_received, record.bytes_sent)) {
+  if (!unpack(content, is_complete, record.operation, record.source, record.deletions,
+              record.status, record.error, record.bytes_received, record.bytes_sent)) {
     co_return fail(malformed);
   }
   // The request has ended, whatever happens to the two connections now.
-  if (is_complete) std::ignore = co_await call.exchange.end();
+  if (is_complete && relayed) std::ignore = co_await call.exchange.end();
   if (!is_small) std::ignore = co_await read_all(frames, 0);
   co_return Result<void>();
 }

@@ -12,7 +12,7 @@
 namespace godwit::gateway {
 
 /// Changes with the encoding, so that other releases decline the requests.
-inline constexpr std::uint64_t kForwardingFormat = 4;
+inline constexpr std::uint64_t kForwardingFormat = 5;
 
 /// Sends the response to a request that another gateway has forwarded as frames.
 class ForwardedExchange final : public http::EnvelopeExchange {

@@ -223,6 +223,7 @@ S3Task<std::optional<http::ServerResponse>> try_get_object(const Call& call, Dow
   if (is_head) co_return co_await download.send_head(std::move(response), size);
   if (!got.body) co_return response;
   if (!download.try_reserve(Download::source_of(got), size)) co_return std::nullopt;
+  download.store = found->from;
   auto sent = co_await download.send_body(std::move(response), *got.body, size);
   call.record.bytes_sent = download.bytes_streamed;
   co_return sent;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <boost/describe/class.hpp>
 #include <map>
 #include <string>
 #include <tuple>
@@ -9,6 +10,15 @@
 #include "godwit/units.h"
 
 namespace godwit::gateway {
+
+/// What DeleteObjects has done with one of its keys.
+struct DeleteOutcome {
+  std::string key;
+  std::string version_id = {};  ///< as the client has named it
+  std::string error = {};       ///< the S3 error code
+  unsigned status = 0;          ///< of `error`
+};
+BOOST_DESCRIBE_STRUCT(DeleteOutcome, (), (key, version_id, error, status))
 
 /// One request, as the access log and the metrics describe it. Unknown fields are empty.
 struct AccessRecord {
@@ -20,11 +30,11 @@ struct AccessRecord {
   std::string operation = {};  ///< such as "GetObject"
   std::string bucket = {};
   std::string object = {};
-  std::string source = {};                ///< "BUCKET/KEY" of a copy
-  std::vector<std::string> deleted = {};  ///< the objects that DeleteObjects deleted
-  unsigned status = 0;                    ///< for a response that failed midway, the error's status
-  std::string error = {};                 ///< the S3 error code
-  Bytes bytes_received = 0;               ///< of the body, like `bytes_sent`
+  std::string source = {};  ///< "BUCKET/KEY" of a copy
+  std::vector<DeleteOutcome> deletions = {};
+  unsigned status = 0;       ///< for a response that failed midway, the error's status
+  std::string error = {};    ///< the S3 error code
+  Bytes bytes_received = 0;  ///< of the body, like `bytes_sent`
   Bytes bytes_sent = 0;
   Duration duration{};
 };
@@ -40,6 +50,7 @@ struct RequestMetrics {
   std::map<std::tuple<std::string, std::string, unsigned>, std::uint64_t> requests;
   std::map<std::string, Traffic> traffic;              ///< by bucket
   std::map<std::string, DurationHistogram> durations;  ///< by operation
+  std::map<std::string, DurationHistogram> stages;     ///< by StageKind
   /// Deletes by lifecycle rules, by bucket and kind.
   std::map<std::pair<std::string, std::string>, std::uint64_t> expired;
   struct Events {

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "store/s3/s3_headers.h"
+#include "world/trace.h"
 
 namespace godwit::gateway {
 namespace {
@@ -123,7 +124,9 @@ Task<std::size_t> Payload::read(MutableByteSpan into) {
   while (!has_ended_) {
     Body* const source = unread_ ? &*unread_ : file_;
     Task<std::size_t> next = source != nullptr ? source->read(into) : exchange_.read(into);
+    StageTimer receiving(trace_, StageKind::client);
     const Result<std::size_t> count = co_await std::move(next);
+    receiving.end();
     if (unread_ && count == 0U) {
       unread_.reset();
       continue;

@@ -37,6 +37,8 @@ class Payload final : public Body {
     file_ = &file;
     size_ = size;
   }
+  /// Counts the waits for the client as a stage of `trace`, which must outlive this object.
+  void trace_in(Trace& trace) { trace_ = &trace; }
   /// Puts back the first bytes of the request's body. Call before the first `read`.
   void unread(std::string bytes) { unread_.emplace(std::move(bytes)); }
   /// Returns the number of decoded bytes that have been read.
@@ -70,6 +72,7 @@ class Payload final : public Body {
   http::Exchange& exchange_;
   Bytes max_size_;
   Body* file_ = nullptr;
+  Trace* trace_ = nullptr;
   std::optional<MemoryBody> unread_;
   std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;

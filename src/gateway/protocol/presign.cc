@@ -20,7 +20,8 @@ Task<std::string> presign_get(Registry& registry, const LinkRequest& request) {
   }
   const std::string name = registry.config().bucket_of(request.group, request.key);
   if (name.empty()) co_return fail(Code::not_found, fmt::format("no bucket has '{}'", request.key));
-  GODWIT_CO_TRY(const Bucket bucket, to_result(co_await registry.buckets().find(name, "")));
+  GODWIT_CO_TRY(const Bucket bucket,
+                to_result(co_await registry.buckets().find(name, std::string())));
   const std::string key = request.key.substr(bucket.prefix.size());
   GODWIT_CO_CHECK(to_result(bucket.key_of(key)));
   const objects::Object object{bucket, request.key};

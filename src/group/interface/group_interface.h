@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "group/interface/events.h"
 #include "group/interface/local_view.h"
 #include "group/interface/outbox.h"

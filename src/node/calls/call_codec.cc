@@ -74,6 +74,7 @@ void Decoder::read_member(Fields fields, std::optional<Error>& error) {
   read_member(fields, sent);
   const Outcome outcome{sent.outcome};
   require(outcome <= Outcome::unknown);
+  if (!result_) return;
   Error whole =
       http::decode_error(sent.basics).with(outcome).at(sent.where).with_setting(sent.setting);
   error =
@@ -101,7 +102,7 @@ std::vector<Field> Decoder::split(std::string_view message, std::size_t known) {
     const std::optional<Field> field = next_field(input, message);
     require(field.has_value());
     if (field && field->number <= known) {
-      fields.push_back(*field);
+      if (take_memory(sizeof(Field))) fields.push_back(*field);
     } else if (unknown_ == UnknownFields::reject) {
       reject_as_newer();
     }
@@ -118,6 +119,12 @@ Decoder::Fields Decoder::with_number(Fields sorted, std::uint32_t number) {
 const Field& Decoder::as(Field::Type type, const Field& field) {
   require(field.type == type || field.type == Field::Type::missing);
   return field;
+}
+
+bool Decoder::take_memory(Bytes size) {
+  require(size <= memory_);
+  if (result_) memory_ -= size;
+  return result_.has_value();
 }
 
 void Decoder::require(bool is_well_formed) {

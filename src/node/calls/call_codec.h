@@ -117,18 +117,24 @@ std::string encode(const T&... members) {
 
 [[nodiscard]] Error malformed();
 
-/// Reads messages into structs, and keeps the first error.
+/// Reads one message into structs, and keeps the first error. Two bytes can stand for a large empty
+/// struct, so a message is malformed if its lists would take more than `memory_for` its size.
 class Decoder {
  public:
   enum class UnknownFields : std::uint8_t { skip, reject };
 
-  explicit Decoder(UnknownFields unknown) : unknown_(unknown) {}
+  [[nodiscard]] static constexpr Bytes memory_for(Bytes size) {
+    return std::min(kMiB + 64 * size, 256 * kMiB);
+  }
+
+  Decoder(UnknownFields unknown, Bytes size) : unknown_(unknown), memory_(memory_for(size)) {}
 
   template <class... T>
   void read(std::string_view message, T&... members) {
     const std::vector<Field> fields = split(message, sizeof...(T));
     [[maybe_unused]] std::uint32_t number = 0;
     (read_member(with_number(fields, ++number), members), ...);
+    memory_ += fields.size() * sizeof(Field);
   }
   [[nodiscard]] const Result<void>& result() const { return result_; }
 
@@ -143,9 +149,12 @@ class Decoder {
     } else if constexpr (requires { typename T::mapped_type; }) {
       std::vector<std::pair<typename T::key_type, typename T::mapped_type>> entries;
       read_member(fields, entries);
-      member = T(entries.begin(), entries.end());
+      if (take_memory(entries.size() * sizeof(typename T::value_type)))
+        member = T(std::move_iterator(entries.begin()), std::move_iterator(entries.end()));
     } else if constexpr (Repeated<T>) {
       member.clear();
+      if (!take_memory(fields.size() * sizeof(typename T::value_type))) return;
+      member.reserve(fields.size());
       for (const Field& field : fields) read_value(field, member.emplace_back());
     } else if constexpr (!Local<T>) {
       read_value(fields.empty() ? Field() : fields.back(), member);
@@ -180,10 +189,13 @@ class Decoder {
   [[nodiscard]] static Fields with_number(Fields sorted, std::uint32_t number);
   /// Returns `field`, and records an error if it has another type.
   const Field& as(Field::Type type, const Field& field);
+  /// Returns false after any error, and records one if less than `size` remains.
+  [[nodiscard]] bool take_memory(Bytes size);
   void require(bool is_well_formed);
   void reject_as_newer();
 
   const UnknownFields unknown_;
+  Bytes memory_;  ///< that remains
   Result<void> result_;
 };
 
@@ -191,7 +203,7 @@ class Decoder {
 /// Errors: corrupted; unsupported for an unknown enumerator.
 template <class T>
 [[nodiscard]] Result<T> decode(std::string_view message) {
-  Decoder decoder(Decoder::UnknownFields::skip);
+  Decoder decoder(Decoder::UnknownFields::skip, message.size());
   Result<T> value;
   if constexpr (!std::is_void_v<T>) decoder.read(message, *value);
   GODWIT_CHECK(decoder.result());
@@ -202,7 +214,7 @@ template <class T>
 /// `dry_run`. Errors: those of `decode`; unsupported if a field of a newer release is set.
 template <class Tuple>
 [[nodiscard]] Result<Tuple> decode_arguments(std::string_view message) {
-  Decoder decoder(Decoder::UnknownFields::reject);
+  Decoder decoder(Decoder::UnknownFields::reject, message.size());
   Tuple arguments;
   std::apply([&](auto&... each) { decoder.read(message, each...); }, arguments);
   GODWIT_CHECK(decoder.result());

@@ -78,5 +78,13 @@ TEST(CallCodec, a_value_that_does_not_fit_its_type_is_rejected) {
   EXPECT_EQ(decode<std::string>(encode(1)).error().code(), Code::corrupted);
 }
 
+TEST(CallCodec, a_short_message_cannot_demand_much_memory) {
+  // Each of these elements takes two bytes in the message.
+  const std::string empty_statuses = encode(std::vector<std::string>(100'000));
+  ASSERT_GT(100'000 * sizeof(GroupStatus), Decoder::memory_for(empty_statuses.size()));
+  EXPECT_EQ(decode<std::vector<GroupStatus>>(empty_statuses).error().code(), Code::corrupted);
+  EXPECT_EQ(decode<std::vector<std::string>>(empty_statuses).value().size(), 100'000U);
+}
+
 }  // namespace
 }  // namespace godwit::node::codec

@@ -84,12 +84,13 @@ class CallServer::Permit final : public WritePermit {
 class CallServer::Request final : public Body {
  public:
   Request(CallServer& server, World& home, http::Exchange& exchange, BucketRules rules,
-          RunAtNodes at_nodes)
+          RunAtNodes at_nodes, ObserveCall observe)
       : server_(server),
         home_(home),
         exchange_(exchange),
         rules_(std::move(rules)),
-        at_nodes_(std::move(at_nodes)) {}
+        at_nodes_(std::move(at_nodes)),
+        observe_(std::move(observe)) {}
 
   Task<void> serve(const std::string& name) {
     using Kind = codec::Frame::Kind;
@@ -143,6 +144,7 @@ class CallServer::Request final : public Body {
     CancelRegistration if_stopping;
     if (is_upkeep) if_stopping = exchange_.stopping().on_cancel(request_stop);
     auto result = co_await server_.engine_.call(execute(arguments.payload, stop.get_token()));
+    if (observe_ && has_started_) observe_(handler_.info, arguments.payload, result);
 
     // Upkeep states a cancellation inside its report.
     const bool is_cancelled = is_upkeep || (!result && result.error().code() == Code::cancelled);
@@ -185,7 +187,7 @@ class CallServer::Request final : public Body {
     has_started_ = true;
     const auto entry = server_.running_.emplace(++server_.started_, handler_.info.kind).first;
     auto running = handler_.spans_nodes && at_nodes_
-                       ? at_home(at_nodes_({handler_.info, arguments}, permit))
+                       ? at_home(at_nodes_({handler_.info, arguments}, permit, stop))
                        : handler_.run(call, arguments);
     Result<std::string> result = co_await std::move(running);
     server_.running_.erase(entry);
@@ -205,6 +207,7 @@ class CallServer::Request final : public Body {
   http::Exchange& exchange_;
   const BucketRules rules_;
   const RunAtNodes at_nodes_;
+  const ObserveCall observe_;
   CallHeader header_;
   CallHandler handler_;
   std::string output_;  ///< frames that have not been sent
@@ -217,8 +220,8 @@ CallServer::CallServer(Engine& engine, Session& session) : engine_(engine), sess
 }
 
 Task<void> CallServer::serve(World& home, http::Exchange& exchange, std::string name,
-                             BucketRules rules, RunAtNodes at_nodes) {
-  Request request(*this, home, exchange, std::move(rules), std::move(at_nodes));
+                             BucketRules rules, RunAtNodes at_nodes, ObserveCall observe) {
+  Request request(*this, home, exchange, std::move(rules), std::move(at_nodes), std::move(observe));
   co_return co_await request.serve(name);
 }
 

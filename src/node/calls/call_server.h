@@ -20,7 +20,12 @@ using BucketRules = std::function<Task<void>(objects::Object&, CallKind)>;
 
 /// Runs a call at the nodes of its scope, and returns the encoded value. The task runs on the
 /// thread that has received the call. The permit is null unless the call is a write.
-using RunAtNodes = std::function<Task<std::string>(EncodedCall, std::shared_ptr<WritePermit>)>;
+using RunAtNodes =
+    std::function<Task<std::string>(EncodedCall, std::shared_ptr<WritePermit>, std::stop_token)>;
+
+/// Receives each call that has run, with its encoded arguments and result, on that same thread.
+using ObserveCall =
+    std::function<void(const CallInfo&, const std::string& arguments, const Result<std::string>&)>;
 
 /// Executes the calls (table.h) of libraries in other processes. The owner of a data_dir receives
 /// these calls on a Unix socket, and a daemon on its HTTP API.
@@ -39,9 +44,10 @@ class CallServer {
   CallServer(Engine& engine, Session& session);
 
   /// Executes the call `name`, and responds. Runs on the thread of `home`, which owns `exchange`.
-  /// Only a daemon passes `rules` and `at_nodes`. Errors: those of sending the response.
+  /// Only a daemon passes the functions. Errors: those of sending the response.
   [[nodiscard]] Task<void> serve(World& home, http::Exchange& exchange, std::string name,
-                                 BucketRules rules = {}, RunAtNodes at_nodes = {});
+                                 BucketRules rules = {}, RunAtNodes at_nodes = {},
+                                 ObserveCall observe = {});
 
   /// Moves the deadline of the write `call`. Returns the time that the write needs for its start.
   [[nodiscard]] Duration extend(std::uint64_t call, MonoTime deadline);

@@ -8,6 +8,7 @@
 #include "objects/encryption.h"
 #include "objects/object.h"
 #include "store/objects.h"
+#include "world/tracer.h"
 
 namespace godwit::node::calls {
 namespace {
@@ -43,6 +44,14 @@ Task<objects::Object> object_of(const Call& call, CallKind kind, const std::stri
 Context named(const Call& call, const std::string& name) {
   return call.context.request_id().empty() ? call.context.with_request_id(name) : call.context;
 }
+
+/// Traces a call, whose context belongs to the trace from then on.
+struct TracedCall : TracedRequest {
+  TracedCall(Call& call, const auto& options, const RequestOutcome& outcome)
+      : TracedRequest(call.session.tracer(), call.context, options, outcome) {
+    call.context = context();
+  }
+};
 
 /// Puts `body`, or deletes the key if `body` is null.
 Task<Receipt> write_key(Call& call, const std::string& key, transfer::Incoming* body,
@@ -163,29 +172,36 @@ Task<CloseReport> finish(Call& call, std::optional<Duration> limit, const OwnKey
 Task<Receipt> put(Call& call, const std::string& key, std::optional<Bytes> size,
                   const WriteOptions& options) {
   if (!objects::envelope_in(options.metadata).empty()) co_return objects::ciphertext_uploaded();
+  TracedCall request(call, options, {"put", key, size.value_or(0)});
   transfer::Incoming body{.body = call.upload, .size = size};
-  co_return co_await write_key(call, key, &body, options);
+  co_return request.check(co_await write_key(call, key, &body, options));
 }
 
 Task<Receipt> remove(Call& call, const std::string& key, const WriteOptions& options) {
-  return write_key(call, key, nullptr, options);
+  TracedCall request(call, options, {"remove", key});
+  co_return request.check(co_await write_key(call, key, nullptr, options));
 }
 
 Task<Head> get(Call& call, const std::string& key, const ReadOptions& options) {
+  TracedCall request(call, options, {"get", key});
   const Context context = context_of(call, options.timeout, options.request_id);
   GODWIT_CO_TRY(const objects::Object object,
-                co_await object_of(call, CallKind::repeatable, key, options));
+                request.check(co_await object_of(call, CallKind::repeatable, key, options)));
   std::optional<objects::RequestedRange> range;
   if (options.range) range = {options.range->offset, options.range->size};
-  GODWIT_CO_TRY(const group::ReadResult read, co_await object.open(context, range));
+  GODWIT_CO_TRY(const group::ReadResult read, request.check(co_await object.open(context, range)));
   if (!read.object.body) co_return fail(Code::invalid_argument, "the range is outside the object");
   const Bytes size = range ? std::min(read.object.info.size, range->size) : read.object.info.size;
-  GODWIT_CO_CHECK(check_body_size(size, options.max_bytes));
+  GODWIT_CO_CHECK(request.check(check_body_size(size, options.max_bytes)));
+  request.set_bytes(size);
   // The extra byte makes one read reach the end of a small body.
   const std::size_t chunk = std::min<Bytes>(size + 1, kChunkSize);
   for (bool is_last = false; !is_last;) {
     CallUpdate update;
-    GODWIT_CO_TRY(update.data, co_await read_whole(*read.object.body, chunk, chunk));
+    StageTimer reading(context, StageKind::store, read.from, kReadBody);
+    GODWIT_CO_TRY(update.data, request.check(co_await read_whole(*read.object.body, chunk, chunk)));
+    reading.end();
+    const StageTimer sending(context, StageKind::client);
     is_last = update.data.size() < chunk;
     if (!update.data.empty()) GODWIT_CO_CHECK(co_await call.emit(context, std::move(update)));
   }
@@ -193,27 +209,34 @@ Task<Head> get(Call& call, const std::string& key, const ReadOptions& options) {
 }
 
 Task<Head> head(Call& call, const std::string& key, const ReadOptions& options) {
+  TracedCall request(call, options, {"head", key});
   const Context context = context_of(call, options.timeout, options.request_id);
   GODWIT_CO_TRY(const objects::Object object,
-                co_await object_of(call, CallKind::repeatable, key, options));
-  GODWIT_CO_TRY(const group::ReadResult read, co_await object.head(context));
+                request.check(co_await object_of(call, CallKind::repeatable, key, options)));
+  GODWIT_CO_TRY(const group::ReadResult read, request.check(co_await object.head(context)));
   co_return Head{read.object.info, read.version, read.from};
 }
 
 Task<std::vector<ListEntry>> list(Call& call, const ListRange& range, const ReadOptions& options) {
   if (!call.rules) co_return co_await list_objects(call, range, kListPageSize, options);
-  GODWIT_CO_CHECK(check_listing(range, options));
+  TracedCall request(call, options, {"list", range.prefix});
+  GODWIT_CO_CHECK(request.check(check_listing(range, options)));
   GODWIT_CO_TRY(const objects::Object any,
                 co_await object_of(call, CallKind::repeatable, range.prefix, options));
   const objects::PageQuery query{
       .prefix = range.prefix, .after = range.start_after, .max_entries = kListPageSize};
-  GODWIT_CO_TRY(objects::ListPage page, co_await any.bucket.list(query));
+  GODWIT_CO_TRY(objects::ListPage page, request.check(co_await any.bucket.list(query)));
   co_return std::move(page.entries);
 }
 
 Task<void> resolve(Call& call, const std::string& id, ReviewAction action) {
   const Context context = named(call, "resolve");
   co_return co_await call.session.admin().archive().resolve(context, id, action, call.find_bucket);
+}
+
+Task<VersionList> list_versions(Session& session, const std::string& key) {
+  GODWIT_CO_TRY(std::vector<ObjectVersion> found, co_await versions(session, key));
+  co_return VersionList{std::move(found)};
 }
 
 Task<RestoreReport> restore(Call& call, const RestoreOptions& options) {
@@ -267,7 +290,7 @@ GroupStatus status(Session& session) { return session.status(); }
 
 GroupStatus node_status(Session& session) { return session.status(); }
 
-ReplicationMetrics metrics(Session& session) { return session.group().metrics(); }
+ReplicationMetrics metrics(Session& session) { return session.metrics(); }
 
 EventLogs events(Call& call, const EventQuery& query) {
   std::vector<Event> all = call.saved_events ? call.saved_events() : std::vector<Event>();

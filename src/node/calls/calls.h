@@ -64,6 +64,12 @@ struct EventQuery {
   bool omits_writes = false;  ///< omits `write_replicated`
 };
 
+struct VersionList {
+  std::vector<ObjectVersion> versions;
+  /// The primary, if another node has answered in its place, and so may lack the latest versions.
+  std::string unreachable = {};
+};
+
 namespace calls {
 
 // The life of a client.
@@ -82,6 +88,7 @@ namespace calls {
 [[nodiscard]] Task<std::vector<ListEntry>> list(Call& call, const ListRange& range,
                                                 const ReadOptions& options);
 [[nodiscard]] Task<void> resolve(Call& call, const std::string& id, ReviewAction action);
+[[nodiscard]] Task<VersionList> list_versions(Session& session, const std::string& key);
 [[nodiscard]] Task<RestoreReport> restore(Call& call, const RestoreOptions& options);
 [[nodiscard]] Task<RestoreReport> undelete(Call& call, const RestoreOptions& options);
 [[nodiscard]] Task<DeletedPage> list_deleted(Call& call, const DeletedQuery& query);

@@ -34,11 +34,30 @@ static void combine(ScrubStatus& all, const ScrubStatus& part) {
            kSum(&T::objects, &T::bytes, &T::repaired, &T::damaged));
 }
 
-static void combine(LastMove& all, const LastMove& part) {
+static void combine(Incident& all, const Incident& part) {
   using namespace combining;
-  using T = LastMove;
-  by_rules(all, part, kFirst(&T::kind, &T::from), kMax(&T::at), if_all_have(kSum)(&T::at_risk),
-           kAny(&T::is_fenced, &T::may_lack_commits));
+  using T = Incident;
+  by_rules(all, part, kFirst(&T::kind, &T::store, &T::cause, &T::successor), kMin(&T::began),
+           if_all_have(kMax)(&T::ended), kMax(&T::moved, &T::epoch), kEvery(&T::is_lossless),
+           kSum(&T::lost_writes), if_all_have(kMin)(&T::recovery_point));
+}
+
+/// Each shard records an incident on its own, at about the same time.
+static void combine_incidents(std::vector<Incident>& all, std::vector<Incident> part) {
+  for (Incident& known : all) {
+    const auto distance = [&known](const Incident& other) {
+      if (std::tie(known.kind, known.store, known.successor) !=
+          std::tie(other.kind, other.store, other.successor))
+        return Duration::max();
+      return known.ended || other.ended ? std::chrono::abs(known.began - other.began) : Duration();
+    };
+    const auto same = std::ranges::min_element(part, {}, distance);
+    if (same == part.end() || distance(*same) > node::EventMerger::kWindow) continue;
+    combine(known, *same);
+    part.erase(same);
+  }
+  std::ranges::move(part, std::back_inserter(all));
+  std::ranges::stable_sort(all, {}, &Incident::began);
 }
 
 static void combine(PendingFailback& all, const PendingFailback& part) {
@@ -74,7 +93,8 @@ static void combine(TargetStatus& all, const TargetStatus& part) {
   using T = TargetStatus;
   by_rules(all, part, kFirst(&T::name, &T::region, &T::is_remote),
            kEvery(&T::is_known, &T::caught_up, &T::reads_locally),
-           kAny(&T::is_leaving, &T::is_full, &T::is_torn), worst_health()(&T::health),
+           kAny(&T::is_leaving, &T::is_full, &T::is_torn, &T::reads_suspended),
+           worst_health()(&T::health),
            worst_of(State::failed, State::removed, State::paused, State::syncing)(&T::state),
            worst_of(Standing::behind, Standing::joining)(&T::standing),
            kFirstText(&T::why_failed, &T::last_error),
@@ -117,7 +137,8 @@ void combine(GroupStatus& all, const GroupStatus& part) {
                 &T::events_dropped, &T::left_out, &T::unreadable),
            if_any_has(kFirst)(&T::refusal, &T::failover_hold), if_any_has(kMax)(&T::last_failover),
            kAny(&T::failover_is_paused), if_all_have(kMin)(&T::copies_written),
-           if_any_has(kNested)(&T::last_move, &T::failback, &T::primary_sync),
+           if_any_has(kNested)(&T::failback, &T::primary_sync),
+           Rule{combine_incidents}(&T::incidents),
            matched(kNested, &EtcdMember::endpoint)(&T::etcd_members),
            matched(kFirst, &NodeVersion::store, &NodeVersion::release)(&T::nodes),
            matched(kNested, &TargetStatus::name)(&T::targets),
@@ -129,6 +150,12 @@ void combine(GroupStatus& all, const GroupStatus& part) {
                 [&all](const TargetStatus& target) { return target.name == all.primary; });
 }
 
+static void combine(StoreCallMetrics& all, const StoreCallMetrics& part) {
+  using namespace combining;
+  using T = StoreCallMetrics;
+  by_rules(all, part, kFirst(&T::store, &T::operation), kSum(&T::time, &T::errors));
+}
+
 void combine(ReplicationMetrics& all, const ReplicationMetrics& part) {
   using namespace combining;
   using T = ReplicationMetrics;
@@ -138,6 +165,7 @@ void combine(ReplicationMetrics& all, const ReplicationMetrics& part) {
            &T::conflicts_detected, &T::conflicts_resolved, &T::hedged_reads, &T::hedges_won,
            &T::write_time, &T::read_time, &T::bytes_replicated),
       kMax(&T::failovers, &T::moving_time), matched(kNested, &TargetMetrics::name)(&T::targets),
+      matched(kNested, &StoreCallMetrics::store, &StoreCallMetrics::operation)(&T::store_calls),
       kDerived(&T::average_replication_time));
   DurationHistogram times;
   for (const TargetMetrics& target : all.targets) times += target.replication_time;

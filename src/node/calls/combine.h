@@ -29,7 +29,7 @@ void combine(std::vector<ListEntry>& all, const std::vector<ListEntry>& part);
 
 // Each function adds the reply of the node of `store` to this node's value.
 /// Adds only the figures that nodes do not report to each other. Several nodes can have archived
-/// the same write, so those counts are lower bounds. `all` already shows an unreachable node.
+/// the same write, so those counts are lower bounds.
 void add_node(GroupStatus& all, const std::string& store, const Result<GroupStatus>& reply);
 void add_node(ReviewPage& all, const std::string& store, const Result<ReviewPage>& reply);
 

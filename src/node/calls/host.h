@@ -38,9 +38,7 @@ class Host {
     return engine_.call(deferred(std::move(work), session_, args...));
   }
   [[nodiscard]] Task<GroupStatus> status() { return call(std::mem_fn(&Session::status)); }
-  [[nodiscard]] Task<ReplicationMetrics> metrics() {
-    return call([](Session& session) { return session.group().metrics(); });
-  }
+  [[nodiscard]] Task<ReplicationMetrics> metrics() { return call(std::mem_fn(&Session::metrics)); }
   /// See ReplicatedStore::events.
   [[nodiscard]] Task<std::vector<Event>> recent_events() {
     return call([](Session& session) { return session.group().events().recent(); });

@@ -16,6 +16,25 @@ struct NodeOfPrimary {
   }
 };
 
+/// Like `NodeOfPrimary`, for a read. Answers here while the primary's node is unreachable, and
+/// names the primary in the value's `unreachable`.
+struct PrimaryOrHere {
+  static constexpr Duration kTimeout = std::chrono::seconds(10);
+
+  template <auto function>
+  static Task<ValueOf<function>> run(const auto& nodes, const auto&... args) {
+    GODWIT_CO_TRY(const GroupStatus status, co_await nodes.template ask<calls::node_status>(""));
+    auto value = co_await nodes.template ask<function>(status.primary, args...);
+    if (value) co_return value;
+    if (const Code code = value.error().code();
+        code != Code::unavailable && code != Code::timed_out)
+      co_return value;
+    value = co_await nodes.template ask<function>("", args...);
+    if (value) value->unreachable = status.primary;
+    co_return value;
+  }
+};
+
 struct NodeOfTarget {
   template <auto function>
   static Task<void> run(const auto& nodes, const std::string& target, const auto&... args) {
@@ -42,7 +61,7 @@ struct EveryNode {
 
 /// Like `EveryNode`, for a status, which is needed most when another node hangs.
 struct PromptNodes : EveryNode {
-  static constexpr Duration kTimeout = std::chrono::seconds(1);
+  static constexpr Duration kTimeout = std::chrono::seconds(2);
 };
 
 /// The node of the query's store, or else all nodes.

@@ -22,7 +22,7 @@ inline constexpr Table kGroupCalls{
   Row<probe,           EveryShard,     ThisNode,      none>{"probe", repeatable},
   Row<review,          ShardsOfPrefix, NodesOfQuery,  none>{"review", repeatable},
   Row<resolve,         WhereverFound,  NodesOfItem,    any>{"resolve", write},
-  Row<versions,        ShardOfKey,     NodeOfPrimary, none>{"versions", repeatable},
+  Row<list_versions,   ShardOfKey,     PrimaryOrHere, none>{"versions", repeatable},
   Row<list_deleted,    ShardByShard,   NodeOfPrimary, none>{"list_deleted", repeatable},
   Row<restore,         ShardByShard,   NodeOfPrimary,  any>{"restore", write},
   Row<undelete,        ShardByShard,   NodeOfPrimary,  any>{"undelete", write},
@@ -52,6 +52,8 @@ inline constexpr auto kLibraryCalls = kGroupCalls.with(
   Row<begin_job,     ShardOfKey,     ThisNode, its_key>{"begin_job", repeatable},
   Row<job_status,    ShardOfKey,     ThisNode,    none>{"job_status", repeatable},
   Row<await_job,     ShardOfKey,     ThisNode,    none>{"await_job", upkeep},
+  Row<suspend_reads, EveryShard,     ThisNode,    none>{"suspend_reads", repeatable},
+  Row<resume_reads,  EveryShard,     ThisNode,    none>{"resume_reads", repeatable},
   Row<set_alerts,    EveryShard,     ThisNode,    none>{"set_alerts", repeatable});
 // clang-format on
 

@@ -11,6 +11,7 @@
 #include "base/suggest.h"
 #include "clock/version.h"
 #include "coordination/coordinator.h"
+#include "godwit/store.h"
 #include "http/url.h"
 #include "kv/postgres/connection_pool.h"
 #include "store/coding/coding_spec.h"
@@ -271,6 +272,8 @@ Result<void> check_with_primary(const GroupConfig& config) {
     return invalid_setting("failover.check_interval", "must be > 0");
   if (failover.check_timeout <= Duration())
     return invalid_setting("failover.check_timeout", "must be > 0");
+  if (failover.command_timeout <= Duration())
+    return invalid_setting("failover.command_timeout", "must be > 0");
   if (failover.detection_window < failover.check_interval) {
     return invalid_setting("failover.detection_window", "is shorter than failover.check_interval");
   }

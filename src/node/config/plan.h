@@ -16,8 +16,8 @@ namespace godwit::node {
 struct Member {
   std::string name;
   StoreSpec spec;
-  std::shared_ptr<ItemStore> items;  ///< an application-defined store; `spec` then only names it
-  std::string catalog = {};          ///< see `StoreConfig::catalog`
+  std::shared_ptr<CustomStore> items;  ///< an application-defined store; `spec` then only names it
+  std::string catalog = {};            ///< see `StoreConfig::catalog`
 };
 
 /// A validated config, in the form that the lower layers use.

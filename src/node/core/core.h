@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "node/core/failover_commands.h"
 #include "node/core/membership.h"
 #include "node/interface/open_group.h"
 #include "repair/jobs.h"
@@ -29,6 +30,7 @@ struct Core : GroupResources {
   std::unique_ptr<peers::Links> links;
   std::optional<repair::Jobs> jobs;
   std::optional<Membership> membership;
+  std::optional<FailoverCommands> commands;  ///< present if the group has a primary
   TaskGroup replays{world.executor()};
 };
 

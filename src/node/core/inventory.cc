@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "group/status_reporter.h"
+#include "log/stored/inspect.h"
 #include "objects/acl.h"
 #include "objects/cors.h"
 #include "objects/encryption.h"
@@ -29,11 +30,18 @@ namespace {
 struct RecordReader {
   Store& store;
   const std::string& group;
+  const objects::Fields* logged = nullptr;  ///< all records, if the store has a log
   std::uint32_t epoch = 0;
 
   /// Returns the values of the records below `prefix`, by the rest of their keys.
   Task<objects::Fields> read(const Context& context, const std::string& prefix) {
     objects::Fields values;
+    if (logged != nullptr) {
+      for (const auto& [key, value] : *logged) {
+        if (key.starts_with(prefix)) values[key.substr(prefix.size())] = value;
+      }
+      co_return values;
+    }
     const GetOptions whole;
     const std::unique_ptr<Listing> listing = store.list({.prefix = prefix});
     while (true) {
@@ -111,7 +119,13 @@ void add_bucket_to(Inventory& inventory, const std::string& name, const std::str
 
 Task<void> add_to_inventory(const Context& context, Store& store, const std::string& group,
                             const std::string& cluster_secret, Inventory& inventory) {
-  RecordReader reader{.store = store, .group = group};
+  const auto records = co_await log::read_records(context, store);
+  const bool has_log = records || (records.error().code() != Code::unsupported &&
+                                   records.error().code() != Code::not_found);
+  if (has_log) GODWIT_CO_CHECK(records);
+  objects::Fields logged;
+  if (records) logged.insert(records->begin(), records->end());
+  RecordReader reader{.store = store, .group = group, .logged = records ? &logged : nullptr};
   const std::string bucket_folder = replica::bucket_key("");
   const std::string policy_prefix = replica::policy_key("/");
   const std::string key_folder = fmt::format("{}keys/", replica::kSystemKeys);

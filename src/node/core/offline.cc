@@ -140,6 +140,14 @@ Task<std::string> promote_successor(const Context& context, Coordinator& coordin
   next.state.promote(lineup.successor, MoveKind::failover);
   next.state.record_force();
   ++next.state.changes;
+  const WallTime now = context.world().wall_now();
+  merge_incidents(next.state.incidents, {{{.kind = IncidentKind::failover,
+                                           .store = former,
+                                           .began = now,
+                                           .cause = "`godwit recover` ran without the primary",
+                                           .successor = lineup.successor,
+                                           .moved = now,
+                                           .epoch = next.state.epoch}}});
   GODWIT_CO_CHECK(co_await coordinator.compare_and_swap(context, lineup.group, next));
   co_return former;
 }

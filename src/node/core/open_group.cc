@@ -5,7 +5,10 @@
 #include "kv/ballast.h"
 #include "node/core/core.h"
 #include "node/core/settings.h"
+#include "node/log_core/log_group.h"
 #include "repair/replay.h"
+#include "store/coding/coding_spec.h"
+#include "world/test_hooks.h"
 
 namespace godwit::node {
 namespace {
@@ -54,7 +57,7 @@ Task<void> open_replicas(const Context& context, Core& core, const GroupConfig& 
   const bool is_first_open = saved.revision == 0;
   const peers::Transports transports{.nodes = core.to_nodes, .forwarded = core.for_forwarding};
   core.links = std::make_unique<peers::Links>(core.world, transports, node_info_of(config, plan),
-                                              std::move(remote));
+                                              std::move(remote), core.opener.tracer());
   std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan.members) {
     GODWIT_CO_TRY(auto store, core.opener.open(member));
@@ -86,6 +89,9 @@ Task<void> open_replicas(const Context& context, Core& core, const GroupConfig& 
   }
   primary::PrimaryReplicaOptions roles =
       primary_options_of(config, plan, core.hosting, *core.links);
+  core.commands.emplace(core.background, config, plan.data_dir, *core.stores);
+  if (!config.failover.before_command.empty())
+    roles.may_move = std::bind_front(&FailoverCommands::run_before, &*core.commands);
   auto find_epoch = [&] { return core.world.disk().stat(plan.data_dir + "/coordinator"); };
   if (core.hosting.tenure)
     roles.has_saved_epoch = (co_await run_blocking(core.world, find_epoch)).has_value();
@@ -116,6 +122,7 @@ class CoreGroup final : public OpenGroup {
     GODWIT_CO_CHECK(listen_to_nodes(core_, config.nodes));
     core_.membership.emplace(core_.world, *core_.links,
                              peers::Served{*core_.stores, core_.with_primary});
+    if (core_.commands) core_.commands->start(*core_.routed);
     if (core_.with_primary != nullptr && config.diverged_writes == DivergedWrites::replay) {
       core_.replays.spawn(repair::run_replays(core_.background.with_request_id("replay"),
                                               *core_.routed, *core_.stores));
@@ -125,6 +132,7 @@ class CoreGroup final : public OpenGroup {
   /// Also closes a group whose `open` has failed.
   Task<void> close() override {
     core_.catalogs.stop_waiting();
+    if (core_.commands) co_await core_.commands->stop();
     if (core_.membership) co_await core_.membership->stop();
     if (core_.jobs) co_await core_.jobs->stop();
     if (core_.links) co_await core_.links->stop_listening();
@@ -155,10 +163,43 @@ class CoreGroup final : public OpenGroup {
   const std::unique_ptr<Shutdown> shutdown_ = shutdown_of(core_);
 };
 
+/// Returns true if a test has selected the log, and the log can serve the group already.
+bool runs_on_log(const GroupConfig& config, const GroupResources& resources) {
+  return config.topology == Topology::primary_replica && config.remote_stores().empty() &&
+         resources.hosting.shard.count == 1 && resources.hosting.tenure == nullptr &&
+         read_test_hook(resources.world, TestHook::core) == "log";
+}
+
+Task<std::unique_ptr<OpenGroup>> open_on_log(const Context& context, const GroupConfig& config,
+                                             const Plan& plan, GroupResources resources) {
+  World& world = resources.world;
+  GODWIT_CO_CHECK(
+      co_await run_blocking(world, [&] { return prepare_data_dir(world.disk(), plan); }));
+  LogGroupSetup setup{.engine = resources.catalogs, .log = resources.log};
+  for (Member member : plan.members) {
+    // The log has each row. Only the encoding of an object is in that object's metadata alone.
+    if (StoreSpec spec = member.spec; spec.scheme == "file") {
+      GODWIT_CO_TRY(const auto coding, coding::take_coding(spec));
+      if (!coding) member.spec.options.try_emplace("metadata_copies", "no");
+    }
+    const CatalogHome home = home_of(world, plan.data_dir, config.name, member, resources.hosting);
+    GODWIT_CO_TRY(std::unique_ptr<Store> store, resources.opener.open(member));
+    resources.catalogs.place(home);
+    // Create a store's directory only at the first open. Later, its absence means a lost disk.
+    if (!co_await run_blocking(world,
+                               [&] { return world.disk().stat(home.directory).has_value(); }))
+      co_await resources.opener.try_create(context, member, *store);
+    setup.members[member.name] = {std::move(store), home.directory};
+  }
+  co_return co_await open_log_group(context, config, std::move(setup));
+}
+
 }  // namespace
 
 Task<std::unique_ptr<OpenGroup>> open_group(const Context& context, const GroupConfig& config,
                                             const Plan& plan, GroupResources resources) {
+  if (runs_on_log(config, resources))
+    co_return co_await open_on_log(context, config, plan, std::move(resources));
   auto group = std::make_unique<CoreGroup>(std::move(resources));
   const Result<void> opened = co_await group->open(context, config, plan);
   if (opened) co_return std::move(group);

@@ -42,7 +42,9 @@ class CoreFailover final : public Failover {
   explicit CoreFailover(Core& core) : core_(core) {}
 
   Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) override {
-    return core_.primary_role().move_primary(context, options);
+    GODWIT_CO_TRY(MoveReport report, co_await core_.primary_role().move_primary(context, options));
+    if (!options.dry_run) GODWIT_CO_CHECK(co_await core_.commands->await_after(context, report));
+    co_return report;
   }
   Task<void> pause_failover(const Context& context) override {
     return core_.primary_role().pause_failover(context, true);

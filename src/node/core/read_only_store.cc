@@ -12,6 +12,7 @@
 #include "store/errors.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
+#include "world/tracer.h"
 
 namespace godwit::node {
 namespace {
@@ -65,6 +66,15 @@ Task<T> with_failure_report(World& world, ReadSources& sources, ReadSource& sour
   co_return result;
 }
 
+/// A body with the scope that cancels its reads.
+struct StoppableBody final : Body {
+  StoppableBody(const Context& context, const std::stop_token& stop) : scope(context, stop) {}
+  Task<std::size_t> read(MutableByteSpan into) override { return inner->read(into); }
+
+  StopScope scope;
+  std::unique_ptr<Body> inner;
+};
+
 }  // namespace
 
 struct ReadOnlyStore::Request {
@@ -97,8 +107,11 @@ Task<void> ReadOnlyStore::open() {
 
 Result<void> ReadOnlyStore::open_stores() {
   GODWIT_TRY(const Plan plan, make_plan(config_));
-  opener_.emplace(world(), *client_, databases_, "", SlowCalls{&log_, config_.slow_call},
-                  OnOverload::wait);
+  opener_.emplace(
+      world(), *client_, databases_, "",
+      std::make_shared<Tracer>(
+          world(), log_, listener_for(config_.observer, config_.slow_request, log_), config_.name),
+      OnOverload::wait);
   for (const Member& member : plan.members) {
     GODWIT_TRY(auto store, opener_->open(member));
     sources_->add(member.name, std::move(store));
@@ -211,48 +224,58 @@ Task<ReadOnlyStore::Found> ReadOnlyStore::find_at(const Context& context, ReadSo
   co_return Found{{std::move(info), std::move(version), source.name}, std::move(object.body)};
 }
 
-Task<Object> ReadOnlyStore::get(std::string key, ReadOptions options) {
-  const Context context = context_of(options, config_.call_timeout);
+Task<Object> ReadOnlyStore::get(std::string key, ReadOptions options, std::stop_token stop) {
+  const StopScope scope(context_of(options, config_.call_timeout), stop);
+  TracedRequest traced(*opener_->tracer(), scope.context(), options, {"get", key});
+  const Context& context = traced.context();
   GODWIT_CO_TRY(Order order, sources_->order(options));
   Request request{key, options, GetOptions{.range = options.range}};
   while (true) {
-    GODWIT_CO_TRY(Found found, co_await find(context, order, request));
-    GODWIT_CO_TRY(const ByteRange range, resolve_range(*request.get, found.head.info.size));
+    GODWIT_CO_TRY(Found found, traced.check(co_await find(context, order, request)));
+    GODWIT_CO_TRY(const ByteRange range,
+                  traced.check(resolve_range(*request.get, found.head.info.size)));
+    traced.set_bytes(range.size);
     auto body = co_await read_whole(*found.body, range.size, options.max_bytes);
     if (body) co_return Object{.body = *std::move(body), .head = std::move(found.head)};
     std::erase_if(order, [&](const ReadSource* each) { return each->name == found.head.from; });
     if (order.empty() || range.size > options.max_bytes || !context.check())
-      co_return fail(std::move(body).error());
+      co_return fail(traced.check(std::move(body)).error());
     log_.write(LogLevel::warning, "cannot read a copy, so trying another store",
                {{"at", found.head.from}, {"error", body.error().to_string()}});
   }
 }
 
-Task<Head> ReadOnlyStore::head(std::string key, ReadOptions options) {
-  const Context context = context_of(options, config_.call_timeout);
+Task<Head> ReadOnlyStore::head(std::string key, ReadOptions options, std::stop_token stop) {
+  const StopScope scope(context_of(options, config_.call_timeout), stop);
+  TracedRequest traced(*opener_->tracer(), scope.context(), options, {"head", key});
   GODWIT_CO_TRY(const Order order, sources_->order(options));
   Request request{key, options};
-  GODWIT_CO_TRY(Found found, co_await find(context, order, request));
+  GODWIT_CO_TRY(Found found, traced.check(co_await find(traced.context(), order, request)));
   co_return std::move(found.head);
 }
 
 Task<Head> ReadOnlyStore::open_body(const std::string& key, const ReadOptions& options,
-                                    Handle<Body>& body) {
-  const Context context = context_of(options, Duration::zero());
+                                    Handle<Body>& body, std::stop_token stop) {
+  auto stream = std::make_unique<StoppableBody>(context_of(options, Duration::zero()), stop);
+  TracedRequest traced(*opener_->tracer(), stream->scope.context(), options, {"get", key});
   GODWIT_CO_TRY(const Order order, sources_->order(options));
   Request request{key, options, GetOptions{.range = options.range}};
-  GODWIT_CO_TRY(Found found, co_await find(context, order, request));
-  body = Handle<Body>(*this, std::move(found.body));
+  GODWIT_CO_TRY(Found found, traced.check(co_await find(traced.context(), order, request)));
+  stream->inner = std::move(found.body);
+  body = Handle<Body>(*this, std::move(stream));
   co_return std::move(found.head);
 }
 
 Task<std::vector<ListEntry>> ReadOnlyStore::first_page(const Order& order, const ListOptions& keys,
-                                                       const ReadOptions& options) {
-  const Context context = context_of(options, config_.call_timeout);
+                                                       const ReadOptions& options,
+                                                       std::stop_token stop) {
+  const StopScope scope(context_of(options, config_.call_timeout), stop);
+  TracedRequest traced(*opener_->tracer(), scope.context(), options, {"list", keys.prefix});
   const auto read = [&](const Context& own, ReadSource& source) {
     return first_page_at(own, *sources_, source, keys);
   };
-  co_return co_await read_first<std::vector<ListEntry>>(context, order, options, read);
+  co_return traced.check(
+      co_await read_first<std::vector<ListEntry>>(traced.context(), order, options, read));
 }
 
 Result<ReadOnlyStore::Order> ReadOnlyStore::order(const ReadOptions& options) {
@@ -264,7 +287,8 @@ Task<GroupStatus> ReadOnlyStore::status() const { co_return sources_->status(); 
 Task<ReplicationMetrics> ReadOnlyStore::metrics() const {
   co_return ReplicationMetrics{.hedged_reads = sources_->hedges().started,
                                .hedges_won = sources_->hedges().won,
-                               .read_time = read_time_};
+                               .read_time = read_time_,
+                               .store_calls = opener_->store_calls()};
 }
 
 }  // namespace godwit::node

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "group/member.h"
 #include "node/config/group_config.h"
 #include "primary/routing/hedged_read.h"

@@ -63,6 +63,11 @@ class CoreTargets final : public Targets {
     return core_.membership->change_to(config);
   }
 
+  Result<void> set_reads_suspended(const std::string& target, bool is_suspended) override {
+    GODWIT_TRY(group::Member* const member, core_.stores->replicas().find(target));
+    member->reads_suspended = is_suspended;
+    return {};
+  }
   Task<void> add(const Context& context, const StoreConfig& target) override {
     GODWIT_CO_TRY(const Member member, member_of(target));
     GODWIT_CO_CHECK(co_await core_.opener.check_location(member));

@@ -37,6 +37,8 @@ class Targets {
 
   // REQUIRES, for the remaining functions: the group has a primary.
 
+  [[nodiscard]] virtual Result<void> set_reads_suspended(const std::string& target,
+                                                         bool is_suspended) = 0;
   /// Opens a local target and starts its initial sync, or cancels its retirement.
   [[nodiscard]] virtual Task<void> add(const Context& context, const StoreConfig& target) = 0;
   /// See ReplicatedStore::remove_target.

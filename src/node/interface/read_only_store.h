@@ -2,10 +2,11 @@
 
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "http/client.h"
 #include "node/stores/store_opener.h"
 #include "node/threads/engine.h"
@@ -32,19 +33,20 @@ class ReadOnlyStore {
   /// Cancels the calls in flight, and closes the stores. REQUIRES: the engine refuses calls.
   [[nodiscard]] Task<CloseReport> close();
 
-  [[nodiscard]] Task<Object> get(std::string key, ReadOptions options);
-  [[nodiscard]] Task<Head> head(std::string key, ReadOptions options);
+  [[nodiscard]] Task<Object> get(std::string key, ReadOptions options, std::stop_token stop = {});
+  [[nodiscard]] Task<Head> head(std::string key, ReadOptions options, std::stop_token stop = {});
   [[nodiscard]] Task<GroupStatus> status() const;
   [[nodiscard]] Task<ReplicationMetrics> metrics() const;
 
   /// Opens an object for a streaming read, and assigns its body to `body`.
   [[nodiscard]] Task<Head> open_body(const std::string& key, const ReadOptions& options,
-                                     Handle<Body>& body);
+                                     Handle<Body>& body, std::stop_token stop = {});
   /// Chooses the stores for all pages of a listing.
   [[nodiscard]] Result<Order> order(const ReadOptions& options);
   /// Returns the first entries among `keys`. The result is empty only if there are none.
   [[nodiscard]] Task<std::vector<ListEntry>> first_page(const Order& order, const ListOptions& keys,
-                                                        const ReadOptions& options);
+                                                        const ReadOptions& options,
+                                                        std::stop_token stop = {});
 
   [[nodiscard]] Engine& engine() const { return engine_; }  ///< thread-safe
   // For Handle.

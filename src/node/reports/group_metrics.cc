@@ -192,6 +192,24 @@ void add_histograms(MetricsWriter& out, const Subjects& subjects) {
   }
 }
 
+/// Only a store's own node exports these series.
+void add_store_calls(MetricsWriter& out, const Labeled<GroupSample>& groups) {
+  Labeled<StoreCallMetrics> calls;
+  for (const auto& [labels, group] : groups) {
+    for (const StoreCallMetrics& each : group->metrics.store_calls) {
+      calls.emplace_back(fmt::format("{},{},{}", labels, label("store", each.store),
+                                     label("operation", each.operation)),
+                         &each);
+    }
+  }
+  out.begin("godwit_store_call_seconds", Kind::histogram,
+            "Latency of the calls to a store, with their retries. A get ends at its first byte.");
+  for (const auto& [labels, each] : calls) out.value(labels, each->time);
+  out.begin("godwit_store_call_errors_total", Kind::counter,
+            "Calls to a store that failed. A missing object or an unmet condition is no failure.");
+  for (const auto& [labels, each] : calls) out.value(labels, double(each->errors));
+}
+
 void add_aliases(MetricsWriter& out, const Subjects& subjects, const std::string& alias) {
   const std::vector<TargetMetric> metrics = {
       {alias + "lag_seconds", Kind::gauge, "Alias of godwit_lag_seconds.",
@@ -214,6 +232,7 @@ void add_groups(MetricsWriter& out, const std::vector<GroupSample>& groups,
   add_primaries(out, subjects.groups);
   add_targets(out, subjects);
   add_histograms(out, subjects);
+  add_store_calls(out, subjects.groups);
   if (!alias.empty()) add_aliases(out, subjects, alias);
 }
 

@@ -74,6 +74,8 @@ Shape shape_of(const TargetStatus& target) {
        {"last_error", if_any(target.last_error)},
        {"reads_locally", only_if(target.reads_locally, true),
         "the target's node now serves reads without asking another node"},
+       {"reads_suspended", only_if(target.reads_suspended, true),
+        "a program has taken the target out of the reads"},
        {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip),
         "with a primary and several nodes: to the primary's node; otherwise from this node"}}};
 }
@@ -95,6 +97,25 @@ Shape shape_of(const FailoverHold& hold) {
   return {"FailoverHold",
           {{"why", hold.why},
            {"until", hold.until, "when a failover becomes possible; absent: unknown"}}};
+}
+
+Shape shape_of(const Incident& incident) {
+  const bool is_move = incident.kind != IncidentKind::outage;
+  return {"Incident",
+          {{"kind", incident.kind},
+           {"store", incident.store, "the store that failed, or the former primary"},
+           {"began", only_if(incident.began != WallTime(), incident.began), "absent: unknown"},
+           {"ended", incident.ended, "when `store` was in sync again, or had left the group"},
+           {"cause", incident.cause},
+           {"successor", if_any(incident.successor), "the new primary"},
+           {"moved", only_if(is_move, incident.moved), "when `successor` became the primary"},
+           {"epoch", only_if(is_move, incident.epoch), "the epoch that began with the move"},
+           {"lossless", only_if(is_move, incident.is_lossless),
+            "`successor` is known to hold every write that was acknowledged in the group's mode"},
+           {"lost_writes", only_if(is_move, incident.lost_writes),
+            "lost writes found so far; 0 without `lossless` means unknown"},
+           {"recovery_point", incident.recovery_point,
+            "`successor` holds the writes that were acknowledged before this time"}}};
 }
 
 Shape shape_of(const BackgroundFailure& failure) {
@@ -175,6 +196,7 @@ Shape shape_of(const GroupStatus& status) {
        {"failover_hold", status.failover_hold,
         "why no failover happens although the primary is unhealthy"},
        {"failback", status.failback, "present while an automatic failback is pending"},
+       {"incidents", status.incidents, "recent outages and moves of the primary, oldest first"},
        {"last_failover", status.last_failover,
         "time of the last failover; absent: there was no failover"},
        {"last_sync_time", status.last_sync_time(),
@@ -197,6 +219,14 @@ Shape shape_of(const TargetMetrics& target) {
            {"attempts", target.attempts},
            {"has_data", target.has_data},
            {"replication_time", target.replication_time}}};
+}
+
+Shape shape_of(const StoreCallMetrics& calls) {
+  return {"StoreCalls",
+          {{"store", calls.store},
+           {"operation", calls.operation},
+           {"time", calls.time},
+           {"errors", calls.errors}}};
 }
 
 Shape shape_of(const ReplicationMetrics& metrics) {
@@ -223,7 +253,8 @@ Shape shape_of(const ReplicationMetrics& metrics) {
            {"bytes_replicated", metrics.bytes_replicated},
            {"moving_time_ms", metrics.moving_time},
            {"replica_success_rates", {rates, "{number}"}, "percent, by target"},
-           {"targets", metrics.targets}}};
+           {"targets", metrics.targets},
+           {"store_calls", metrics.store_calls, "of the stores of this node"}}};
 }
 
 Shape shape_of(const ReplicationStatus& status) {

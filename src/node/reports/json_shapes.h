@@ -1,6 +1,6 @@
 #pragma once
 
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "godwit/replication_manager.h"
 #include "json/event_shape.h"
 #include "json/shape.h"
@@ -17,10 +17,12 @@ namespace godwit {
 [[nodiscard]] Shape shape_of(const EtcdMember& member);
 [[nodiscard]] Shape shape_of(const NodeVersion& node);
 [[nodiscard]] Shape shape_of(const FailoverHold& hold);
+[[nodiscard]] Shape shape_of(const Incident& incident);
 [[nodiscard]] Shape shape_of(const PendingFailback& failback);
 [[nodiscard]] Shape shape_of(const GroupStatus& status);
 [[nodiscard]] Shape shape_of(const DurationHistogram& times);
 [[nodiscard]] Shape shape_of(const TargetMetrics& target);
+[[nodiscard]] Shape shape_of(const StoreCallMetrics& calls);
 [[nodiscard]] Shape shape_of(const ReplicationMetrics& metrics);
 [[nodiscard]] Shape shape_of(const ReplicationStatus& status);
 [[nodiscard]] Shape shape_of(const Kpi& kpi);

@@ -73,6 +73,16 @@ Result<void> set_workers(Session& session, const std::string& target, std::size_
   return session.admin().targets().set_workers(target, workers);
 }
 
+Result<void> suspend_reads(Session& session, const std::string& target) {
+  GODWIT_CHECK(check_has_primary(session));
+  return session.admin().targets().set_reads_suspended(target, true);
+}
+
+Result<void> resume_reads(Session& session, const std::string& target) {
+  GODWIT_CHECK(check_has_primary(session));
+  return session.admin().targets().set_reads_suspended(target, false);
+}
+
 Result<void> set_alerts(Session& session, const AlertLimits& alerts) {
   if (alerts.lag.value_or(Duration::zero()) < Duration::zero()) {
     return fail(Code::invalid_argument, "alerts.lag is negative");

@@ -28,6 +28,8 @@ namespace godwit::node {
 [[nodiscard]] Task<void> resume(Session& session, const std::string& target);
 [[nodiscard]] Result<void> set_workers(Session& session, const std::string& target,
                                        std::size_t workers);
+[[nodiscard]] Result<void> suspend_reads(Session& session, const std::string& target);
+[[nodiscard]] Result<void> resume_reads(Session& session, const std::string& target);
 [[nodiscard]] Result<void> set_alerts(Session& session, const AlertLimits& alerts);
 [[nodiscard]] Result<void> renew_nodes(Session& session, const NodeLink& nodes);
 [[nodiscard]] Task<std::vector<StoreProbe>> probe(Session& session);

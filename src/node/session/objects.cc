@@ -6,6 +6,7 @@
 #include "replica/format/system_record.h"
 #include "store/objects.h"
 #include "transfer/attributes.h"
+#include "world/tracer.h"
 
 namespace godwit::node {
 namespace {
@@ -43,47 +44,61 @@ Result<void> check_body_size(Bytes size, Bytes max_size) {
 }
 
 Task<Receipt> put_object(Session& session, const std::string& key, std::string_view body,
-                         const WriteOptions& options) {
-  GODWIT_CO_CHECK(check_user_key(key));
-  const Context context = session.context(options.timeout, options.request_id);
+                         const WriteOptions& options, std::stop_token stop) {
+  const StopScope scope(session.context(options.timeout), stop);
+  TracedRequest request(session.tracer(), scope.context(), options, {"put", key, body.size()});
+  GODWIT_CO_CHECK(request.check(check_user_key(key)));
   ViewBody bytes(as_bytes(body));
   const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
   const WriteParams params = write_params(options);
-  co_return co_await session.group().put(context, key, incoming, params);
+  co_return request.check(co_await session.group().put(request.context(), key, incoming, params));
 }
 
-Task<Receipt> remove_object(Session& session, const std::string& key, const WriteOptions& options) {
-  GODWIT_CO_CHECK(check_user_key(key));
-  const Context context = session.context(options.timeout, options.request_id);
+Task<Receipt> remove_object(Session& session, const std::string& key, const WriteOptions& options,
+                            std::stop_token stop) {
+  const StopScope scope(session.context(options.timeout), stop);
+  TracedRequest request(session.tracer(), scope.context(), options, {"remove", key});
+  GODWIT_CO_CHECK(request.check(check_user_key(key)));
   const WriteParams params = write_params(options);
-  co_return co_await session.group().remove(context, key, params);
+  co_return request.check(co_await session.group().remove(request.context(), key, params));
 }
 
-Task<Object> get_object(Session& session, const std::string& key, const ReadOptions& options) {
-  const Context context = session.context(options.timeout, options.request_id);
-  GODWIT_CO_CHECK(check_readable(key));
+Task<Object> get_object(Session& session, const std::string& key, const ReadOptions& options,
+                        std::stop_token stop) {
+  const StopScope scope(session.context(options.timeout), stop);
+  TracedRequest request(session.tracer(), scope.context(), options, {"get", key});
+  GODWIT_CO_CHECK(request.check(check_readable(key)));
   const ReadOptions regional = with_default_region(session, options);
-  GODWIT_CO_TRY(auto&& read, co_await session.group().get(context, key, regional));
+  GODWIT_CO_TRY(auto&& read,
+                request.check(co_await session.group().get(request.context(), key, regional)));
   Bytes size = read.object.info.size;
   if (options.range) size = std::min(size, options.range->size);
-  GODWIT_CO_TRY(std::string body, co_await read_whole(*read.object.body, size, options.max_bytes));
+  request.set_bytes(size);
+  const StageTimer reading(request.context(), StageKind::store, read.from, kReadBody);
+  GODWIT_CO_TRY(std::string body,
+                request.check(co_await read_whole(*read.object.body, size, options.max_bytes)));
   co_return Object{.body = std::move(body), .head = take_head(read)};
 }
 
-Task<Head> head_object(Session& session, const std::string& key, const ReadOptions& options) {
-  const Context context = session.context(options.timeout, options.request_id);
-  GODWIT_CO_CHECK(check_readable(key));
+Task<Head> head_object(Session& session, const std::string& key, const ReadOptions& options,
+                       std::stop_token stop) {
+  const StopScope scope(session.context(options.timeout), stop);
+  TracedRequest request(session.tracer(), scope.context(), options, {"head", key});
+  GODWIT_CO_CHECK(request.check(check_readable(key)));
   const ReadOptions regional = with_default_region(session, options);
-  co_return co_await session.group().head(context, key, regional);
+  co_return request.check(co_await session.group().head(request.context(), key, regional));
 }
 
 Task<OpenObject> open_object(Session& session, const std::string& key, const ReadOptions& options,
                              std::stop_token stop) {
-  const Context context = session.streaming_context(options.timeout, options.request_id);
-  std::unique_ptr<OpenObject::Stream> stream(new OpenObject::Stream{.scope = {context, stop}});
-  GODWIT_CO_CHECK(check_readable(key));
+  TracedRequest request(session.tracer(), session.streaming_context(options.timeout, {}), options,
+                        {"get", key});
+  std::unique_ptr<OpenObject::Stream> stream(
+      new OpenObject::Stream{.scope = {request.context(), stop}});
+  GODWIT_CO_CHECK(request.check(check_readable(key)));
   const ReadOptions regional = with_default_region(session, options);
-  GODWIT_CO_TRY(auto&& read, co_await session.group().get(stream->scope.context(), key, regional));
+  GODWIT_CO_TRY(auto&& read, request.check(co_await session.group().get(stream->scope.context(),
+                                                                        key, regional)));
   stream->body = std::move(read.object.body);
   co_return OpenObject{.head = take_head(read), .stream = {session, std::move(stream)}};
 }
@@ -94,13 +109,15 @@ Task<std::size_t> read_chunk(Session& /*session*/, const OpenObject& object, Mut
 
 Task<std::vector<ListEntry>> list_objects(Session& session, const ListRange& range,
                                           std::size_t max_entries, const ReadOptions& options) {
-  GODWIT_CO_CHECK(check_listing(range, options));
+  TracedRequest request(session.tracer(), Context(session.world()), options,
+                        {"list", range.prefix});
+  GODWIT_CO_CHECK(request.check(check_listing(range, options)));
   const ListOptions keys{.prefix = range.prefix, .start_after = range.start_after};
   const auto listing = session.group().list(keys, with_default_region(session, options));
   std::vector<ListEntry> entries;
   while (entries.size() < max_entries) {
-    const Context context = session.context(options.timeout, options.request_id);
-    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
+    const Context context = session.context(options.timeout).with_trace(request.context().trace());
+    GODWIT_CO_TRY(std::vector<ListEntry> page, request.check(co_await listing->next(context)));
     if (page.empty()) break;
     std::ranges::move(page, std::back_inserter(entries));
   }

@@ -12,7 +12,7 @@
 
 // Object operations on an open session. They apply the session's default timeout and region; see
 // ReplicatedStore for their effects and errors. Reference arguments must outlive the task.
-// Thread safety: engine thread only.
+// `stop` cancels the task. Thread safety: engine thread only.
 namespace godwit::node {
 
 /// The number of bytes that a streaming transfer passes between threads at a time.
@@ -26,13 +26,14 @@ inline constexpr std::size_t kChunkSize = 256 * kKiB;
 [[nodiscard]] Result<void> check_body_size(Bytes size, Bytes max_size);
 
 [[nodiscard]] Task<Receipt> put_object(Session& session, const std::string& key,
-                                       std::string_view body, const WriteOptions& options);
+                                       std::string_view body, const WriteOptions& options,
+                                       std::stop_token stop = {});
 [[nodiscard]] Task<Receipt> remove_object(Session& session, const std::string& key,
-                                          const WriteOptions& options);
+                                          const WriteOptions& options, std::stop_token stop = {});
 [[nodiscard]] Task<Object> get_object(Session& session, const std::string& key,
-                                      const ReadOptions& options);
+                                      const ReadOptions& options, std::stop_token stop = {});
 [[nodiscard]] Task<Head> head_object(Session& session, const std::string& key,
-                                     const ReadOptions& options);
+                                     const ReadOptions& options, std::stop_token stop = {});
 
 /// An object whose body is read in chunks.
 struct OpenObject {

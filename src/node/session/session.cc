@@ -7,6 +7,7 @@
 #include "coordination/etcd_coordinator.h"
 #include "coordination/local_coordinator.h"
 #include "node/stores/witness_opener.h"
+#include "world/tracer.h"
 #include "world/window.h"
 
 namespace godwit::node {
@@ -34,8 +35,10 @@ Task<void> Session::open(const GroupConfig& config) {
   client.connect_timeout = client.idle_timeout =
       std::max(config.health_check_timeout, kMinNodeTimeout);
   node_client_ = http::make_client(world(), client);
+  auto listener =
+      hosting_.traces ? hosting_.traces : listener_for(config.observer, config.slow_request, log());
   opener_.emplace(world(), *client_, databases_, plan.data_dir,
-                  SlowCalls{log_.get(), config.slow_call},
+                  std::make_shared<Tracer>(world(), log(), std::move(listener), config.name),
                   config.sheds_overload ? OnOverload::shed : OnOverload::wait);
   opener_->confine(config.name, hosting_);
   const Context opening = context({});
@@ -132,6 +135,12 @@ Context Session::streaming_context(Duration timeout, const std::string& request_
                               .with_retry_budget(budget_)
                               .with_request_id(request_id);
   return timeout > Duration::zero() ? context.with_timeout(timeout) : context;
+}
+
+ReplicationMetrics Session::metrics() const {
+  ReplicationMetrics metrics = group_->objects().metrics();
+  metrics.store_calls = opener_->store_calls();
+  return metrics;
 }
 
 GroupStatus Session::status() const {

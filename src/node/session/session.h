@@ -8,7 +8,7 @@
 
 #include "coordination/coordinator.h"
 #include "coordination/etcd_members.h"
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "http/client.h"
 #include "kv/rocks_engine.h"
 #include "node/interface/open_group.h"
@@ -47,6 +47,10 @@ class Session {
 
   /// Returns the group's status, including the health of etcd and the counters of `handlers`.
   [[nodiscard]] GroupStatus status() const;
+  /// Returns the group's metrics, including those of its stores.
+  [[nodiscard]] ReplicationMetrics metrics() const;
+  /// REQUIRES: `open` has been called.
+  [[nodiscard]] Tracer& tracer() const { return *opener_->tracer(); }
   /// Returns the interface for reading and writing the group's objects, whatever the topology.
   [[nodiscard]] group::GroupInterface& group() { return group_->objects(); }
   /// Returns the whole interface of the group.

@@ -10,6 +10,10 @@
 #include "node/config/group_config.h"
 #include "store/shard.h"
 
+namespace godwit {
+class TraceListener;
+}
+
 namespace godwit::node {
 
 /// How a daemon hosts a Session. The default is a whole group with a port of its own.
@@ -18,6 +22,7 @@ struct Hosting {
   http::ServerFactory listen = http::listen;  ///< for the other nodes
   /// Set if any region has several nodes. Must outlive the session.
   const OwnerDirectory* owners = nullptr;
+  std::shared_ptr<TraceListener> traces = {};  ///< replaces `GroupSettings::observer`
 
   // The remaining fields are set if this node shares its stores with the nodes of its region.
   std::shared_ptr<Tenure> tenure = {};

@@ -2,20 +2,24 @@
 
 #include <utility>
 
-#include "node/stores/item_objects.h"
+#include "node/stores/custom_objects.h"
 #include "replica/format/marker.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/adaptive_limit.h"
 #include "store/layers/etag_fence.h"
 #include "store/layers/layers.h"
 #include "store/layers/shard_view.h"
+#include "store/layers/traced.h"
 #include "store/schemes/schemes.h"
 
 namespace godwit::node {
 
 StoreOpener::StoreOpener(World& world, http::Transport& transport, kv::RocksEngine& databases,
-                         std::string data_dir, const SlowCalls& slow, OnOverload overload)
-    : world_(world), data_dir_(std::move(data_dir)), slow_(slow), overload_(overload) {
+                         std::string data_dir, std::shared_ptr<Tracer> tracer, OnOverload overload)
+    : world_(world),
+      data_dir_(std::move(data_dir)),
+      tracer_(std::move(tracer)),
+      overload_(overload) {
   add_schemes(registry_, transport, databases);
 }
 
@@ -25,8 +29,13 @@ Task<void> StoreOpener::check_location(const Member& member) {
 }
 
 Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
-  const LayerOptions layers{.slow = slow_};
-  if (member.items) return with_layers(make_item_objects(world_, member.items), layers);
+  const auto traced = [&](std::unique_ptr<Store> store) {
+    if (!tracer_) return store;
+    const auto times = std::make_shared<StoreTimes>();
+    times_[member.name] = times;
+    return with_tracing(std::move(store), member.name, tracer_, times);
+  };
+  if (member.items) return traced(with_layers(make_custom_objects(world_, member.items), {}));
   StoreSpec spec = member.spec;
   spec.keeps_reserve = true;
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
@@ -43,12 +52,25 @@ Result<std::unique_ptr<Store>> StoreOpener::open(const Member& member) {
   // A local disk refuses no requests. The threads of its store limit the load instead.
   if (!spec.on_disk()) store = with_adaptive_limit(std::move(store));
   if (is_shared_) store = with_etag_fence(std::move(store));
-  GODWIT_TRY(store, in_field(member.name,
-                             coding::with_coding(world_, with_layers(std::move(store), layers),
-                                                 coding, coding::Listed::often)));
+  GODWIT_TRY(store,
+             in_field(member.name, coding::with_coding(world_, with_layers(std::move(store), {}),
+                                                       coding, coding::Listed::often)));
   const replica::MarkerNames names{group_, member.name, shard_.count};
-  return with_shard_view(std::move(store), shard_,
-                         std::bind_front(replica::ensure_marker_names, names));
+  return traced(with_shard_view(std::move(store), shard_,
+                                std::bind_front(replica::ensure_marker_names, names)));
+}
+
+std::vector<StoreCallMetrics> StoreOpener::store_calls() const {
+  std::vector<StoreCallMetrics> all;
+  for (const auto& [store, weak] : times_) {
+    const std::shared_ptr<StoreTimes> times = weak.lock();
+    for (std::size_t i = 0; times && i < kOperations; ++i) {
+      const auto& [time, faults] = times->by_operation[i];
+      const std::string operation(to_string(static_cast<Operation>(i)));
+      if (time.count() > 0) all.push_back({store, operation, time, faults});
+    }
+  }
+  return all;
 }
 
 void StoreOpener::confine(const std::string& group, const Hosting& hosting) {

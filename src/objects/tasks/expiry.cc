@@ -46,7 +46,8 @@ struct Expiry::Schedule {
   std::uint64_t expired = 0;          ///< by that pass
 };
 
-void Expiry::start() {
+void Expiry::start(Observer observer) {
+  observer_ = std::move(observer);
   if (const std::optional<std::string> text = read_test_hook(world_, TestHook::lifecycle_day)) {
     day_ = std::clamp(parse_duration(*text).value_or(day_), kMinRuleCheckInterval, kLifecycleDay);
     log_.write(LogLevel::warning, "lifecycle rules use a test day, and can delete objects early",
@@ -113,16 +114,9 @@ Task<void> Expiry::begin_pass(const Group& group, const std::string& bucket_name
   options.observer = [this, bucket_name, &schedule](const LifecycleSubject& subject,
                                                     const std::string& id,
                                                     const std::string& rule) {
-    const std::string kind = name_of(subject.kind);
     ++schedule.expired;
-    ++counts_[{bucket_name, kind}];
-    if (!log_.wants(LogLevel::debug)) return;
-    log_.write(LogLevel::debug, "expired by a lifecycle rule",
-               {{"bucket", bucket_name},
-                {"key", subject.key},
-                {"kind", kind},
-                {"id", id},
-                {"rule", rule}});
+    ++counts_[{bucket_name, name_of(subject.kind)}];
+    observer_(bucket_name, subject, id, rule);
   };
   schedule.pass.emplace(std::move(bucket), uploads_, std::move(options));
   co_return Result<void>();

@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
 
+#include "objects/lifecycle.h"
 #include "objects/registry.h"
 #include "objects/uploads.h"
 
@@ -18,13 +20,16 @@ class Expiry {
  public:
   /// Expirations by bucket and by the name of the LifecycleSubject::Kind.
   using Counts = std::map<std::pair<std::string, std::string>, std::uint64_t>;
+  /// Receives each expired subject of a bucket, with its version or upload ID and the rule's ID.
+  using Observer = std::function<void(const std::string& bucket, const LifecycleSubject&,
+                                      const std::string& id, const std::string& rule)>;
 
   /// All arguments must outlive this object.
   Expiry(World& world, Registry& registry, Uploads& uploads, LogSink& log, Counts& counts)
       : world_(world), registry_(registry), uploads_(uploads), log_(log), counts_(counts) {}
 
   /// Starts the background tasks. Call once, and await `join` before destruction.
-  void start();
+  void start(Observer observer);
   /// Waits for the background tasks, which end when the registry is cancelled.
   [[nodiscard]] asio::awaitable<void> join() { return tasks_.join(); }
 
@@ -46,6 +51,7 @@ class Expiry {
   Uploads& uploads_;
   LogSink& log_;
   Counts& counts_;
+  Observer observer_;
   Duration day_ = std::chrono::days(1);
   TaskGroup tasks_{world_.executor()};
 };

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/crc.h"
+#include "replica/format/version_id.h"
 #include "replica/format/version_key.h"
 #include "world/for_each.h"
 
@@ -34,7 +35,7 @@ std::vector<Label> imported_labels(const std::vector<s3::ListedVersion>& version
     const auto fraction = static_cast<std::uint64_t>((entry.modified - second) / milliseconds(1));
     const HybridTime base = HybridTime::at(second - milliseconds(1));
     time.value = std::max(time.value + 1, base.value + fraction * kTicksPerMillisecond);
-    labels[i] = {.id = replica::version_id({.dot = {crc32c(as_bytes(id))}, .time = time}),
+    labels[i] = {.id = replica::make_version_id(time, crc32c(as_bytes(id))),
                  .is_null = id == kNullVersion,
                  .is_marker = is_marker,
                  .etag = is_marker ? "" : entry.etag,
@@ -183,7 +184,7 @@ Task<void> VersionImporter::walk(Visitor visit) {
 bool VersionImporter::admit(const KeyVersions& versions, std::size_t index) {
   const auto& [entry, id, is_marker] = versions[index];
   const std::string key = fmt::format("{}/{}", name_, entry.key);
-  const std::string older_key = replica::version_key(key, replica::version_id({}));
+  const std::string older_key = replica::version_key(key, replica::make_version_id({}, 0));
   const bool is_current = index == 0 && !is_marker;
   const char* cause = nullptr;
   if (!check_user_key(key) || (!is_current && older_key.size() > kLongestKey)) {

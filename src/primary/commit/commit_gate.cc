@@ -6,6 +6,8 @@
 #include <tuple>
 #include <utility>
 
+#include "world/trace.h"
+
 namespace godwit::primary {
 namespace {
 
@@ -69,6 +71,7 @@ Task<void> CommitGate::admit_write(const Context& context, const Member& primary
     Result<void> reachable = check_reachable(primary, mode);
     if (reachable) co_return reachable;
     const MonoTime next_check = node_.world.mono_now() + kTargetCheckInterval;
+    const StageTimer stage(context, StageKind::commit);
     Result<void> waited = co_await node_.role.availability().wait(limited, next_check);
     if (waited) continue;
     Error error = waited.error().code() == Code::cancelled ? waited.error() : reachable.error();
@@ -210,6 +213,7 @@ Task<void> CommitGate::until_committed(const Context& context, const Member& pri
               .with_hint("restore the targets, or pause them"));
     }
     if (is_committing || now < next_attempt) {
+      const StageTimer stage(context, StageKind::commit);
       // The next iteration reports the end of `context`.
       std::ignore = co_await commits_.finished().wait(context, now + kTargetCheckInterval);
       continue;

@@ -184,7 +184,7 @@ Task<bool> RefusedWrites::withdraw(const Context& context, const catalog::FeedEn
     previous = state.failed.at(previous.own->id);
   UndoLog& undos = committer_.undos();
   undos.begin(key);
-  const Result<void> undone = co_await undo(context, primary, key, {row.own->id, &previous});
+  const Result<void> undone = co_await undo(context, primary, key, {&row.own->id, &previous});
   if (undone || undone.error().outcome() == Outcome::not_applied) undos.end(key);
   if (!undone && undone.error().reason() == Reason::hole) ++state.attempts;
   GODWIT_CO_CHECK(undone);

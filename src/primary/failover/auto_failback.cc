@@ -84,7 +84,8 @@ Task<void> AutoFailback::attempt(const Context& context) {
   GODWIT_CO_CHECK(lease_.check_serving());
 
   const MoveOptions options{.to = home_, .automatic = true, .patience = kFailbackPatience};
-  const Context limited = context.with_timeout(kFailbackTimeout);
+  const Duration for_command = node_.may_move ? node_.failover.command_timeout : Duration();
+  const Context limited = context.with_timeout(kFailbackTimeout + for_command);
   GODWIT_CO_CHECK(co_await mover_.move(limited, options));
   node_.world.mark("the primary fails back");
   co_return Result<void>();

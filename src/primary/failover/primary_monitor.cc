@@ -94,10 +94,7 @@ void PrimaryMonitor::record_move(const MoveReport& move) {
   hold_.reset();
   if (before.epoch == 0) return;
   health_.record({});  // the new primary was healthy when it was chosen
-  last_move_ = LastMove{MoveKind::switchover, before.primary, node_.world.wall_now(), 0};
   if (before.failovers != monitored_.failovers) {
-    last_move_ = LastMove{MoveKind::failover, before.primary, monitored_.failovers.last};
-    if (move.exact && move.to == monitored_.primary) last_move_->at_risk = move.at_risk.size();
     // A returning node must not raise the alert for an old failover once more.
     if (move.to == monitored_.primary || monitored_.failovers.last >= started_) ++failovers_;
     std::string message = "to " + monitored_.primary;
@@ -163,20 +160,6 @@ void PrimaryMonitor::add_to(GroupStatus& status) const {
                       .awaits_failover = true};
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
-  const std::vector<MemberState>& members = role_.state().members;
-  // The siblings of a former primary are not displaced.
-  const auto former = std::ranges::max_element(members, {}, [](const MemberState& member) {
-    return std::pair(member.is_former, member.is_displaced);
-  });
-  if (is_current()) status.last_move = last_move_;
-  if (!last_move_ && status.last_failover && former != members.end() && former->is_former) {
-    status.last_move = LastMove{MoveKind::failover, former->name, last_failover};
-  }
-  if (status.last_move) {
-    status.last_move->is_fenced = role_.state().member(status.last_move->from).is_former;
-    status.last_move->may_lack_commits = node_.group.options().mode == Mode::async ||
-                                         role_.state().may_lack_commits || status.primary_holes > 0;
-  }
   status.failover_is_paused = role_.state().failover_is_paused;
   if (const auto error = lease_.coordinator_error()) status.coordinator_error = error->to_string();
 }

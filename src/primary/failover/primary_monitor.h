@@ -66,10 +66,9 @@ class PrimaryMonitor {
   PrimaryRole& role_;
   PrimaryLease& lease_;
   const CommitGate& gate_;
-  GroupState monitored_;  ///< the next four fields describe `monitored_.primary`
+  GroupState monitored_;  ///< the next three fields describe `monitored_.primary`
   group::HealthTracker health_;
   bool is_lost_ = false;
-  std::optional<LastMove> last_move_;
   std::optional<FailoverHold> hold_;  ///< why a lost primary is not being replaced
   std::optional<Refusal> refusal_;    ///< set if the last put was rejected
   HoldCause hold_cause_;              ///< of `hold_`; each change of the cause has one event

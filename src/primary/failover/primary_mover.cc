@@ -354,6 +354,11 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
     if (!is_failover) report.at_risk.clear();
     co_return report;
   }
+  if (node_.may_move) {
+    GODWIT_CO_CHECK(co_await node_.may_move(context, report.from, report.to, options));
+    if (role_.epoch() + 1 != report.epoch) co_return already_promoted(role_.primary());
+    if (!objection_to(*to, options, unreachable).empty()) co_return members_changed();
+  }
   if (is_failover && lease_.locate_primary().local != nullptr) {
     role_.abandon_primary();
     // A write may be stuck on a slow client. After a timeout, its key is reported as possibly lost.
@@ -373,7 +378,10 @@ Task<MoveReport> PrimaryMover::move_locally(const Context& context, const MoveOp
       std::ranges::none_of(replicas_.members(), is_listed))
     co_return fail(Code::precondition_failed, "this node's store is not a member of the group");
   GODWIT_ASSERT(is_failover || role_.blocks_writes());
-  GODWIT_CO_CHECK(co_await lease_.promote(context, report.to, options));
+  incidents_.expect_move(report);
+  Result<void> promoted = co_await lease_.promote(context, report.to, options);
+  incidents_.expect_move({});
+  GODWIT_CO_CHECK(std::move(promoted));
   co_return report;
 }
 

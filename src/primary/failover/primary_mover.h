@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "primary/failover/incident_recorder.h"
 #include "primary/role/primary_lease.h"
 
 namespace godwit::primary {
@@ -15,13 +16,15 @@ class PrimaryMover {
   /// Runs after this node has promoted a store, before writes are unblocked.
   using OnMoved = std::function<void(const MoveReport&)>;
   /// All references must outlive this object.
-  PrimaryMover(const LocalNode& node, PrimaryLease& lease, OnMoved on_moved)
+  PrimaryMover(const LocalNode& node, PrimaryLease& lease, IncidentRecorder& incidents,
+               OnMoved on_moved)
       : node_(node),
         replicas_(node.group.replicas()),
         writes_(node.group.writes()),
         role_(node.role),
         detector_(node.detector),
         lease_(lease),
+        incidents_(incidents),
         failback_(node.failover.failback),
         on_moved_(std::move(on_moved)) {}
 
@@ -64,6 +67,7 @@ class PrimaryMover {
   PrimaryRole& role_;
   const group::FailureDetector& detector_;
   PrimaryLease& lease_;
+  IncidentRecorder& incidents_;
   const Failback failback_;
   OnMoved on_moved_;
   std::map<std::string, Proof> proofs_;

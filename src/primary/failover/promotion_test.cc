@@ -121,7 +121,7 @@ TEST_F(PromotionTest, a_store_with_a_hole_gets_no_failback_and_is_not_called_com
   options_.failover = {.cooldown = 1min, .failback = Failback::automatic};
   open();
   ASSERT_EQ(successor(), "nyc3");
-  EXPECT_FALSE(group_->status().last_move.value_or(LastMove()).may_lack_commits);
+  EXPECT_TRUE(group_->status().incidents.at(0).is_lossless);
   ASSERT_TRUE(put("bad", "1"));
   outages_["sgp1"] = Outage::denies_bad;
   wait(3min);
@@ -129,7 +129,7 @@ TEST_F(PromotionTest, a_store_with_a_hole_gets_no_failback_and_is_not_called_com
   outages_["nyc3"] = Outage::refuses;
   wait(1min);
   ASSERT_EQ(group_->primary(), "sgp1");
-  EXPECT_TRUE(group_->status().last_move.value_or(LastMove()).may_lack_commits);
+  EXPECT_FALSE(open_incident(group_->status().incidents, "nyc3")->is_lossless);
 }
 
 TEST_F(PromotionTest, a_target_with_room_is_preferred) {

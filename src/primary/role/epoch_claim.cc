@@ -110,6 +110,16 @@ EpochClaim plan_claim(const MarkerSurvey& survey, const group::GroupOptions& opt
   // A silent store may hold writes of the next epoch already.
   state.epoch = silent.empty() ? before.epoch + 1 : epoch_by_clock(before.epoch, now);
   ++state.changes;
+  if (is_moved) {
+    merge_incidents(state.incidents,
+                    {{{.kind = IncidentKind::failover,
+                       .store = before.primary,
+                       .began = now,
+                       .cause = "the primary was unavailable at a start with a new data_dir",
+                       .successor = primary,
+                       .moved = now,
+                       .epoch = state.epoch}}});
+  }
   if (continues_force || (!claim.is_certain && options.mode != Mode::async)) state.record_force();
   if (!claim.is_certain) {
     state.inherits_commits = state.may_lack_commits = true;

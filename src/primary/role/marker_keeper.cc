@@ -61,7 +61,16 @@ Task<void> MarkerKeeper::open(const Context& context, Coordinator& coordinator) 
 
 /// Continues from the newest state in `found`, or holds the writes.
 Task<void> MarkerKeeper::recall(const Context& context, const MarkerSurvey& found) {
-  const EpochClaim next = plan_claim(found, options_, node_.failover, node_.world.wall_now(), "");
+  EpochClaim next = plan_claim(found, options_, node_.failover, node_.world.wall_now(), "");
+  const std::string from = found.newest()->primary;
+  if (node_.may_move && next.obstacle.empty() && next.state.primary != from) {
+    const MoveOptions options{.kind = MoveKind::failover, .automatic = true};
+    const std::uint32_t epoch = role_.epoch();
+    const Result<void> allowed =
+        co_await node_.may_move(context, from, next.state.primary, options);
+    if (role_.epoch() != epoch) co_return Result<void>();  // an operator was faster
+    if (!allowed) next.obstacle = allowed.error().message();
+  }
   if (next.obstacle.empty()) co_return co_await claim(context, next);
   const Error hold =
       Error(Code::unavailable, "data_dir is new or outdated: " + next.obstacle)
@@ -146,6 +155,10 @@ Task<MoveReport> MarkerKeeper::fail_over(const Context& context, const MoveOptio
                     .exact = next.is_certain && options_.mode != Mode::async};
   report.sync = group::sync_progress_of(replicas_, *replicas_.peer(to));
   if (options.dry_run) co_return report;
+  if (node_.may_move && to != report.from) {
+    GODWIT_CO_CHECK(co_await node_.may_move(context, report.from, to, options));
+    if (!role_.hold()) co_return already_promoted(role_.primary());
+  }
   GODWIT_CO_CHECK(co_await claim(context, next));
   GODWIT_CO_CHECK(co_await until_recorded(context, Mode::async));
   co_return report;

@@ -123,6 +123,8 @@ class MultiNodeLease final : public PrimaryLease {
     if (is_from_primary) last_primary_heartbeat_ = world_.mono_now();
     Heartbeat response = own_heartbeat();
     response.follows = is_from_primary && !is_replaced();
+    if (heartbeat.incident_digest != response.incident_digest)
+      response.incidents = role_.state().incidents;
     return response;
   }
 
@@ -373,7 +375,8 @@ class MultiNodeLease final : public PrimaryLease {
         .clock = {.process = process_, .time = world_.mono_now().time_since_epoch()},
         .forwards_streams = role_.forwarded_streams() > 0,
         .time = std::max(node_.group.replicas().clock().last(), HybridTime::at(world_.wall_now())),
-        .reached = reached_stores()};
+        .reached = reached_stores(),
+        .incident_digest = role_.incident_digest()};
   }
 
   /// Returns Heartbeat::reached. A node reaches only the stores that its config lists.
@@ -387,7 +390,10 @@ class MultiNodeLease final : public PrimaryLease {
   }
 
   /// Adopts the sender's group state. If that names an unknown primary, `renew` reports the error.
-  void learn(const Heartbeat& heartbeat) { std::ignore = role_.learn(heartbeat.state); }
+  void learn(const Heartbeat& heartbeat) {
+    role_.learn_incidents(heartbeat.incidents);
+    std::ignore = role_.learn(heartbeat.state);
+  }
 
   // The primary's side: keeping the right to serve (rule 1 in primary_lease.h).
 

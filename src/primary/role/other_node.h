@@ -33,6 +33,9 @@ struct Heartbeat {
   Duration primary_round_trip{};
   bool reads_locally = false;
   std::string failover_hold = {};  ///< in a response only: FailoverHold::why at the sender, if any
+  // `state` travels without its incidents. A response has them only if the two digests differ.
+  std::uint32_t incident_digest = 0;
+  IncidentLog incidents = {};
 };
 
 /// The result of one attempt at a write.

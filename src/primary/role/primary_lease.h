@@ -119,6 +119,11 @@ class PrimaryLease {
       const Context& context, std::function<asio::awaitable<void>()> switch_over) = 0;
 };
 
+/// Is asked before this node makes `to` the primary in place of `from`, and prevents the move by
+/// failing. May take long. The move may still fail afterwards. An empty function allows all moves.
+using MoveGate = std::function<Task<void>(const Context& context, const std::string& from,
+                                          const std::string& to, const MoveOptions& options)>;
+
 /// The stores and the state of this node, which the lease and the other parts share.
 struct LocalNode {
   World& world;
@@ -128,6 +133,7 @@ struct LocalNode {
   const FailoverConfig& failover;
   /// See PrimaryReplicaOptions.
   std::function<bool(bool is_failing)> offer_to_region = [](bool) { return false; };
+  MoveGate may_move = {};
 
   /// Returns the primary if it is local, and otherwise the local store that is first in line to
   /// become the primary.

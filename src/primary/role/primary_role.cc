@@ -66,6 +66,14 @@ void assert_legal_change(const GroupState& before, const GroupState& after) {
   GODWIT_ASSERT(has_ordered_members(after));
 }
 
+/// Returns true if `next` must be written to a coordinator that holds `stored`. At a slow
+/// coordinator, a write would delay the renewal of the lease, so incidents await the next change.
+bool is_worth_writing(const GroupState& next, GroupState stored, const Coordinator& coordinator) {
+  constexpr Duration kSlow = std::chrono::milliseconds(500);
+  if (coordinator.latency() > kSlow) stored.incidents = next.incidents;
+  return next != stored;
+}
+
 /// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
@@ -95,6 +103,7 @@ Result<void> PrimaryRole::check_writer(std::uint32_t epoch) const {
 
 Result<void> PrimaryRole::learn(const GroupState& state) {
   if (state.epoch == state_.epoch) learn_veto(state.veto);
+  learn_incidents(state.incidents);
   if (state.epoch == 0 || rank_of(state) <= rank_of(state_)) return {};
   if (state.epoch > kMaxEpoch || !has_ordered_members(state))
     return fail(Code::corrupted, "the group's state has an invalid epoch or list of members");
@@ -104,6 +113,7 @@ Result<void> PrimaryRole::learn(const GroupState& state) {
                     .with_hint("add the store; switch over before you remove a primary"));
   }
   const GroupState before = std::exchange(state_, state);
+  state_.incidents = before.incidents;
   if (state_.epoch == before.epoch) state_.veto = before.veto;
   // Two nodes without etcd promoted different stores. Start a new epoch for the winner.
   if (state_.epoch == before.epoch && state_.primary != before.primary) ++state_.epoch;
@@ -113,6 +123,12 @@ Result<void> PrimaryRole::learn(const GroupState& state) {
   changed_.notify_all();
   availability_.notify_all();
   return {};
+}
+
+bool PrimaryRole::learn_incidents(std::span<const Incident> incidents) {
+  if (!merge_incidents(state_.incidents, incidents)) return false;
+  incident_digest_ = digest_of(state_.incidents);
+  return true;
 }
 
 void PrimaryRole::set_veto() {
@@ -154,7 +170,7 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     if (edited) edited = edit(next.state);
     if (!edited) co_return fail(std::move(edited).error().with(outcome));
     assert_legal_change(state_, next.state);
-    if (next.state == stored->state) {
+    if (!is_worth_writing(next.state, stored->state, coordinator_)) {
       if (outcome == Outcome::unknown) has_swapped_ = true;  // only the response was lost
       co_return Result<void>();
     }
@@ -196,6 +212,7 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
       count_failover(state.failovers, world_.wall_now());
       if (options_.may_hide_changes) state.record_force();
     }
+    if (options_.record_move) options_.record_move(state, options);
     return {};
   };
   co_return co_await change(context, move);

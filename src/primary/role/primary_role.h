@@ -33,6 +33,8 @@ class PrimaryRole {
     std::function<void(const GroupState&)> on_change = {};  ///< runs before waiters are woken
     /// Edits the state for `move`.
     std::function<void(GroupState&, const std::string&, MoveKind)> promote = &GroupState::promote;
+    /// Adds the incident to the state that `promote` has edited.
+    std::function<void(GroupState&, const MoveOptions&)> record_move = {};
   };
   /// The epoch is 0 until `sync` or `learn`. `coordinator` must outlive this object.
   PrimaryRole(World& world, Coordinator& coordinator, Options options);
@@ -63,6 +65,10 @@ class PrimaryRole {
   /// Adopts `state` if it is newer. Errors: not_found if its primary is not in this node's config;
   /// corrupted if `state` is malformed.
   Result<void> learn(const GroupState& state);
+  /// Merges `incidents` into the state. Returns true if the state has changed.
+  bool learn_incidents(std::span<const Incident> incidents);
+  /// Returns `digest_of` the state's incidents.
+  [[nodiscard]] std::uint32_t incident_digest() const { return incident_digest_; }
   /// Change the veto at once. Heartbeats and `sync` spread it. REQUIRES: the primary is local.
   void set_veto();
   void lift_veto();
@@ -140,6 +146,7 @@ class PrimaryRole {
   Coordinator& coordinator_;
   Options options_;
   GroupState state_;
+  std::uint32_t incident_digest_ = 0;
   std::optional<Error> hold_;
   MonoTime since_;
   bool has_swapped_ = false;

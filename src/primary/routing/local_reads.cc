@@ -95,7 +95,7 @@ Member* LocalReads::working_store() const {
   const Health health = store.health.health();
   const bool works = (health == Health::healthy || health == Health::degraded) &&
                      store.replica->self().id == replica_ && !store.lacks_keys;
-  return works && !store.is_paused() ? &store : nullptr;
+  return works && !store.is_paused() && !store.reads_suspended ? &store : nullptr;
 }
 
 /// Returns the position in the store's own feed up to which all rows are committed.

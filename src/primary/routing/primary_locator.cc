@@ -1,6 +1,7 @@
 #include "primary/routing/primary_locator.h"
 
 #include "group/ping.h"
+#include "world/trace.h"
 
 namespace godwit::primary {
 
@@ -15,6 +16,7 @@ Task<PrimaryLocation> PrimaryLocator::until_serving(const Context& context) {
       serving = lease_.check_serving();
       const PrimaryLocation primary = lease_.locate_primary();
       if (serving && (primary.local == nullptr || lease_.is_confirmed(begun))) co_return primary;
+      const StageTimer stage(context, StageKind::primary);
       if (serving) serving = co_await lease_.confirm(context, begun);
       if (serving) continue;  // the role may have changed during the confirmation
       const bool gives_up =
@@ -23,6 +25,7 @@ Task<PrimaryLocation> PrimaryLocator::until_serving(const Context& context) {
     }
     // Set no deadline while a switchover or failover blocks writes: each has its own timeout.
     const MonoTime latest = serving ? kNoDeadline : limit;
+    const StageTimer stage(context, StageKind::primary);
     const Result<void> waited = co_await role_.availability().wait(context, latest);
     if (!waited) co_return std::unexpected(serving ? waited.error() : serving.error());
   }
@@ -34,6 +37,7 @@ asio::awaitable<bool> PrimaryLocator::should_retry(const Context& context, const
   if (!is_retryable || !context.check()) co_return false;
   const auto is_moving = [&] { return role_.epoch() != epoch || role_.blocks_writes(); };
   if (is_moving()) co_return true;
+  const StageTimer stage(context, StageKind::primary);
   const CancelScope until_abandoned(context, role_.abandoned());
   Member* const primary = lease_.locate_primary().local;
   if (primary == nullptr) {

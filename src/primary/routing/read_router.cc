@@ -372,12 +372,13 @@ bool ReadRouter::may_serve_locally(group::RequestKind kind) const {
   return kind == group::RequestKind::download && default_preference_ != ReadPreference::primary;
 }
 
-/// Returns true if `target` works, is not paused, and lags by at most `max_replication_lag`.
+/// Returns true if `target` works, may serve reads, and lags by at most `max_replication_lag`.
 bool ReadRouter::is_readable(const Member& target, const replica::Peer& primary) const {
   const Health health = target.health.health();
   const bool works = health == Health::healthy || health == Health::degraded;
   const Duration lag = node_.group.replicas().follower(target, primary).lag(node_.world.wall_now());
-  return works && !target.is_paused() && lag <= node_.group.options().max_replication_lag;
+  return works && !target.is_paused() && !target.reads_suspended &&
+         lag <= node_.group.options().max_replication_lag;
 }
 
 /// A listing. It is served by the primary's node, which alone knows which stores are caught up,

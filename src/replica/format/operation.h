@@ -6,9 +6,13 @@
 #include <variant>
 
 #include "base/result.h"
-#include "catalog/rows.h"
+#include "catalog/key_kind.h"
 #include "replica/format/object_lock.h"
 
+namespace godwit::catalog {
+struct Dot;
+struct Entry;
+}  // namespace godwit::catalog
 namespace godwit::transfer {
 struct PrefetchedBody;
 }
@@ -78,7 +82,7 @@ struct Tidy {
 /// state again. Errors: precondition_failed if the put has been replaced; Reason::hole if no
 /// reachable store has the previous data.
 struct Undo {
-  catalog::Dot write;
+  const catalog::Dot* write = nullptr;       ///< must outlive the write
   const catalog::Entry* previous = nullptr;  ///< must outlive the write
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "catalog/rules.h"
 #include "replica/format/versioning.h"
 
 namespace godwit::replica {

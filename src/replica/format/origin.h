@@ -3,7 +3,12 @@
 #include <compare>
 #include <cstdint>
 
-#include "catalog/rules.h"
+#include "godwit/version.h"
+
+namespace godwit::catalog {
+struct Record;
+struct Version;
+}  // namespace godwit::catalog
 
 /// The condition under which a set-aside write may be replayed: no client has changed the key
 /// without the knowledge of that write. The row's own write ID cannot tell, because godwit also

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "catalog/rows.h"
+#include "catalog/key_kind.h"
 #include "store/objects.h"
 
 /// System records are small objects in which godwit keeps its own replicated state, such as

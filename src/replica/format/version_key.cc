@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "catalog/rules.h"
+#include "replica/format/version_id.h"
 #include "replica/format/versioning.h"
 
 namespace godwit::replica {
@@ -17,7 +19,7 @@ constexpr std::size_t kTimeDigits = 16;
 
 std::string version_id(const catalog::Version& version) {
   if (!version.label().empty()) return Label::parse(version.label()).id;
-  return fmt::format("{:016x}-{:012x}", version.time.value, version.dot.replica);
+  return make_version_id(version.time, version.dot.replica);
 }
 
 std::string version_key(std::string_view key, std::string_view id) {

@@ -4,7 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "catalog/rows.h"
+#include "catalog/key_kind.h"
+#include "replica/format/origin.h"
 
 /// Retained versions are ordinary objects of the group, so they are replicated, repaired and
 /// deleted like any other. Their keys are `.godwit/versions/KEY/~ID`. The timestamp of such an

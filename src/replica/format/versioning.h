@@ -7,7 +7,6 @@
 #include <string_view>
 #include <vector>
 
-#include "catalog/rules.h"
 #include "replica/format/operation.h"
 #include "replica/format/origin.h"
 

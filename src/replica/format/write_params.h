@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "replica/format/object_lock.h"
 #include "replica/format/origin.h"
 
@@ -35,11 +35,11 @@ struct WriteParams {
   std::optional<replica::Replay> replay = {};
 };
 
-/// Converts an application's options. The timeout and the request ID belong in the Context.
+/// Converts an application's options. The timeout and the trace belong in the Context.
 [[nodiscard]] inline WriteParams write_params(const WriteOptions& options) {
   // Name every member, so that a new member cannot be forgotten.
   const auto& [metadata, expected, mode, region, time, merge, priority, timeout, receipt,
-               request_id] = options;
+               request_id, traceparent] = options;
   return {metadata, expected, mode, region, time, merge, priority, receipt};
 }
 

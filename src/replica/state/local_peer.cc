@@ -1,5 +1,7 @@
 #include "replica/state/local_peer.h"
 
+#include <algorithm>
+
 namespace godwit::replica {
 
 Task<catalog::Record> LocalPeer::record_of(const Context& context, const std::string& key,
@@ -18,6 +20,10 @@ Task<catalog::FeedPage> LocalPeer::read_feed(const Context& context, catalog::Fe
   GODWIT_CO_TRY(catalog::FeedPage page, co_await catalog_->read_feed(context, after, limit));
   page.timeline.reset();
   page.cut_followers = roles_.cut_followers;
+  // The primary's feed can make a target follow cuts before the target's node has the new roles.
+  const bool follows_cuts = self().cut.timeline && roles_.primary != name_;
+  if (follows_cuts && std::ranges::count(page.cut_followers, name_) == 0)
+    page.cut_followers.push_back(name_);
   co_return page;
 }
 

@@ -41,6 +41,9 @@ struct Push {
   /// If the key has versions: the uncommitted changes of its history, which are applied first. The
   /// receiver reads any further pages itself.
   std::optional<catalog::FeedPage> history = {};
+  // Between nodes: the request that waits for this push.
+  std::string request_id = {};
+  std::string traceparent = {};
 
   /// Returns true if the receiver need not download the object.
   [[nodiscard]] bool is_self_contained() const {

@@ -9,7 +9,7 @@
 #include "clock/hybrid_clock.h"
 #include "coordination/last_markers.h"
 #include "crdt/merge.h"
-#include "godwit/replicated_store.h"
+#include "godwit/operations.h"
 #include "replica/format/stamp.h"
 #include "replica/format/write_params.h"
 #include "replica/state/external_changes.h"

@@ -323,7 +323,7 @@ Task<void> VersionedWrite::rewrite(const std::string& id) {
 /// The refused version gets no place in the history. The copy of the previous version stays there,
 /// as after `promote`.
 Task<void> VersionedWrite::undo(const Undo& request) {
-  if (!current_ || current_->dot != request.write)
+  if (!current_ || current_->dot != *request.write)
     co_return fail(Code::precondition_failed, "the refused write has been replaced");
   auto previous = core_.winner(request.previous->record.versions);
   if (!previous) {

@@ -209,6 +209,7 @@ bool is_expected_hole(const ReplicaCore& core, const catalog::Entry& entry,
 
 std::unexpected<Error> unmet_precondition(const Store& store, const std::string& key) {
   return fail(Error(Code::precondition_failed, "the object does not match the write's precondition")
+                  .with(Reason::condition_failed)
                   .at(location_of(store, "put", key)));
 }
 

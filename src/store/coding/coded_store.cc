@@ -25,7 +25,7 @@ class CodedStore final : public ForwardingStore {
         multipart_(world, inner(), writer_) {
     // Use a distinct service name, so that no server-side copy bypasses compression or encryption.
     identity_.service.insert(0, "coded ");
-    capabilities_.server_side_copy = false;
+    capabilities_.server_side_copy = capabilities_.appends = false;
     capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
     // S3 clients may send parts in any order, but this wrapper can buffer only a few early parts.

@@ -1,5 +1,8 @@
 #include "store/file/file_key.h"
 
+#include <algorithm>
+#include <array>
+
 #include "store/escaping/escaped_name.h"
 #include "store/file/file_name.h"
 #include "store/shard.h"
@@ -14,20 +17,12 @@ std::unexpected<Error> refused(std::string_view why) {
   return fail(Code::invalid_argument, "the key is not a valid file path: " + std::string(why));
 }
 
-/// Names under `.godwit/` that replication may write: the group's membership file, the claim of the
-/// node serving the group, test objects, old versions, holes, cuts, losing writes of conflicts and
-/// upload parts.
-constexpr std::string_view kGroupMarker = "group";
-constexpr std::string_view kCandidate = "candidate";
-constexpr std::string_view kProbes = "probes";
-constexpr std::string_view kParts = "parts";
-constexpr std::string_view kVersions = "versions";
-constexpr std::string_view kConflicts = "conflicts";
-constexpr std::string_view kCut = "cut";
-constexpr std::string_view kHoles = "holes";
-constexpr std::string_view kStaged = "staged";
-constexpr std::string_view kSystem = "system";
-constexpr std::string_view kShards = "shards";
+/// The names under `.godwit/` that a group may write: its marker, the claim of the node that serves
+/// it, the reserve of its log, and its folders.
+constexpr std::array<std::string_view, 3> kGroupFiles{"group", "candidate", "reserve"};
+constexpr std::array<std::string_view, 12> kGroupFolders{
+    "probes", "parts",  "versions", "conflicts", "cut",         "holes",
+    "staged", "system", "shards",   "log",       "checkpoints", "bodies"};
 
 /// Returns true if `key` is reserved for the file store's internal files.
 bool is_reserved(std::string_view key) {
@@ -35,9 +30,8 @@ bool is_reserved(std::string_view key) {
   const std::string_view rest = key.substr(kOwnDirectory.size());
   if (!rest.starts_with('/')) return rest.empty();
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
-  if (rest.substr(1) == kGroupMarker || rest.substr(1) == kCandidate) return false;
-  return name != kProbes && name != kVersions && name != kConflicts && name != kStaged &&
-         name != kSystem && name != kParts && name != kShards && name != kHoles && name != kCut;
+  return std::ranges::count(kGroupFiles, rest.substr(1)) == 0 &&
+         std::ranges::count(kGroupFolders, name) == 0;
 }
 
 bool is_in_escaped_folder(std::string_view key) {
@@ -49,7 +43,8 @@ bool is_in_escaped_folder(std::string_view key) {
 bool may_be_link(std::string_view key) {
   const auto spelled = escaping::parse_escaped_name(key);
   const std::string_view name = internal_name(spelled ? std::string_view(spelled->text) : key);
-  return name.starts_with("versions/") || name.starts_with("cut/held/");
+  return name.starts_with("versions/") || name.starts_with("cut/held/") ||
+         name.starts_with("bodies/");
 }
 
 bool is_user_file(std::string_view key) {

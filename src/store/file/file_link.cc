@@ -91,6 +91,7 @@ Result<PutResult> Linker::link(const CopySource& source, const std::string& key,
   }
   const std::shared_ptr<void> lock = try_lock(opened.stat.inode);
   if (!lock) return needs_copy();
+  if (source.metadata == MetadataFrom::source) options.metadata = opened.metadata();
   LinkSource link{.key = source.key, .stat = opened.stat, .record = std::move(opened.record)};
   if (opened.is_escaped) {
     link.key = escaping::escaped_name(source.key);

@@ -27,8 +27,8 @@ class Linker {
   /// Returns true if a copy moves a version between its key, the history and a cut.
   [[nodiscard]] static bool applies(std::string_view from, std::string_view to);
 
-  /// Publishes the file `source.key` as `key` too, with the metadata of `options` and its own
-  /// mtime. REQUIRES: `applies`. Errors: unsupported if the caller should copy instead;
+  /// Publishes the file `source.key` as `key` too, with the metadata that `source` selects and its
+  /// own mtime. REQUIRES: `applies`. Errors: unsupported if the caller should copy instead;
   /// precondition_failed if the source's ETag differs; as for `Tree::open` and `Tree::commit`.
   [[nodiscard]] Result<PutResult> link(const CopySource& source, const std::string& key,
                                        PutOptions options, Linking linking, std::uint64_t random);

@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <string_view>
 
+#include "base/checksum.h"
 #include "base/packing.h"
 #include "store/etag.h"
 #include "store/file/file_key.h"
@@ -22,24 +24,31 @@ constexpr std::uint64_t kContentEtag = 2;
 constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 
 constexpr const auto& kFields = kMetadataTextFields;
-constexpr std::uint64_t kPacked = std::uint64_t{1} << 20U;  // leaves room for more fields
+/// The ETag and all values of the user metadata are hexadecimal, and are stored as bytes.
+constexpr std::uint64_t kHexadecimal = std::uint64_t{1} << 13U;  // leaves room for more fields
+constexpr std::uint64_t kPacked = std::uint64_t{1} << 20U;
 
-/// The metadata name under which each replicated object stores the ID of the write that created it.
-/// The name is stored as the single byte `kFrequent`, so that most metadata fits in the inode.
-constexpr std::string_view kFrequentName = "godwit-version";
-constexpr char kFrequent = 1;
-/// Escape byte, written before a metadata name that itself starts with `kFrequent` or `kEscape`.
+/// The metadata names under which replicated objects store their IDs. Each is stored as a single
+/// byte, its index, so that most metadata fits in the inode.
+constexpr std::array<std::string_view, 3> kFrequentNames{"", "godwit-version", kBodyMetadata};
+/// Escape byte, written before a metadata name that itself starts with such an index.
 constexpr char kEscape = 0;
 
+bool starts_with_index(const std::string& name) {
+  return !name.empty() && static_cast<unsigned char>(name.front()) < kFrequentNames.size();
+}
+
 std::string shortened(const std::string& name) {
-  if (name == kFrequentName) return {kFrequent};
-  const bool ambiguous = name.starts_with(kFrequent) || name.starts_with(kEscape);
-  return ambiguous ? kEscape + name : name;
+  const auto* const frequent = std::ranges::find(kFrequentNames, name);
+  if (frequent != kFrequentNames.end())
+    return {static_cast<char>(frequent - kFrequentNames.begin())};
+  return starts_with_index(name) ? kEscape + name : name;
 }
 
 std::string lengthened(const std::string& name) {
-  if (name.starts_with(kFrequent)) return std::string(kFrequentName);
-  return name.starts_with(kEscape) ? name.substr(1) : name;
+  if (!starts_with_index(name)) return name;
+  if (name.starts_with(kEscape)) return name.substr(1);
+  return std::string(kFrequentNames[static_cast<unsigned char>(name.front())]);
 }
 
 using Names = std::map<std::string, std::string>;
@@ -61,6 +70,25 @@ Names unpack_names(Unpacker& from) {
   return pairs;
 }
 
+/// Returns `record` with the ETag and the user's values as bytes, if all of those are hexadecimal.
+std::optional<Record> without_hex(Record record) {
+  const auto shorten = [](std::string& text) {
+    std::optional<std::string> bytes = from_hex(text);
+    if (bytes) text = *std::move(bytes);
+    return bytes.has_value();
+  };
+  if (!shorten(record.content_etag)) return std::nullopt;
+  for (auto& [name, value] : record.metadata.user) {
+    if (!shorten(value)) return std::nullopt;
+  }
+  return record;
+}
+
+void restore_hex(Record& record) {
+  record.content_etag = to_hex(as_bytes(record.content_etag));
+  for (auto& [name, value] : record.metadata.user) value = to_hex(as_bytes(value));
+}
+
 std::uint64_t contents_of(const Record& record) {
   std::uint64_t contents = record.synced ? kSynced : 0;
   if (!record.content_etag.empty()) contents |= kContentEtag;
@@ -78,10 +106,12 @@ bool worth_keeping(const Record& record) {
          record.packed_at;
 }
 
-std::string encode(const Record& record) {
+std::string encode(const Record& original) {
+  const std::optional<Record> shorter = without_hex(original);
+  const Record& record = shorter ? *shorter : original;
   Packer packer;
   packer.add(kFormat);
-  packer.add(contents_of(record));
+  packer.add(contents_of(record) | (shorter ? kHexadecimal : 0));
   packer.add(record.size);
   packer.add(static_cast<std::uint64_t>(record.modified.time_since_epoch().count()));
   if (!record.content_etag.empty()) packer.add(std::string_view(record.content_etag));
@@ -111,6 +141,7 @@ std::optional<Record> decode(const std::string& packed) {
   record.metadata.tags = unpack_names(from);
   if ((contents & kPacked) != 0) record.packed_at = from.number();
   if (!from.is_complete()) return std::nullopt;
+  if ((contents & kHexadecimal) != 0) restore_hex(record);
   return record;
 }
 

@@ -45,7 +45,7 @@ inline constexpr const char* kAttribute = "user.godwit";
 
 /// Serializes a file's metadata compactly. A 256-byte ext4 inode holds 64 bytes of an extended
 /// attribute. A larger value needs an extra disk block, which slows every write and read.
-[[nodiscard]] std::string encode(const Record& record);
+[[nodiscard]] std::string encode(const Record& original);
 /// Returns nullopt if `packed` is malformed or has an unknown format.
 [[nodiscard]] std::optional<Record> decode(const std::string& packed);
 /// Returns true if `record` has any metadata that needs to be stored with the file.

@@ -209,7 +209,10 @@ Task<std::unique_ptr<OpenObject>> FileReader::open(const Context& context, const
   };
   GODWIT_CO_TRY(auto object, co_await threads_.run(context, reading_of(key), std::move(work)));
   // Health checks must reach the disk, and the sidecar of a version can change without its file.
-  if (!uses_caches_ || !is_user_file(key)) co_return object;
+  // The log reads its claim, which is empty, after each append.
+  if (!uses_caches_ ||
+      !(is_user_file(key) || (object->stat.size == 0 && key.starts_with(".godwit/log/"))))
+    co_return object;
   const std::uint64_t device = object->stat.device;
   if (!has_cached_reads_.contains(device)) {
     auto probe = [tree = tree_, key] { return tree->disk().file_system(tree->path_of(key)); };

@@ -8,6 +8,7 @@
 #include "store/driver.h"
 #include "store/errors.h"
 #include "store/escaping/escaping_store.h"
+#include "store/file/file_batches.h"
 #include "store/file/file_copy.h"
 #include "store/file/file_key.h"
 #include "store/file/file_link.h"
@@ -78,7 +79,8 @@ class FileStore final : public Driver, public MountPoint {
                   .service = "file",
                   .location = fmt::format("file:{}/", options.root)},
         multipart_(*this, world, threads_, tree_),
-        reader_(*this, world, threads_, tree_) {
+        reader_(*this, world, threads_, tree_),
+        batches_(world, threads_, tree_) {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
@@ -90,7 +92,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.multipart = capabilities_.s3_uploads = capabilities_.shares_parts = true;
     capabilities_.keeps_modified = true;
     capabilities_.has_directories = true;
-    capabilities_.no_late_writes = true;
+    capabilities_.no_late_writes = capabilities_.appends = true;
     capabilities_.check_path = &file::check_key;
   }
 
@@ -139,6 +141,8 @@ class FileStore final : public Driver, public MountPoint {
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(check_call(context, "put", key));
     reader_.forget(key);
+    if (options.append_at)
+      co_return located(co_await append(context, key, upload, *options.append_at), "put", key);
     HashedUpload hashed(context.world(), upload, options);
     if (upload.size <= kMaxSingleJobSize) {
       co_return located(co_await put_small(context, key, hashed, options), "put", key);
@@ -167,9 +171,8 @@ class FileStore final : public Driver, public MountPoint {
       co_return fail(Error(Code::unsupported, "a part must be streamed from pack to pack")
                          .at(location_of(*this, "copy", key)));
     }
-    const bool may_link = from == this && Linker::applies(source.key, key) &&
-                          source.metadata == MetadataFrom::options &&
-                          options.condition == Condition::none;
+    const bool may_link =
+        from == this && Linker::applies(source.key, key) && options.condition == Condition::none;
     const auto link = [&](Linking linking) {
       auto work = [linker = linker_, source, key, options, linking, random = world_.random()] {
         return linker->link(source, key, options, linking, random);
@@ -259,19 +262,22 @@ class FileStore final : public Driver, public MountPoint {
     co_return co_await threads_.run(context, change_of(key, job->size()), std::move(commit));
   }
 
+  Task<PutResult> append(const Context& context, const std::string& key, Upload upload,
+                         Bytes offset) {
+    GODWIT_CO_TRY(std::string bytes, co_await read_exactly(upload));
+    auto work = [tree = tree_, key, offset, bytes = std::move(bytes)] {
+      return file::append(*tree, key, offset, as_bytes(bytes));
+    };
+    co_return co_await threads_.run(context, change_of(key, upload.size), std::move(work));
+  }
+
   Task<PutResult> put_small(const Context& context, const std::string& key, HashedUpload& hashed,
                             PutOptions options) {
     GODWIT_CO_TRY(std::string bytes, co_await read_exactly(hashed.upload()));
     options.content_etag = co_await hashed.md5_or(options.content_etag);
-    auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
-                 random = world_.random()]() -> Result<PutResult> {
-      const auto operation = tree->root().begin_operation();
-      GODWIT_CHECK(tree->options().reserve->take(space_use_of_file(key), bytes.size()));
-      GODWIT_TRY(StagingFile staged, tree->stage(key, random));
-      GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
-      staged.content = as_bytes(bytes);
-      return tree->commit(staged, key, options);
-    };
+    SmallPut put{key, std::move(bytes), std::move(options), world_.random()};
+    if (put.options.is_background) co_return co_await batches_.put(context, std::move(put));
+    auto work = [tree = tree_, put = std::move(put)] { return write_small(*tree, put); };
     BlockingCall call = change_of(key);
     call.overload = overload_;
     co_return co_await threads_.run(context, std::move(call), std::move(work));
@@ -313,6 +319,7 @@ class FileStore final : public Driver, public MountPoint {
   StoreIdentity identity_;
   FileMultipart multipart_;
   FileReader reader_;
+  PutBatches batches_;
   std::shared_ptr<Linker> linker_ = std::make_shared<Linker>(tree_);
   Capabilities capabilities_;
 };

@@ -76,6 +76,18 @@ TEST(FileRecord, of_a_replicated_object_fits_into_its_inode) {
   EXPECT_LE(encode(record).size(), 64U);
 }
 
+TEST(FileRecord, with_a_body_id_and_an_md5_fits_into_its_inode) {
+  Record record{.metadata = {.user = {{kBodyMetadata, std::string(32, 'b')}}},
+                .content_etag = std::string(32, '0'),
+                .size = Bytes{1} << 40,
+                .modified = WallTime(std::chrono::sys_days(std::chrono::year(2100) / 1 / 1))};
+  EXPECT_LE(encode(record).size(), 64U);
+  EXPECT_EQ(decode(encode(record))->metadata, record.metadata);
+  EXPECT_EQ(decode(encode(record))->content_etag, record.content_etag);
+  record.metadata.user["capitals"] = "AB";
+  EXPECT_EQ(decode(encode(record))->metadata, record.metadata);
+}
+
 TEST(FileRecord, invalid_data_is_rejected) {
   const std::string whole = encode({.metadata = {.user = {{"k", "v"}}}});
   for (std::size_t size = 0; size < whole.size(); ++size) {
@@ -327,6 +339,15 @@ TEST_F(FileStoreTest, a_growing_log_is_read_at_its_initial_length) {
   GetResult got = run(store->get(context_, key, {})).value();
   std::ofstream(root_ + "/log", std::ios::app) << "one more line";
   EXPECT_EQ(run(read_all(*got.body, kGiB)).value(), std::string(kMiB, 'x'));
+}
+
+TEST_F(FileStoreTest, an_append_can_be_repeated_but_leaves_no_gap) {
+  const auto store = open();
+  EXPECT_EQ(put(*store, "log", "b", {.append_at = 0}).error().code(), Code::not_found);
+  ASSERT_TRUE(put(*store, "log", "a"));
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(put(*store, "log", "bc", {.append_at = 1}));
+  EXPECT_EQ(put(*store, "log", "e", {.append_at = 4}).error().code(), Code::precondition_failed);
+  EXPECT_EQ(read_file(world_.disk(), root_ + "/log", kKiB), "abc");
 }
 
 TEST_F(FileStoreTest, removing_the_last_file_removes_its_directories) {

@@ -77,6 +77,7 @@ bool may_escape(const Tree& tree, const std::string& key) {
 /// beside its destination, because that call syncs only the root's file system.
 bool needs_own_sync(const Tree& tree, const StagingFile& staged) {
   const Fsync fsync = tree.options().fsync;
+  if (staged.shares_syncs && staged.described) return false;
   return fsync == Fsync::always ||
          (fsync == Fsync::batch && (staged.is_beside || staged.link != nullptr));
 }
@@ -179,6 +180,7 @@ StagingFile::StagingFile(StagingFile&& other) noexcept
       spare_path(std::move(other.spare_path)),
       described(other.described),
       synced(other.synced),
+      shares_syncs(other.shares_syncs),
       is_beside(other.is_beside),
       model_tree(other.model_tree),
       permissions(other.permissions),
@@ -327,7 +329,11 @@ Result<Trust> Tree::trust(const FileStat& file, const std::optional<Record>& rec
 }
 
 Result<void> Tree::flush() const {
-  if (options_.fsync != Fsync::batch) return {};
+  if (options_.fsync == Fsync::never) return {};
+  if (options_.fsync == Fsync::always) {
+    const Result<void> synced = disk_.sync_all(options_.root);
+    return synced || synced.error().code() == Code::not_found ? Result<void>() : synced;
+  }
   return unflushed_.flush(options_.root);
 }
 
@@ -677,6 +683,22 @@ Result<PutResult> Tree::commit_path(StagingFile& staged, const std::string& key,
   GODWIT_CHECK(published);
   if (replaced && !was_linked) forget_record(*this, key, replaced->inode);
   return PutResult{etag_of(stat, &record)};
+}
+
+Result<PutResult> append(const Tree& tree, const std::string& key, Bytes offset, ByteSpan bytes) {
+  const auto operation = tree.root().begin_operation();
+  GODWIT_CHECK(tree.options().reserve->take(space_use_of_file(key), bytes.size()));
+  auto opened = tree.disk().open(tree.path_of(key), OpenMode::write_existing);
+  if (is_missing(opened)) GODWIT_CHECK(tree.check_root());
+  GODWIT_TRY(const auto file, std::move(opened));
+  GODWIT_TRY(const FileStat before, file->stat());
+  if (before.size < offset)
+    return fail(Code::precondition_failed, "the file ends before the offset of the append");
+  Result<void> written = file->write_at(offset, bytes);
+  if (written && tree.options().fsync != Fsync::never) written = file->sync();
+  const Result<FileStat> after = written ? file->stat() : fail(std::move(written).error());
+  if (!after) return fail(Error(after.error()).with(Outcome::unknown));
+  return PutResult{etag_of(*after, nullptr)};
 }
 
 /// Publishes a copy of a file that cannot be moved to the file system of `key`.

@@ -59,10 +59,11 @@ struct StagingFile {
   std::string path;  ///< empty while the file is anonymous
   std::unique_ptr<File> file;
   Disk* disk = nullptr;
-  std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
-  bool described = false;  ///< the object's metadata is already written
-  bool synced = false;     ///< with Fsync::batch: the data is already durable
-  bool is_beside = false;  ///< the file comes from `stage_beside`
+  std::string spare_path;     ///< temporary name, used if the file has to be renamed into place
+  bool described = false;     ///< the object's metadata is already written
+  bool synced = false;        ///< with Fsync::batch: the data is already durable
+  bool shares_syncs = false;  ///< The caller calls `flush` before and after `commit`.
+  bool is_beside = false;     ///< the file comes from `stage_beside`
   /// The source tree of a copy. New directories get the permissions of the same paths there. If
   /// null, the umask applies.
   const Tree* model_tree = nullptr;
@@ -153,7 +154,7 @@ class Tree {
   /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
   /// one per ancestor on the first call for a directory.
   [[nodiscard]] Result<void> sync_names(std::string directory) const;
-  /// With Fsync::batch, makes all files written so far durable, using one `syncfs`.
+  /// Makes all changes so far durable, with one `syncfs`. That includes a killed process's changes.
   [[nodiscard]] Result<void> flush() const;
   /// Removes the file and any directories that become empty. Fails with Outcome::unknown if the
   /// removal is not durable; a retry makes it durable.
@@ -214,5 +215,10 @@ class Tree {
   /// Directories whose entire path is known to be durable.
   mutable std::set<std::string> durable_dirs_;
 };
+
+/// Writes `bytes` to the file `key` at `offset`, and syncs the file unless the policy is `never`.
+/// Errors: as for `PutOptions::append_at`; no_space.
+[[nodiscard]] Result<PutResult> append(const Tree& tree, const std::string& key, Bytes offset,
+                                       ByteSpan bytes);
 
 }  // namespace godwit::file

@@ -1,5 +1,5 @@
 godwit_add_library(store_layers
-  SOURCES adaptive_limit.cc around.cc deadline.cc layers.cc metrics.cc retry.cc slow_calls.cc throttle.cc
+  SOURCES adaptive_limit.cc around.cc deadline.cc layers.cc metrics.cc retry.cc traced.cc throttle.cc
           etag_fence.cc metered.cc shard_view.cc
   DEPS base world store
   TESTS adaptive_limit_test.cc layers_test.cc shard_view_test.cc

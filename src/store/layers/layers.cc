@@ -14,9 +14,6 @@ std::unique_ptr<Store> with_layers(std::unique_ptr<Store> driver, const LayerOpt
     store = with_deadlines(std::move(store), options.deadline);
   }
   if (options.metrics != nullptr) store = with_metrics(std::move(store), *options.metrics);
-  const bool logs_slow_calls =
-      options.slow.log != nullptr && options.slow.threshold > Duration::zero();
-  if (logs_slow_calls) store = with_slow_calls(std::move(store), options.slow);
   return store;
 }
 

@@ -6,7 +6,6 @@
 #include "store/layers/deadline.h"
 #include "store/layers/metrics.h"
 #include "store/layers/retry.h"
-#include "store/layers/slow_calls.h"
 #include "store/layers/throttle.h"
 
 namespace godwit {
@@ -17,10 +16,9 @@ struct LayerOptions {
   DeadlinePolicy deadline;
   RetryPolicy retry;
   std::optional<double> calls_per_second;  ///< nullopt disables the throttle
-  SlowCalls slow;                          ///< logging of slow calls, timed including retries
 };
 
-/// Wraps a backend as slow_calls(metrics(deadline(retry(throttle(driver))))). With this
+/// Wraps a backend as metrics(deadline(retry(throttle(driver)))). With this
 /// order, a deadline covers all retries of an operation, each retry is rate-limited, and metrics
 /// count an operation once, however often it is retried.
 [[nodiscard]] std::unique_ptr<Store> with_layers(std::unique_ptr<Store> driver,

@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <map>
 
+#include "store/layers/traced.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
 #include "support/sim/sim_world.h"
+#include "world/tracer.h"
 
 namespace godwit {
 namespace {
@@ -250,22 +252,23 @@ TEST_F(LayersTest, metrics_count_logical_calls) {
   EXPECT_EQ(metrics_.of(Operation::put), 1);
 }
 
-TEST_F(LayersTest, slow_calls_are_logged) {
+TEST_F(LayersTest, a_traced_store_measures_calls_and_logs_slow_background_calls) {
   Lines log;
-  options_.slow = {.log = &log, .threshold = 10ms};
-  Store& store = layered();
+  const auto times = std::make_shared<StoreTimes>();
+  const auto tracer = std::make_shared<Tracer>(world_, log, listener_for({}, 1ms, log));
   driver_->takes = 10ms;
-  ASSERT_TRUE(put(store, "a", 10));
+  const auto store = with_tracing(std::move(under_), "disk", tracer, times);
+  ASSERT_TRUE(put(*store, "a", 10));
   EXPECT_TRUE(log.lines.empty());
   driver_->takes = 20ms;
-  ASSERT_TRUE(put(store, "a", 10));
   const std::string absent = "b";
-  EXPECT_FALSE(run(store.head(context_.with_request_id("job-7"), absent)));
-  const std::string call = "slow store call request_id=";
-  const std::string head = "job-7 operation=head store=memory:m key=b ms=20 error=";
-  EXPECT_EQ(log.lines,
-            (std::vector<std::string>{call + " operation=put store=memory:m key=a ms=20 error=",
-                                      call + head + "there is no such object"}));
+  EXPECT_FALSE(run(store->head(context_.with_request_id("job-7"), absent)));
+  ASSERT_EQ(log.lines.size(), 1U);
+  EXPECT_TRUE(log.lines[0].starts_with("slow request request_id=job-7 operation=background"));
+  EXPECT_TRUE(log.lines[0].contains("stages=store disk head 20ms not_found")) << log.lines[0];
+  const StoreTimes::Calls& heads = times->by_operation[std::to_underlying(Operation::head)];
+  EXPECT_EQ(heads.time.sum(), 20ms);
+  EXPECT_EQ(heads.faults, 0U) << "a missing object is no fault";
 }
 
 TEST_F(LayersTest, pages_and_uploads_pass_through_every_layer) {

@@ -26,8 +26,8 @@ constexpr const char* kTagsMetadata = "godwit-tags";
 constexpr std::size_t kMaxHeaderBytes = 48 * kKiB;
 
 /// The folders below kOwnKeys that hold users' data for the long term.
-constexpr std::array<std::string_view, 3> kUserDataFolders = {"versions/", "escaped/",
-                                                              "conflicts/"};
+constexpr std::array<std::string_view, 4> kUserDataFolders = {"versions/", "escaped/", "conflicts/",
+                                                              "bodies/"};
 /// The prefixes below kOwnKeys whose objects have no use once deleted, even for a restore.
 constexpr std::array<std::string_view, 8> kTemporaryPrefixes = {
     "parts/",    "system/parts/", "system/uploads/", "staged/",

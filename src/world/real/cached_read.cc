@@ -67,7 +67,8 @@ FileSystem file_system_of_type(std::uint32_t type) {
   switch (type) {
     case EXT4_SUPER_MAGIC:
     case XFS_SUPER_MAGIC:
-    case BTRFS_SUPER_MAGIC: return {.has_links_and_holes = true, .has_cached_reads = true};
+    case BTRFS_SUPER_MAGIC:
+      return {.has_links_and_holes = true, .has_cached_reads = true, .has_sync_all = true};
     case F2FS_SUPER_MAGIC:
     case TMPFS_MAGIC:
     case OVERLAYFS_SUPER_MAGIC:

@@ -108,9 +108,10 @@ class Process {
 }  // namespace
 
 Task<std::string> run_command(const Context& context, const std::string& command,
-                              const std::vector<std::string>& arguments) {
+                              const std::vector<std::string>& arguments, CommandOutput streams) {
   OutputPipe output;
-  OutputPipe errors;
+  OutputPipe separate;
+  OutputPipe& errors = streams == CommandOutput::merged ? output : separate;
   Process process;
   std::vector<std::string> words{"/bin/sh", "-c", command + " \"$@\"", "sh"};
   words.insert(words.end(), arguments.begin(), arguments.end());

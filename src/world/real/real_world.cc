@@ -1,6 +1,5 @@
 #include "world/real/real_world.h"
 
-#include <sys/random.h>
 #include <sys/resource.h>
 
 #include <array>
@@ -17,6 +16,7 @@
 #include "world/real/event_loop.h"
 #include "world/real/real_clock.h"
 #include "world/real/real_disk.h"
+#include "world/real/system.h"
 
 namespace godwit {
 namespace {
@@ -97,9 +97,7 @@ void RealWorld::on_hangup(std::function<void()> action) {
   Impl::wait_for_signal(impl_->hangups, impl_->hung_up);
 }
 
-WallTime RealWorld::wall_now() {
-  return std::chrono::time_point_cast<Duration>(std::chrono::system_clock::now());
-}
+WallTime RealWorld::wall_now() { return system_time(); }
 
 MonoTime RealWorld::mono_now() { return real_mono_now(); }
 
@@ -112,13 +110,7 @@ std::uint64_t RealWorld::random() {
   return impl_->random_numbers.at(--impl_->random_left);
 }
 
-void RealWorld::fill_secure_random(std::span<std::byte> into) {
-  while (!into.empty()) {
-    const ssize_t count = ::getrandom(into.data(), into.size(), 0);
-    if (count < 0 && errno != EINTR) std::terminate();
-    if (count > 0) into = into.subspan(static_cast<std::size_t>(count));
-  }
-}
+void RealWorld::fill_secure_random(std::span<std::byte> into) { fill_from_system_random(into); }
 
 asio::any_io_executor RealWorld::executor() { return impl_->io.get_executor(); }
 

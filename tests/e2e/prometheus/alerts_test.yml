@@ -91,23 +91,48 @@ tests:
             exp_annotations:
               summary: "g: 1% of the writes to b fail"
               action: "`godwit review --group g --kind dead_letter --store b` shows the cause."
-  - name: a failover, which rings for a quarter of an hour
+  - name: a lost site raises one page, which carries the incident's record
     interval: 1m
     input_series:
-      - {series: 'godwit_failovers_total{group="g",instance="a"}', values: '0x10 1x40'}
-      - {series: 'godwit_failovers_total{group="g",instance="b"}', values: '0x10 1x40'}
+      - {series: 'up{job="godwit",instance="a"}', values: '1x9 0x40'}
+      - {series: 'up{job="godwit",instance="b"}', values: '1x50'}
+      - series: 'godwit_incident{instance="b",site="a",group="g",kind="failover",summary="the primary failed over from a to b",cause="refused",lost="nothing",risk="one copy",next_step="start a"}'
+        values: '_x10 1x40'
+      - series: 'godwit_incident{instance="b",site="a",group="h",kind="outage",summary="a is unavailable"}'
+        values: '_x20 1x30'
+      - {series: 'godwit_problem{instance="b",kind="target_unhealthy",severity="problem",group="g",target="a",symptom="true"}', values: '_x10 1x40'}
+      - {series: 'godwit_problem{instance="b",kind="one_copy_written",severity="problem",group="g",symptom="true"}', values: '_x10 1x40'}
+      - {series: 'godwit_lag_seconds{instance="b",group="g",target="a"}', values: '0x10 0+60x40'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{severity="page"})
+        eval_time: 40m
+        exp_samples: [{labels: '{alertname="GodwitIncident"}', value: 1}]
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GodwitIncident, exp_alerts: []}
+      - eval_time: 10m
+        alertname: GodwitIncident
+        exp_alerts:
+          - exp_labels: {severity: page, site: a}
+            exp_annotations:
+              summary: "g: the primary failed over from a to b"
+              description: "Cause: refused. Lost: nothing. Risk: one copy."
+              action: "start a. `godwit status` has the details."
+  - name: an outage pages only if it lasts
+    interval: 1m
+    input_series:
+      - {series: 'godwit_incident{site="brief",kind="outage"}', values: '_x10 1 1 stale'}
+      - {series: 'godwit_incident{site="long",kind="outage"}', values: '_x10 1x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="GodwitIncident"}', eval_time: 11m, exp_samples: []}
+      - expr: count by (site) (ALERTS{alertname="GodwitIncident"})
+        eval_time: 13m
+        exp_samples: [{labels: '{site="long"}', value: 1}]
+  - name: writes stay in doubt
+    interval: 1m
+    input_series:
       - {series: 'godwit_in_doubt_writes{group="g",instance="a"}', values: '0x5 1x40'}
       - {series: 'godwit_in_doubt_writes{group="g",instance="b"}', values: '0x5 1x40'}
     alert_rule_test:
-      - {eval_time: 10m, alertname: GodwitFailover, exp_alerts: []}
-      - eval_time: 12m
-        alertname: GodwitFailover
-        exp_alerts:
-          - exp_labels: {severity: page, group: g}
-            exp_annotations:
-              summary: "g: the primary was replaced"
-              action: "`godwit failover --history --group g` shows whether any write is missing. Find out why the old primary failed. Unless the failback is automatic, finish with `godwit switchover --back --group g`."
-      - {eval_time: 40m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 20m
         alertname: GodwitWritesInDoubt
         exp_alerts:

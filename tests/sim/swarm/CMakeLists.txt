@@ -1,13 +1,15 @@
 # The reference model and the judge do not depend on the engine, so they cannot share a bug with it.
 add_library(godwit_s3_model STATIC
-  exemptions.cc judge.cc key_model.cc lineage.cc liveness.cc operation.cc recovery.cc settings_models.cc)
+  exemptions.cc judge.cc key_model.cc lineage.cc liveness.cc operation.cc performance.cc recovery.cc
+  settings_models.cc sightings.cc)
 target_link_libraries(godwit_s3_model PUBLIC godwit_base)
 target_include_directories(godwit_s3_model PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 godwit_use_precompiled(godwit_s3_model)
 
 godwit_add_test(s3_model_test SOURCES judge_test.cc recovery_test.cc DEPS s3_model)
 
-add_library(godwit_swarm_client STATIC catalog_check.cc client.cc hostile.cc programs.cc story.cc subscriber.cc)
+add_library(godwit_swarm_client STATIC ../old_core/catalog_check.cc ../old_core/inspection.cc
+  client.cc hostile.cc programs.cc story.cc subscriber.cc)
 target_link_libraries(godwit_swarm_client PUBLIC godwit_s3_model godwit_simulation)
 godwit_use_precompiled(godwit_swarm_client)
 
@@ -24,12 +26,19 @@ godwit_add_test(planned_stop_test SOURCES late_report_test.cc planned_stop_test.
 godwit_add_test(billing_test SOURCES billing_test.cc script_fixture.cc DEPS swarm_client)
 godwit_add_test(locations_test SOURCES locations_test.cc script_fixture.cc siblings_test.cc
                 DEPS swarm_client)
-godwit_add_test(catalog_check_test SOURCES catalog_check_test.cc catalog_dumps_test.cc DEPS swarm_client)
+godwit_add_test(catalog_check_test SOURCES ../old_core/catalog_check_test.cc catalog_dumps_test.cc
+                DEPS swarm_client)
+
+add_library(godwit_swarm_strict STATIC direct_reader.cc strict.cc)
+target_link_libraries(godwit_swarm_strict PUBLIC godwit_swarm_client)
+godwit_use_precompiled(godwit_swarm_strict)
+godwit_add_test(strict_test SOURCES strict_test.cc DEPS swarm_strict)
 
 godwit_add_program(godwit_swarm
   SOURCES backup_tool.cc bit_rot.cc disaster.cc lost_disks.cc main.cc member_change.cc nemesis.cc outsider.cc plan.cc run.cc
-          fleet.cc owners.cc store_faults.cc workload.cc
-  DEPS swarm_client allocator)
+          ../log_core/inspection.cc amnesia.cc fleet.cc one_store.cc owners.cc second_writer.cc store_faults.cc workload.cc
+  DEPS swarm_strict allocator)
+set_source_files_properties(../log_core/inspection.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # An unoptimised run takes seconds, so `scripts/test swarm` runs the fixed seeds in the light build.
 # The address sanitizer runs a few of them, which also shows that the results hold in another build.

@@ -19,29 +19,36 @@ const Variant kTwoSites{.stores = 2, .degrades = true, .coordination = Coordinat
 
 class AfterFailover : public ScriptedTest {
  protected:
-  GroupStatus status() { return primary_node().group->status(); }
+  GroupStatus status() { return primary_node().replicas().status(); }
 
   /// Returns the number of conflicts in the status and the metrics of all nodes.
   std::uint64_t conflict_alerts() {
     wait(cluster_.options().timeouts.health_check_interval + 1s);
     std::uint64_t alerts = 0;
     for (const sim::Cluster::Node& node : cluster_.nodes())
-      alerts += node.group->status().conflicts + node.group->status().set_aside +
-                node.group->metrics().conflicts_detected;
+      alerts += node.replicas().status().conflicts + node.replicas().status().set_aside +
+                primary_role(node).metrics().conflicts_detected;
     return alerts;
+  }
+  /// Returns true if the last failover is known to have lost nothing.
+  bool is_lossless() {
+    bool verdict = false;
+    for (const Incident& each : status().incidents) {
+      if (each.kind == IncidentKind::failover) verdict = each.is_lossless;
+    }
+    return verdict;
   }
 };
 
 class CleanFailover : public AfterFailover {
  protected:
   void expect_quiet_return() {
-    EXPECT_TRUE(
-        until([this] { return !status().last_move.value_or(LastMove()).may_lack_commits; }));
+    EXPECT_TRUE(until([this] { return is_lossless(); }));
     bring_back();
     EXPECT_EQ(conflict_alerts(), 0U);
     for (const auto& [time, message] : cluster_.moves())
       EXPECT_THAT(message, testing::Not(HasSubstr("at risk")));
-    const auto page = result_of(repair::review(context_, cluster_.node_of("a").stores(), {}));
+    const auto page = result_of(repair::review(context_, stores_of(cluster_.node_of("a")), {}));
     EXPECT_THAT(page.value().items, testing::Contains(testing::Field(
                                         &ReviewItem::reason, HasSubstr("never acknowledged"))));
   }
@@ -110,7 +117,7 @@ TEST_P(RefusedKeptVersion, needs_no_review_if_the_new_primary_has_a_hole_for_it)
 /// The second primary fails before its target holds a commit of the first.
 class SecondFailover : public AfterFailover {
  protected:
-  const GroupState& state() { return primary_node().group->role().state(); }
+  const GroupState& state() { return primary_role(primary_node()).role().state(); }
 
   void promote_b_with_an_inherited_commit() {
     settle();
@@ -213,7 +220,7 @@ TEST_P(LossyFailover, an_acknowledged_write_that_loses_raises_an_alert) {
   force_failover("b");
   put("later");
   wait(2s);
-  EXPECT_TRUE(status().last_move.value_or(LastMove()).may_lack_commits);
+  EXPECT_FALSE(is_lossless());
   bring_back();
   EXPECT_GT(conflict_alerts(), 0U);
 }
@@ -234,7 +241,7 @@ class AutomaticFailback : public AfterFailover {
     put(std::to_string(++writes_));
     reconnect_all();
     EXPECT_TRUE(until([this] {
-      return primary_node().stores().replicas().roster().of("a").standing == Standing::in_sync;
+      return stores_of(primary_node()).replicas().roster().of("a").standing == Standing::in_sync;
     }));
   }
   bool fails_back_within(Duration limit) {
@@ -248,7 +255,8 @@ class AutomaticFailback : public AfterFailover {
   }
   void switch_over(const std::string& to) {
     const MoveOptions options{.to = to};
-    const auto moved = result_of(cluster_.node_of("a").group->move_primary(context_, options));
+    const auto moved =
+        result_of(primary_role(cluster_.node_of("a")).move_primary(context_, options));
     EXPECT_TRUE(moved) << moved.error().to_string();
   }
   void restart_all() {
@@ -276,9 +284,9 @@ TEST_P(AutomaticFailback, a_relapse_doubles_the_wait_and_only_failovers_count_to
 
 TEST_P(AutomaticFailback, a_pause_postpones_the_failback) {
   lose_and_recover();
-  ASSERT_TRUE(result_of(cluster_.node_of("a").group->pause_failover(context_, true)));
+  ASSERT_TRUE(result_of(primary_role(cluster_.node_of("a")).pause_failover(context_, true)));
   EXPECT_FALSE(fails_back_within(2 * kCooldown));
-  ASSERT_TRUE(result_of(cluster_.node_of("a").group->pause_failover(context_, false)));
+  ASSERT_TRUE(result_of(primary_role(cluster_.node_of("a")).pause_failover(context_, false)));
   EXPECT_TRUE(fails_back_within(10s));
 }
 
@@ -299,7 +307,7 @@ TEST_P(AutomaticFailback, a_switchover_to_the_current_primary_cancels_the_failba
 
 TEST_P(AutomaticFailback, a_new_configured_primary_cancels_the_failback) {
   lose_and_recover();
-  primary_node().group->set_configured_primary(cluster_.primary());
+  primary_role(primary_node()).set_configured_primary(cluster_.primary());
   EXPECT_FALSE(fails_back_within(2 * kCooldown));
 }
 

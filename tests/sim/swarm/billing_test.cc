@@ -129,7 +129,7 @@ TEST_P(BilledDownloads, copied_bodies_give_their_space_back) {
   upload("k", {"part"});
   settle();
   wait(10s);
-  EXPECT_TRUE(primary_node().stores().replicas().home().body_space->reserve_entry(kMiB));
+  EXPECT_TRUE(stores_of(primary_node()).replicas().home().body_space->reserve_entry(kMiB));
 }
 
 INSTANTIATE_TEST_SUITE_P(

@@ -7,6 +7,8 @@ examples:
   scripts/swarm --seeds 1 200 --without joining,leaving
   scripts/swarm --fresh 3000 --with lost_disks
   scripts/swarm --fresh 1000 --with owners
+  scripts/swarm --fresh 5000 --with one_store
+  scripts/swarm --fresh 100 --with strict
   scripts/swarm --shrink 17          find the features and faults that seed 17 needs to fail
 
 To replay one seed, run build/release/tests/sim/swarm/godwit_swarm --seed N.
@@ -160,9 +162,10 @@ def check_simulator(simulator, runs):
     """Returns the faults of the simulation itself: nondeterminism, and paths that no seed takes."""
     problems = [f"seed {run.seed} gives another trace in a second run"
                 for run in runs[::100] if simulator.run(run.seed).trace != run.trace]
-    if len(runs) >= len(FIRST_SEEDS) and not simulator.without:
+    if len(runs) >= len(FIRST_SEEDS) and not simulator.without and "strict" not in runs[0].ingredients:
         taken = {mark for run in runs for mark in run.marks}
-        kind = "".join(f"_{name}" for name in ("lost_disks", "owners") if name in runs[0].ingredients)
+        kinds = ("one_store", "local_targets", "lost_disks", "owners", "second_writer", "directories")
+        kind = next((f"_{name}" for name in kinds if name in runs[0].ingredients), "")
         wanted = (HERE / f"coverage_marks{kind}.txt").read_text(encoding="utf-8").splitlines()
         problems += [f"never taken: {mark}" for mark in wanted if mark not in taken]
     return problems

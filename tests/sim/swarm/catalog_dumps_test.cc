@@ -3,6 +3,7 @@
 
 #include "replica/format/versioning.h"
 #include "replica/trust/marker_note.h"
+#include "sim/old_core/old_group.h"
 #include "sim/region.h"
 #include "sim/swarm/programs.h"
 #include "store/objects.h"
@@ -92,7 +93,7 @@ TEST_F(CatalogDumps, a_job_that_closes_during_its_first_scan_keeps_its_deletes) 
   begin(others, {"b"});
   kill();
   begin({{"x", ""}}, {"b"});
-  EXPECT_EQ(programs_.group().stores().replicas().home().health.health(), Health::unknown);
+  EXPECT_EQ(core_of(programs_.group()).stores->replicas().home().health.health(), Health::unknown);
   run(programs_.close());
   job({{"y", others["y"] = "2"}}, {"a"});
   job();
@@ -189,10 +190,10 @@ TEST_F(CatalogDumps, a_primary_that_returns_during_a_hold_keeps_its_deletes) {
   // After some of these pauses, the scan of the store precedes the end of the hold.
   for (Duration pause = 0ms; pause < 500ms; pause += 125ms) {
     begin({{"x", "1"}, {"kept", "1"}});
-    const std::string former = programs_.group().primary();
+    const std::string former = programs_.state().primary;
     run(programs_.close());
     begin({{"x", ""}}, {former});
-    const std::string successor = programs_.group().primary();
+    const std::string successor = programs_.state().primary;
     kill();
     begin({}, {successor});
     run(context_.sleep(pause));
@@ -333,7 +334,7 @@ TEST_F(CatalogDumpsWithASpare, a_delete_that_the_spare_has_missed_survives_a_kil
 TEST_F(CatalogDumpsWithASpare, a_target_that_returns_during_a_hold_keeps_its_deletes) {
   job({{"x", "1"}, {"kept", "1"}});
   begin({{"x", ""}}, {"a"});
-  const std::string successor = programs_.group().primary();
+  const std::string successor = programs_.state().primary;
   kill();
   begin({}, {"b", "c"});
   programs_.set_down({successor});
@@ -392,11 +393,11 @@ TEST_F(CatalogDumpsWithASpare, a_primary_of_an_unfinished_takeover_revives_no_de
   for (Duration pause = 20ms; pause < 200ms; pause += 20ms) {
     const std::string deleted = "x" + std::to_string(pause / 1ms);
     begin({{deleted, "1"}, {"kept", deleted}});
-    const std::string first = programs_.group().primary();
+    const std::string first = programs_.state().primary;
     run(context_.sleep(1s));
     kill();
     begin({}, {first});
-    const std::string second = programs_.group().primary();
+    const std::string second = programs_.state().primary;
     run(context_.sleep(pause));
     kill();
     begin({{deleted, ""}}, {second});
@@ -426,7 +427,7 @@ TEST_F(CatalogDumpsWithASpare, an_interrupted_refill_of_the_primary_deletes_noth
   for (Duration pause = 0ms; pause < 300ms; pause += 20ms) {
     SCOPED_TRACE(pause / 1ms);
     begin(objects);
-    const std::string primary = programs_.group().primary();
+    const std::string primary = programs_.state().primary;
     run(context_.sleep(2s));
     run(programs_.close());
     ASSERT_TRUE(world_.run(sim::remove_all(context_, programs_.store(primary))));
@@ -454,7 +455,7 @@ TEST_F(CatalogDumpsWithASpare, a_store_rejoins_only_with_the_commits_that_the_du
   programs_.options().round_trip = 400ms;
   begin({});
   const auto standing = [this] {
-    return programs_.group().stores().replicas().roster().of("c").standing;
+    return core_of(programs_.group()).stores->replicas().roster().of("c").standing;
   };
   EXPECT_EQ(standing(), Standing::behind);
   for (int i = 0; i < 5000 && standing() != Standing::in_sync; ++i) run(context_.sleep(10ms));
@@ -471,7 +472,7 @@ TEST_F(DeleteJournals, a_sync_delete_survives_a_kill_and_a_second_failover) {
   run(context_.sleep(2s));
   kill();
   begin({{"x", ""}}, {"a"});
-  const std::string successor = programs_.group().primary();
+  const std::string successor = programs_.state().primary;
   kill();
   job({{"y", "2"}}, {successor});
   job();
@@ -501,12 +502,13 @@ class DeletedVersions : public DeleteJournals {
     std::vector<std::string> ids;
     for (const std::string& value : values) {
       run(programs_.write("b/x", value));
-      const ObjectInfo info = run(programs_.group().head(context_, "b/x", {})).info;
+      const ObjectInfo info = run(programs_.group().objects().head(context_, "b/x", {})).info;
       ids.push_back(replica::Label::parse(info.label).id);
     }
     run(context_.sleep(1s));
     programs_.set_down({"c"});
-    run(programs_.group().apply(context_, "b/x", replica::DeleteVersion{ids.at(deleted)}, {}));
+    run(programs_.group().objects().apply(context_, "b/x", replica::DeleteVersion{ids.at(deleted)},
+                                          {}));
     kill();
     EXPECT_TRUE(world_.run(sim::remove_all(context_, programs_.store("a"))));
     job();
@@ -534,7 +536,7 @@ TEST_F(DeletedVersions, the_only_version_stays_deleted) {
 TEST_F(DeleteJournals, bind_a_later_async_job) {
   job({{"x", "1"}});
   begin({{"x", ""}}, {"a"});
-  const std::string successor = programs_.group().primary();
+  const std::string successor = programs_.state().primary;
   kill();
   programs_.options().mode = Mode::async;
   begin({{"y", "2"}}, {successor});
@@ -648,7 +650,7 @@ TEST_F(AsyncCatalogDumps, a_version_that_only_an_unreachable_store_holds_blocks_
   run(programs_.write("x", "2"));
   run(programs_.close(0s));
   begin({}, {"a"});
-  const std::string successor = programs_.group().primary();
+  const std::string successor = programs_.state().primary;
   run(programs_.close());
   begin({}, {"a", successor});
   EXPECT_EQ(test::run_task(world_, programs_.read("x")).value_or("an error"), "1");
@@ -693,9 +695,9 @@ class OverwrittenReplacement : public CatalogDumps {
     // Without its own dump, a infers no delete.
     run(remove_one(context_, programs_.store("a"), replica::kDumpKey));
     begin({}, down);
-    EXPECT_EQ(programs_.group().primary(), "a");
+    EXPECT_EQ(programs_.state().primary, "a");
     // A failed scan refuses listings only until its retry, which a single listing could miss.
-    const replica::Replica& primary = *programs_.group().stores().replicas().home().replica;
+    const replica::Replica& primary = *core_of(programs_.group()).stores->replicas().home().replica;
     for (int i = 0; i < 100 && !primary.readiness().lacks_objects; ++i) run(context_.sleep(10ms));
     EXPECT_FALSE(primary.readiness().lacks_objects);
     EXPECT_THAT(test::run_task(world_, programs_.list()).value_or(Stores()),

@@ -7,7 +7,6 @@
 
 #include "http/url.h"
 #include "objects/protocol/xml.h"
-#include "repair/restore.h"
 
 namespace godwit::swarm {
 namespace {
@@ -196,7 +195,7 @@ Task<std::optional<objects::Bucket>> watched_bucket(objects::Buckets& buckets,
                                                     const std::string& name) {
   GODWIT_CO_TRY(const auto settings, to_result(co_await buckets.settings(name)));
   if (!settings || !settings->notifications) co_return std::nullopt;
-  co_return to_result(co_await buckets.find(name, "restore"));
+  co_return to_result(co_await buckets.find(name, std::string("restore")));
 }
 
 /// Makes the cluster look for failovers now, because the nodes report them only after a delay.
@@ -229,10 +228,10 @@ asio::awaitable<Response> Client::send(Node& node, Request request) {
   if (!node.is_up) co_return Response();
   Operation operation{.request = std::move(request), .start = now(), .is_final = is_final_};
   const Request& sent = operation.request;
-  const auto primary = [&node] { return node.group ? ">" + node.group->primary() : ""; };
+  const auto primary = [&node] { return node.state() ? ">" + node.state()->primary : ""; };
   const std::string first_primary = primary();
   date_failovers(cluster_);
-  if (node.group) operation.epoch = node.group->role().epoch();
+  if (node.state() != nullptr) operation.epoch = node.state()->epoch;
   ++node.calls;
   if (sent.verb == Verb::restore) {
     operation.response = co_await restore(node, sent);
@@ -369,8 +368,7 @@ asio::awaitable<Response> Client::restore(Node& node, const Request& request) {
   const objects::FindBucket find = [&](const std::string& /*key*/) {
     return watched_bucket(node.gateway->registry().buckets(), request.bucket);
   };
-  const auto report =
-      co_await repair::restore(context, node.replicas(), node.stores(), options, find);
+  const auto report = co_await node.group->archive().restore(context, options, find);
   if (!report || report->steps.empty()) co_return Response{Status::declined, "nothing to restore"};
   const RestoreStep& step = report->steps.front();
   if (step.error) co_return outcome_of(*step.error);

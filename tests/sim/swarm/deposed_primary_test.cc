@@ -63,9 +63,9 @@ TEST_P(DeletedMarker, stays_deleted_if_the_primary_fails_before_it_removes_the_r
   while (!holds("b", "docs/k", "uncovered")) ASSERT_TRUE(until_changed("b"));
   // The store copies the version from its own history, before it has the cut.
   const catalog::ReplicaState& target =
-      cluster_.node_of("b").stores().replicas().home().replica->self();
+      stores_of(cluster_.node_of("b")).replicas().home().replica->self();
   const catalog::ReplicaState& source =
-      cluster_.node_of("a").stores().replicas().home().replica->self();
+      stores_of(cluster_.node_of("a")).replicas().home().replica->self();
   const catalog::Dot undelete{source.id, source.counter};
   for (int waits = 0; !target.cut.timeline->includes(undelete); ++waits) {
     ASSERT_LT(waits, 5000);

@@ -25,6 +25,8 @@ class Disaster {
   /// primary, and starts the targets. Returns a violation if one of them takes over.
   [[nodiscard]] asio::awaitable<std::optional<Violation>> leave_only_stale_sites();
 
+  /// Returns the client that observes the outage.
+  [[nodiscard]] const Client& client() const { return client_; }
   /// Returns the stores that `strike` has destroyed.
   [[nodiscard]] const sim::Cluster::Names& victims() const { return victims_; }
   /// Returns true if the survivors satisfy the mode of every group.

@@ -135,7 +135,7 @@ TEST_P(ForcedFailover, a_hidden_protection_that_a_later_change_replaces_is_liste
   force_failover("b");
   ASSERT_EQ(set_versioning("Suspended"), "200");
   bring_back();
-  const auto page = result_of(repair::review(context_, cluster_.node_of("b").stores(), {}));
+  const auto page = result_of(repair::review(context_, stores_of(cluster_.node_of("b")), {}));
   EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::kind, ReviewKind::set_aside)));
 }
 
@@ -192,7 +192,7 @@ class ThirdEpoch : public ScriptedTest {
     const MoveOptions forced{.kind = MoveKind::failover, .to = third.name};
     EXPECT_TRUE(until([&] {
       return cluster_.primary() == third.name ||
-             result_of(third.group->move_primary(context_, forced));
+             result_of(primary_role(third).move_primary(context_, forced));
     }));
     run(cluster_.start(second));
     wait(5s);
@@ -269,7 +269,7 @@ class StaleSettings : public ScriptedTest {
                            replica::Operation operation) {
     const WriteParams options;
     return result_of(
-        cluster_.node_of(store).group->apply(context_, key, std::move(operation), options));
+        primary_role(cluster_.node_of(store)).apply(context_, key, std::move(operation), options));
   }
 };
 INSTANTIATE_TEST_SUITE_P(, StaleSettings, Values(Variant{Mode::semi_sync}, Variant{Mode::async, 2}),
@@ -339,7 +339,7 @@ TEST_P(RacedCondition, is_not_reported_as_false_if_the_etag_still_matches) {
   put("same");
   settle();
   // A distant store leaves time between the reading of the ETag and the write.
-  ASSERT_TRUE(result_of(primary_node().group->move_primary(context_, {.to = "b"})));
+  ASSERT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, {.to = "b"})));
   for (const std::string content : {"whole", "in parts*"}) {
     // The conditional put succeeds if it wins the race, so repeat the race until the put loses.
     std::string error;
@@ -373,17 +373,17 @@ TEST_P(FailedPut, never_appears_but_can_be_restored_from_the_review_list) {
   EXPECT_TRUE(holds("a", "docs/k", "good"));
 
   sim::Cluster::Node& former = cluster_.node_of("a");
-  const auto items = result_of(repair::review(context_, former.stores(), {})).value().items;
+  const auto items = result_of(repair::review(context_, stores_of(former), {})).value().items;
   ASSERT_THAT(items, ElementsAre(Field(&ReviewItem::key, "docs/k")));
-  ASSERT_TRUE(result_of(repair::resolve(context_, former.replicas(), former.stores(), items[0].id,
-                                        ReviewAction::restore)));
+  ASSERT_TRUE(result_of(repair::resolve(context_, primary_role(former), stores_of(former),
+                                        items[0].id, ReviewAction::restore)));
   EXPECT_EQ(send_unjudged({"GET", "/docs/k"}).body, "failed");
 }
 
 class SecondFailover : public ScriptedTest {
  protected:
   void set_workers(const std::string& store, std::size_t workers) {
-    ASSERT_TRUE(cluster_.node_of(store).stores().set_workers(store, workers));
+    ASSERT_TRUE(stores_of(cluster_.node_of(store)).set_workers(store, workers));
   }
   /// Lets the primary roll back the writes of "a", and replaces that primary before any target has
   /// copied the result. The next primary meets the writes of "a" first.
@@ -436,9 +436,9 @@ TEST_P(SecondFailover, a_switchover_waits_for_the_rollback) {
   reconnect_all();
   wait(10s);
   const MoveOptions back{.to = "a"};
-  EXPECT_FALSE(result_of(primary_node().group->move_primary(context_, back)));
+  EXPECT_FALSE(result_of(primary_role(primary_node()).move_primary(context_, back)));
   set_workers(second, 1);
-  EXPECT_TRUE(result_of(primary_node().group->move_primary(context_, back)));
+  EXPECT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, back)));
   bring_back();
   EXPECT_EQ(read(), "good");
 }
@@ -455,9 +455,9 @@ TEST_P(SecondFailover, a_switchover_waits_for_the_rollback_of_an_earlier_primary
   reconnect_all();
   wait(10s);
   const MoveOptions back{.to = "a"};
-  EXPECT_FALSE(result_of(primary_node().group->move_primary(context_, back)));
+  EXPECT_FALSE(result_of(primary_role(primary_node()).move_primary(context_, back)));
   set_workers(third, 1);
-  EXPECT_TRUE(result_of(primary_node().group->move_primary(context_, back)));
+  EXPECT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, back)));
   bring_back();
   EXPECT_EQ(read(), "good");
 }
@@ -472,7 +472,7 @@ TEST_P(SecondFailover, does_not_finish_a_delete_that_a_crash_left_in_doubt) {
   ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
   ASSERT_EQ(read(), "good");
   run(cluster_.start(cluster_.node_of("a")));
-  const group::Roster& roster = primary_node().stores().replicas().roster();
+  const group::Roster& roster = stores_of(primary_node()).replicas().roster();
   ASSERT_TRUE(until([&] { return roster.of("a").standing == Standing::in_sync; }, 20s));
   force_failover("a");
   wait(2min);
@@ -494,7 +494,7 @@ TEST_P(DeletedBucket, stays_deleted_when_the_former_primary_returns_with_a_put) 
   bring_back();
   EXPECT_THAT(send_unjudged({"GET", "/"}).elements("Name"), testing::IsEmpty());
   EXPECT_EQ(read(), "NoSuchBucket");
-  const auto page = result_of(repair::review(context_, primary_node().stores(), {}));
+  const auto page = result_of(repair::review(context_, stores_of(primary_node()), {}));
   EXPECT_THAT(page.value().items, Contains(Field(&ReviewItem::key, "docs/k")));
   must({Verb::create_bucket, "docs"});
   EXPECT_EQ(read(), "NoSuchKey");
@@ -511,13 +511,13 @@ TEST_P(ReturningTarget, acknowledges_a_version_only_with_its_history) {
   interrupt({Verb::put, "docs", "other", "", "failed"});
   // The former primary stays fenced, and receives only pushes, while neither feed is applied.
   for (const char* const store : {"a", "b"})
-    ASSERT_TRUE(primary_node().stores().set_workers(store, 0));
+    ASSERT_TRUE(stores_of(primary_node()).set_workers(store, 0));
   reconnect_all();
   ASSERT_TRUE(
       until([this] { return send({Verb::put, "docs", "k", "", "second"}).status == Status::ok; }));
   EXPECT_TRUE(holds("a", replica::version_key("docs/k", first), "first"));
   for (const char* const store : {"a", "b"})
-    ASSERT_TRUE(primary_node().stores().set_workers(store, 1));
+    ASSERT_TRUE(stores_of(primary_node()).set_workers(store, 1));
 }
 
 class VersionedKey : public ScriptedTest {};

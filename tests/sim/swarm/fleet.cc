@@ -10,11 +10,10 @@
 #include "coordination/ownership.h"
 #include "gateway/gateway.h"
 #include "http/inlet.h"
-#include "node/core/settings.h"
 #include "node/stores/hosting.h"
-#include "peers/links.h"
 #include "peers/tunnel_server.h"
 #include "replica/format/marker.h"
+#include "sim/core.h"
 #include "sim/region.h"
 #include "store/layers/etag_fence.h"
 #include "store/layers/shard_view.h"
@@ -120,26 +119,21 @@ class Fleet::OwnedShard {
   }
 
   Task<void> open(peers::TunnelClient& tunnels) {
-    std::vector<group::ReplicaStore> own;
-    own.push_back({machine_.region, machine_.region, reach_store()});
-    GODWIT_CO_TRY(auto stores,
-                  co_await group::Group::open(context_, catalog_, group_options(), std::move(own)));
-    primary::PrimaryReplicaOptions roles{.first = first_primary(),
-                                         .failover = {.cooldown = {}, .max_per_day = 1000},
-                                         .nodes = links_.nodes(),
-                                         .has_shared_coordinator = true};
-    roles.expects_takeover = [this](const std::string& region) {
-      return !hosting_.owners->candidates_in(region).empty();
-    };
-    roles.offer_to_region = std::bind_front(&node::Hosting::offer_shard, &hosting_, kFleetGroup);
-    GODWIT_CO_TRY(group_, co_await primary::PrimaryReplica::open(
-                              context_, *coordinator_, std::move(roles), std::move(stores)));
-    group_->events().subscribe([this](const Event& event) {
+    sim::GroupSetup setup{.config = config(),
+                          .engine = catalog_,
+                          .to_nodes = to_owners_,
+                          .log = log_,
+                          .background = context_,
+                          .hosting = hosting_,
+                          .coordinator = coordinator_.get(),
+                          .has_shared_coordinator = true,
+                          .is_shared = true};
+    setup.hosting.listen = doors_.at(Door::peers).factory();
+    setup.local_stores[machine_.region] = reach_store();
+    GODWIT_CO_TRY(group_, co_await sim::open_group(context_, std::move(setup)));
+    group_->objects().events().subscribe([this](const Event& event) {
       if (event.type == EventType::primary_moved) fleet_.has_failed_over_ = true;
     });
-    GODWIT_CO_CHECK(
-        links_.listen({.listen = doors_.at(Door::peers).factory(), .path = hosting_.shard.path()},
-                      {group_->stores(), group_.get()}));
     GODWIT_CO_CHECK(open_gateway(tunnels));
     is_open_ = true;
     co_return Result<void>();
@@ -148,11 +142,8 @@ class Fleet::OwnedShard {
   asio::awaitable<void> close() {
     is_open_ = false;
     if (gateway_) co_await gateway_->stop(1s);
-    const Context draining = context_.with_timeout(500ms);
-    co_await links_.drain(draining);
-    co_await links_.stop_listening();
+    if (group_ && hosting_.has_successor()) co_await group_->shutdown().hand_over(0s);
     if (group_) std::ignore = co_await group_->close();  // fails after the tenure
-    co_await links_.stop();
     (co_await to_owners_.close()).value();
   }
 
@@ -160,7 +151,7 @@ class Fleet::OwnedShard {
   [[nodiscard]] http::Inlet& door(Door name) { return doors_.at(name); }
   [[nodiscard]] bool is_well() const {
     if (!is_open_ || !is_owner_()) return false;
-    const GroupStatus status = group_->status();
+    const GroupStatus status = group_->objects().status();
     return status.primary_health == Health::healthy &&
            std::ranges::all_of(status.targets, [](const TargetStatus& target) {
              return target.health == Health::healthy && target.standing == Standing::in_sync;
@@ -168,34 +159,22 @@ class Fleet::OwnedShard {
   }
 
  private:
-  [[nodiscard]] const std::string& first_primary() const {
-    return fleet_.options_.regions.begin()->first;
-  }
-
-  [[nodiscard]] std::vector<peers::RemoteOptions> other_regions() const {
-    GroupConfig config{{.name = kFleetGroup}};
+  [[nodiscard]] GroupConfig config() const {
+    GroupConfig config{{.name = kFleetGroup,
+                        .data_dir = fmt::format("/data-{}-{}", machine_.name, hosting_.shard.index),
+                        .region = machine_.region,
+                        .mode = fleet_.options_.mode,
+                        .on_insufficient_acks = fleet_.options_.on_insufficient_acks,
+                        .diverged_writes = DivergedWrites::review,
+                        .failover = {.cooldown = {}, .max_per_day = 1000}}};
+    config.configured_primary = fleet_.options_.regions.begin()->first;
     for (const auto& [region, nodes] : fleet_.options_.regions) {
-      if (region == machine_.region) continue;
       const std::string host = OwnerDirectory::host_of(region, hosting_.shard.index);
+      const std::string url = "http://" + host + hosting_.shard.path();
       config.stores.push_back(
-          {.name = region, .region = region, .node = "http://" + host + hosting_.shard.path()});
+          {.name = region, .region = region, .node = region == machine_.region ? "" : url});
     }
-    return node::remote_replicas_of(config).value();
-  }
-
-  [[nodiscard]] group::GroupOptions group_options() const {
-    group::GroupOptions options{
-        .group = kFleetGroup,
-        .region = machine_.region,
-        .data_dir = fmt::format("/data-{}-{}", machine_.name, hosting_.shard.index),
-        .is_shared = true,
-        .topology = Topology::primary_replica,
-        .mode = fleet_.options_.mode,
-        .on_insufficient_acks = fleet_.options_.on_insufficient_acks,
-        .remote = links_.peers(),
-        .log = &log_};
-    options.primary = options.configured_primary = first_primary();
-    return options;
+    return config;
   }
 
   std::unique_ptr<Store> reach_store() {
@@ -218,13 +197,12 @@ class Fleet::OwnedShard {
                            .cluster_secret = "the secret of the simulated cluster"};
     config.keys.push_back({kFleetKey, kFleetSecret, {"*"}, {"*"}, {"*"}, {"*"}});
     objects::Groups groups;
-    groups.emplace(kFleetGroup,
-                   objects::Group{.replicas = group_.get(),
-                                  .context = context_,
-                                  .region = machine_.region,
-                                  .timeout = 60s,
-                                  .has_primary = true,
-                                  .failures = &group_->stores().replicas().failures()});
+    groups.emplace(kFleetGroup, objects::Group{.replicas = &group_->objects(),
+                                               .context = context_,
+                                               .region = machine_.region,
+                                               .timeout = 60s,
+                                               .has_primary = true,
+                                               .failures = &group_->failures()});
     gateway_ =
         std::make_unique<gateway::Gateway>(world_, std::move(config), std::move(groups), log_);
     GODWIT_CHECK(gateway_->join_shards(hosting_.shard, tunnels, doors_.at(Door::shards).factory()));
@@ -252,9 +230,7 @@ class Fleet::OwnedShard {
       hosting_.shard.path());
   Wire wire_{fleet_, machine_, is_owner_};
   OwnerTransport to_owners_{world_, wire_, *hosting_.owners};
-  peers::Links links_{
-      world_, {to_owners_, to_owners_}, {.store = machine_.region}, other_regions()};
-  std::unique_ptr<primary::PrimaryReplica> group_;
+  std::unique_ptr<sim::SimGroup> group_;
   std::unique_ptr<gateway::Gateway> gateway_;
 };
 

@@ -24,7 +24,7 @@ class FarNodeTest : public ScriptedTest {
   void SetUp() override {
     ScriptedTest::SetUp();
     // The simulator gives each process a random read preference.
-    while (!far().group->requests()->should_forward(group::RequestKind::download)) {
+    while (!primary_role(far()).requests()->should_forward(group::RequestKind::download)) {
       run(cluster_.stop(far()));
       run(cluster_.start(far()));
       settle();
@@ -160,7 +160,7 @@ TEST_P(FarFailover, a_completion_continues_through_a_switchover) {
     start_at_far(prepare_upload(body));
     wait(delay);
     const MoveOptions options{.to = cluster_.primary() == "a" ? "c" : "a"};
-    EXPECT_TRUE(result_of(primary_node().group->move_primary(context_, options)));
+    EXPECT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, options)));
     EXPECT_EQ(finish_at_far().summary(), "200");
     EXPECT_EQ(content(), body);
     settle();
@@ -217,7 +217,7 @@ TEST_P(FarFence, a_slow_request_outlasts_its_first_permit) {
 }
 
 TEST_P(FarFence, a_node_executes_requests_itself_if_the_primary_has_no_gateway) {
-  cluster_.node_of("a").group->requests()->set_handler(nullptr);
+  primary_role(cluster_.node_of("a")).requests()->set_handler(nullptr);
   EXPECT_EQ(at_far({"PUT", "/docs/new", "body", {{"if-none-match", "*"}}}).summary(), "200");
   EXPECT_EQ(at_far({"GET", "/docs/new"}).body, "body");
 }

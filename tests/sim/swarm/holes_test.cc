@@ -90,7 +90,7 @@ class OnlyBody : public RefusedKey {
   std::string name_of_kept_body() {
     const std::string key = "docs/k";
     const auto row =
-        result_of(primary_node().stores().replicas().peer("a")->read_key(context_, key));
+        result_of(stores_of(primary_node()).replicas().peer("a")->read_key(context_, key));
     const std::string body = replica::body_id(key, row.value().record.versions.at(0));
     return replica::hole_body_key(key, body);
   }
@@ -98,7 +98,7 @@ class OnlyBody : public RefusedKey {
   /// Starts to put "second", and returns when "b" has the hole but "a" does not know that yet.
   void start_first_hole() {
     start({Verb::put, "docs", "k", "", "second"});
-    const replica::Peer& target = *cluster_.node_of("b").stores().replicas().peer("b");
+    const replica::Peer& target = *stores_of(cluster_.node_of("b")).replicas().peer("b");
     EXPECT_TRUE(until([&] { return target.self().holes > 0; }));
   }
   asio::awaitable<void> isolate_a_after(Duration delay) {
@@ -167,7 +167,7 @@ TEST_P(OnlyBody, is_kept_by_a_restarted_primary_without_a_report) {
   run(cluster_.kill(cluster_.node_of("a"), Crash::process));
   run(cluster_.start(cluster_.node_of("a")));
   const replica::ReplicaCore& core =
-      cluster_.node_of("a").stores().replicas().home().replica->cuts().core();
+      stores_of(cluster_.node_of("a")).replicas().home().replica->cuts().core();
   EXPECT_TRUE(replica::may_fail_over_to_hole(core, "docs/k"));
 }
 
@@ -232,8 +232,9 @@ TEST_P(SilentSource, is_not_awaited_again_after_a_refusal) {
   set_reachable("b", false);
   put("second");
   const std::string key = "docs/k";
-  const auto row = result_of(primary_node().stores().replicas().peer("c")->read_key(context_, key));
-  auto& replicas = cluster_.node_of("b").stores().replicas();
+  const auto row =
+      result_of(stores_of(primary_node()).replicas().peer("c")->read_key(context_, key));
+  auto& replicas = stores_of(cluster_.node_of("b")).replicas();
   replica::Replica& target = *replicas.find("b").value()->replica;
   replica::Peer& source = *replicas.peer("c");
   ASSERT_TRUE(until([&] { return !source.last_error().empty(); }));

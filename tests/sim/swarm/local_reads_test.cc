@@ -70,7 +70,7 @@ TEST_P(StaleReads, cost_no_round_trip_and_end_during_a_partition) {
 
 TEST_P(StaleReads, every_node_reports_the_round_trip_and_the_local_reads_of_each_target) {
   for (const sim::Cluster::Node& node : cluster_.nodes()) {
-    for (const TargetStatus& target : node.group->status().targets) {
+    for (const TargetStatus& target : node.replicas().status().targets) {
       EXPECT_GE(target.round_trip, kRoundTrip) << node.name << " on " << target.name;
       EXPECT_LT(target.round_trip, 2 * kRoundTrip);
       EXPECT_TRUE(target.reads_locally);
@@ -178,7 +178,7 @@ TEST_P(LeasedReads, cost_no_round_trip_and_show_each_acknowledged_write) {
   EXPECT_LT(time_for("b", {"GET", "/docs/k"}), kRoundTrip);
   EXPECT_LT(time_for("b", {"HEAD", "/docs/k"}), kRoundTrip);
   EXPECT_GE(time_for("b", {"GET", "/docs?list-type=2"}), kRoundTrip);
-  for (const TargetStatus& target : primary_node().group->status().targets)
+  for (const TargetStatus& target : primary_node().replicas().status().targets)
     EXPECT_TRUE(target.reads_locally);
   for (const char* const content : {"second", "third"}) {
     put(content);
@@ -188,7 +188,7 @@ TEST_P(LeasedReads, cost_no_round_trip_and_show_each_acknowledged_write) {
 
 TEST_P(LeasedReads, end_before_a_pause_lets_writes_commit_without_the_holder) {
   set_reachable("b", false);
-  ASSERT_TRUE(result_of(primary_node().group->pause_target(context_, "b")));
+  ASSERT_TRUE(result_of(primary_role(primary_node()).pause_target(context_, "b")));
   expect_no_stale_read();
   EXPECT_GT(world_.marks().count("a change of the members waits for a read lease"), 0U);
 }

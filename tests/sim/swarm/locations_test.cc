@@ -18,7 +18,7 @@ class Locations : public ScriptedTest {
  protected:
   /// Does only the first step of a creation.
   void create_without_pointer(const replica::CreateBucket& request) {
-    ASSERT_TRUE(result_of(primary_node().group->apply(context_, "new/", request, {})));
+    ASSERT_TRUE(result_of(primary_role(primary_node()).apply(context_, "new/", request, {})));
   }
 
   /// Gives the name "new" to a bucket in another group while "c" is frozen. Returns the status of
@@ -86,7 +86,7 @@ TEST_P(Locations, a_name_that_has_moved_does_not_look_deleted) {
 TEST_P(Locations, an_idle_group_reports_no_lag_after_a_power_loss) {
   sim::Cluster::Node& node = cluster_.node_of("c");
   const auto has_no_lag = [&] {
-    const GroupStatus status = node.home.group->status();
+    const GroupStatus status = node.home.replicas().status();
     return std::ranges::all_of(status.targets, &TargetStatus::caught_up);
   };
   for (int round = 0; round < 4; ++round) {

@@ -8,6 +8,7 @@
 
 #include "sim/linearizability.h"
 #include "sim/swarm/dice.h"
+#include "sim/swarm/inspection.h"
 #include "sim/swarm/programs.h"
 
 namespace godwit::swarm {
@@ -98,6 +99,7 @@ class JobSeries {
     programs_.set_down(job_.down);
     programs_.kill_at(job_.kill_at);
     job_deletes_.clear();
+    job_writes_.clear();
     const Result<void> started = co_await programs_.start();
     require("start", started, must_read());
     if (started) {
@@ -111,12 +113,13 @@ class JobSeries {
     if (is_finished) finished_deletes_.merge(job_deletes_);
     were_in_sync_ = is_finished && job_.down.empty() && job_.drain_for > 0s;
     is_founded_ |= were_in_sync_;
+    if (were_in_sync_) co_await judge_closed_job();
   }
 
   asio::awaitable<void> work() {
     Dice dice{plan_.seed, job_.number, 2};
-    story_.add(fmt::format("the primary is {} in epoch {}{}", programs_.group().primary(),
-                           programs_.group().role().epoch(), is_held() ? ", on hold" : ""));
+    story_.add(fmt::format("the primary is {} in epoch {}{}", programs_.state().primary,
+                           programs_.state().epoch, is_held() ? ", on hold" : ""));
     if (is_held()) world_.mark("a job serves only reads");
     if (dice.chance(50) && plan_.has(Ingredient::forced_failover) && is_held()) {
       story_.add("the job fails over");
@@ -172,7 +175,10 @@ class JobSeries {
   // The calls of a job.
 
   /// Returns true while the job refuses writes. Its reads may then be stale.
-  [[nodiscard]] bool is_held() { return programs_.group().role().hold().has_value(); }
+  [[nodiscard]] bool is_held() {
+    const std::optional<Refusal> refusal = programs_.group().objects().status().refusal;
+    return refusal && refusal->awaits_failover;
+  }
 
   void record(const std::string& key, Call call) {
     call.details = fmt::format("job {} {}", job_.number, call.details);
@@ -193,6 +199,8 @@ class JobSeries {
       if (!written) call.details = written.error().to_string();
     }
     record(key, call);
+    job_writes_.erase(key);
+    if (call.is_acknowledged_write()) co_await judge_save(key, value);
     co_return call.is_acknowledged_write();
   }
 
@@ -220,6 +228,49 @@ class JobSeries {
   }
 
   // The judge.
+
+  /// Returns the number of stores in which a direct reader finds `value`. Checks every body that
+  /// the reader sees.
+  asio::awaitable<std::size_t> count_plain_copies(std::string key, std::string value) {
+    std::size_t copies = 0;
+    for (const std::string& store : programs_.options().stores) {
+      Contents objects = (co_await programs_.contents(store)).value();
+      for (const auto& [name, body] : objects) {
+        const auto calls = history_.find(name);
+        const auto has_sent = [&](const Call& call) {
+          return call.is_write() && call.value == body;
+        };
+        if (calls == history_.end() || body.empty() ||
+            std::ranges::none_of(calls->second, has_sent))
+          violate("a plain object has a body that no job wrote to its key", name + " in " + store);
+      }
+      if (objects[key] == value) ++copies;
+    }
+    co_return copies;
+  }
+
+  /// Returns the fewest stores that a write can have waited for.
+  [[nodiscard]] std::size_t counted_stores() {
+    if (plan_.mode == Mode::async || plan_.has(Ingredient::degrade)) return 1;
+    if (plan_.mode == Mode::semi_sync) return 2;
+    // A `sync` write waits for the targets that are in sync, which an earlier fault may have
+    // reduced.
+    return were_in_sync_ && job_.down.empty() && is_undisturbed() ? plan_.stores : 1;
+  }
+
+  /// Checks that a write that has just returned is visible in the stores that the mode counts.
+  asio::awaitable<void> judge_save(std::string key, std::string value) {
+    job_writes_[key] = value;
+    if (co_await count_plain_copies(key, value) < counted_stores())
+      violate("a write has returned, but too few stores show it", key + " " + value);
+  }
+
+  asio::awaitable<void> judge_closed_job() {
+    for (const auto& [key, value] : job_writes_) {
+      if (co_await count_plain_copies(key, value) < plan_.stores)
+        violate("a job has closed, but a store does not show its write", key + " " + value);
+    }
+  }
 
   /// Checks the keys that `source` shows.
   void judge_backups(const std::set<std::string>& keys, std::string_view source) {
@@ -266,7 +317,7 @@ class JobSeries {
       const Contents other = (co_await programs_.contents(store)).value();
       if (other != objects)
         violate("the stores differ", fmt::format("a has {}; {} has {}", objects, store, other));
-      const Contents archive = (co_await programs_.contents(store, ".godwit/conflicts/")).value();
+      const Contents archive = (co_await programs_.contents(store, archive_folder())).value();
       for (const auto& [name, value] : archive) archived.insert(value);
     }
     std::set<std::string> keys;
@@ -284,6 +335,7 @@ class JobSeries {
   std::size_t values_ = 0;
   std::map<std::string, sim::KeyHistory> history_;
   std::map<std::string, sim::KeyHistory> stale_reads_;  ///< of the jobs that refuse writes
+  Contents job_writes_;  ///< the last write of each key in the current job, if acknowledged
   std::set<std::string> job_deletes_;       ///< the backups that the current job has deleted
   std::set<std::string> finished_deletes_;  ///< the same for all finished jobs
   bool were_in_sync_ = false;               ///< the previous job finished its copies to all stores

@@ -10,6 +10,8 @@
 #include "sim/swarm/lost_disks.h"
 #include "sim/swarm/owners.h"
 #include "sim/swarm/run.h"
+#include "sim/swarm/second_writer.h"
+#include "sim/swarm/strict.h"
 
 namespace {
 
@@ -60,6 +62,9 @@ Result<Plan> parse_arguments(std::span<const std::string_view> words) {
 Report run_any(const Plan& plan, Detail detail) {
   using godwit::swarm::Ingredient;
   if (plan.drawn.contains(Ingredient::lost_disks)) return run_with_lost_disks(plan, detail);
+  if (plan.drawn.contains(Ingredient::second_writer)) return run_with_second_writer(plan, detail);
+  if (plan.drawn.contains(Ingredient::strict))
+    return run_strictly(plan, godwit::swarm::Load::draw(plan.seed), detail);
   return plan.drawn.contains(Ingredient::owners) ? run_with_owners(plan, detail)
                                                  : run(plan, detail);
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/swarm/dice.h"
+#include "sim/swarm/inspection.h"
 
 namespace godwit::swarm {
 
@@ -64,7 +65,7 @@ asio::awaitable<void> MemberChange::advance() {
   if (Node& only = cluster_.nodes().front(); !plan_.has_node_per_store) {
     if (!only.is_up || only.world->is_frozen()) co_return;
     if (only.config != wanted_) co_return co_await reload(only);
-    if (only.stores().replicas().peer(leaving_) != nullptr) co_return;
+    if (sim::has_store(only.replicas().status(), leaving_)) co_return;
   }
   if (!leaving_.empty() && plan_.has_node_per_store) {
     Node& node = cluster_.node_of(leaving_);
@@ -89,9 +90,10 @@ asio::awaitable<void> MemberChange::advance() {
 /// replicated.
 bool MemberChange::move_clients() {
   for (Node& node : cluster_.nodes()) {
-    if (node.name == kJoiningStore && node.is_up &&
-        node.stores().replicas().home().replica->has_synced())
-      node.takes_clients = true;
+    if (node.name != kJoiningStore || !node.is_up || node.takes_clients) continue;
+    const GroupStatus status = node.replicas().status();
+    const TargetStatus* const own = sim::find_target(status, kJoiningStore);
+    node.takes_clients = own != nullptr && !own->sync;
   }
   if (leaving_.empty() || is_drained_) return true;
   Node& node = cluster_.node_of(leaving_);
@@ -108,9 +110,7 @@ bool MemberChange::move_clients() {
 bool MemberChange::holds_writes_at_risk(const std::string& group) const {
   if (!plan_.has_primary() || plan_.mode != Mode::async) return false;
   const Node& node = cluster_.node_of(cluster_.primary(group));
-  if (!node.is_up) return false;
-  const group::Seat seat = node.runner(group).stores().replicas().roster().of(leaving_);
-  return seat.is_former || (seat.standing == Standing::behind && !seat.is_leaving);
+  return node.is_up && may_hold_writes_at_risk(node.runner(group), leaving_);
 }
 
 asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) {
@@ -119,7 +119,7 @@ asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) 
   // A node that has restarted without the leaving store asks for that store in its config.
   for (Node& other : cluster_.nodes()) {
     if (!other.is_up || other.world->is_frozen() ||
-        other.runner(group).stores().replicas().peer(leaving_) != nullptr)
+        sim::has_store(other.runner(group).replicas().status(), leaving_))
       continue;
     sim::Cluster::Names stores = other.config;
     stores.insert(leaving_);
@@ -129,7 +129,7 @@ asio::awaitable<void> MemberChange::move_primary_away(const std::string& group) 
   const Duration timeout = 3s + 4 * cluster_.options().coordinator_delay;
   const Context context = Context(*node.world).with_timeout(timeout);
   const MoveOptions options{.patience = 1s};
-  if (co_await node.runner(group).group->move_primary(context, options))
+  if (co_await node.runner(group).group->failover().move_primary(context, options))
     story_.add("the operator switches over from " + leaving_);
 }
 
@@ -152,7 +152,7 @@ asio::awaitable<void> MemberChange::reload(Node& node) {
 bool MemberChange::is_dropped_everywhere(const std::string& group) const {
   return std::ranges::all_of(cluster_.nodes(), [&](const Node& node) {
     if (node.name == leaving_ || node.config.empty()) return true;
-    return node.is_up && node.runner(group).stores().replicas().peer(leaving_) == nullptr;
+    return node.is_up && !sim::has_store(node.runner(group).replicas().status(), leaving_);
   });
 }
 

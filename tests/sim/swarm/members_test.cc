@@ -18,10 +18,10 @@ using testing::Values;
 class MembersTest : public ScriptedTest {
  protected:
   sim::Cluster::Node& node(const std::string& store) { return cluster_.node_of(store); }
-  GroupStatus status_at(const std::string& store) { return node(store).group->status(); }
+  GroupStatus status_at(const std::string& store) { return node(store).replicas().status(); }
   /// Returns the standing of `store`, as the primary's node sees it.
   Standing standing(const std::string& store) {
-    return primary_node().stores().replicas().roster().of(store).standing;
+    return stores_of(primary_node()).replicas().roster().of(store).standing;
   }
   void kill(const std::string& store, Crash how) { run(cluster_.kill(node(store), how)); }
   void restart(const std::string& store) { run(cluster_.start(node(store))); }
@@ -67,7 +67,7 @@ TEST_P(TwoSites, switch_over_as_soon_as_status_shows_a_healthy_target) {
     wait(downtime);
     restart("b");
     ASSERT_TRUE(until(is_ready));
-    const auto planned = result_of(node("a").group->move_primary(context_, plan));
+    const auto planned = result_of(primary_role(node("a")).move_primary(context_, plan));
     ASSERT_TRUE(planned) << planned.error().to_string();
   }
 }
@@ -78,7 +78,7 @@ TEST_P(TwoSites, switch_over_to_a_named_target_before_the_primary_has_noticed_it
     kill("b", Crash::process);
     wait(downtime);
     restart("b");
-    const auto planned = result_of(node("a").group->move_primary(context_, plan));
+    const auto planned = result_of(primary_role(node("a")).move_primary(context_, plan));
     ASSERT_TRUE(planned) << planned.error().to_string();
   }
 }
@@ -226,7 +226,7 @@ TEST_P(SlowWitness, a_successor_waits_for_the_long_lease) {
   node("a").reaches_etcd = false;
   cluster_.options().coordinator_delay = {};
   ASSERT_TRUE(until([this] { return cluster_.primary() == "b"; }));
-  EXPECT_FALSE(node("a").group->receive({}).is_serving);
+  EXPECT_FALSE(primary_role(node("a")).receive({}).is_serving);
 }
 
 TEST_P(SlowWitness, the_lease_is_short_again_when_the_heartbeats_resume) {
@@ -321,7 +321,7 @@ TEST_P(ThreeSites, a_stopping_primary_does_not_wait_for_the_long_polls_of_its_ta
   for (int attempt = 0; attempt < 5; ++attempt) {
     wait(300ms);
     const Context brief = context_.with_timeout(100ms);
-    run(node("a").server->drain(brief));
+    run(core_of(node("a")).links->drain(brief));
     EXPECT_TRUE(brief.check());
   }
 }
@@ -347,7 +347,7 @@ TEST_P(Successor, is_not_chosen_while_the_targets_are_cut_off_from_each_other) {
   };
   set_blocked(true);
   for (const std::string absent : {"b", "c"}) {
-    ASSERT_TRUE(node(absent).stores().set_workers(absent, 0));
+    ASSERT_TRUE(stores_of(node(absent)).set_workers(absent, 0));
     cluster_.network().block("a", absent, true);
     must({Verb::put, "docs", "not-at-" + absent, "", "acknowledged"});
     wait(1s);
@@ -359,7 +359,7 @@ TEST_P(Successor, is_not_chosen_while_the_targets_are_cut_off_from_each_other) {
   for (const std::string absent : {"b", "c"}) EXPECT_NE(read("not-at-" + absent), "NoSuchKey");
   set_blocked(false);
   for (const std::string store : {"b", "c"})
-    ASSERT_TRUE(node(store).stores().set_workers(store, 1));
+    ASSERT_TRUE(stores_of(node(store)).set_workers(store, 1));
   ASSERT_TRUE(until([this] { return cluster_.primary() != "a"; }));
   for (const std::string absent : {"b", "c"}) EXPECT_EQ(read("not-at-" + absent), "acknowledged");
   cluster_.set_away("a", false);
@@ -370,10 +370,10 @@ INSTANTIATE_TEST_SUITE_P(, ResumedTarget, Values(Variant{.mode = Mode::sync, .st
                          PrintToStringParamName());
 
 TEST_P(ResumedTarget, is_not_promoted_before_it_has_the_writes_of_its_pause) {
-  ASSERT_TRUE(result_of(node("a").group->pause_target(context_, "b")));
+  ASSERT_TRUE(result_of(primary_role(node("a")).pause_target(context_, "b")));
   put("during the pause");
   cluster_.network().cut("b", true);
-  ASSERT_TRUE(result_of(node("a").group->resume_target(context_, "b")));
+  ASSERT_TRUE(result_of(primary_role(node("a")).resume_target(context_, "b")));
   kill("a", Crash::power);
   EXPECT_THAT(hold_at("b"), HasSubstr("b is behind"));
   restart("a");
@@ -409,12 +409,12 @@ class LeavingNode : public MembersTest {
     const MoveOptions options{.to = "b"};
     Result<MoveReport> moved;
     TaskGroup switchover(world_.executor());
-    switchover.spawn(store_result(node("a").group->move_primary(context_, options), moved));
+    switchover.spawn(store_result(primary_role(node("a")).move_primary(context_, options), moved));
     wait(1s);
     cluster_.options().coordinator_delay = {};  // only the pending request stays slow
     for (const std::string store : {"a", "c"})
       EXPECT_TRUE(result_of(cluster_.reconfigure(node(store), {"a", "c"})));
-    EXPECT_TRUE(until([this] { return !node("a").group->role().state().has("b"); }, 4s));
+    EXPECT_TRUE(until([this] { return !primary_role(node("a")).role().state().has("b"); }, 4s));
     set_delayed(false);
     run(switchover.join());
     ASSERT_FALSE(moved);
@@ -452,10 +452,10 @@ TEST_P(ReplacedTarget, is_not_dropped_while_it_is_being_promoted) {
   const MoveOptions options{.to = "b"};
   Result<MoveReport> moved;
   TaskGroup switchover(world_.executor());
-  switchover.spawn(store_result(node("a").group->move_primary(context_, options), moved));
+  switchover.spawn(store_result(primary_role(node("a")).move_primary(context_, options), moved));
   wait(500ms);
   cluster_.set_stalled("d", false);
-  EXPECT_TRUE(until([this] { return !node("a").group->role().state().has("b"); }, 4s));
+  EXPECT_TRUE(until([this] { return !primary_role(node("a")).role().state().has("b"); }, 4s));
   wait(200ms);
   cluster_.set_stalled("b", false);
   run(switchover.join());
@@ -465,7 +465,7 @@ TEST_P(ReplacedTarget, is_not_dropped_while_it_is_being_promoted) {
 }
 
 TEST_P(ReplacedTarget, stays_until_its_replacement_is_complete) {
-  const auto has_b = [this] { return node("a").stores().replicas().peer("b") != nullptr; };
+  const auto has_b = [this] { return stores_of(node("a")).replicas().peer("b") != nullptr; };
   put("old");
   cluster_.set_stalled("d", true);
   ASSERT_TRUE(result_of(cluster_.reconfigure(node("a"), {"a", "d"})));

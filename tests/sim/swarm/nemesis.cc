@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
-#include "sim/swarm/catalog_check.h"
+#include "sim/disk_image.h"
+#include "sim/swarm/inspection.h"
 #include "sim/swarm/operation.h"
 
 namespace godwit::swarm {
@@ -18,19 +20,6 @@ namespace {
 bool leaves_store_readable(Ingredient fault) {
   return fault == Ingredient::cut_from_etcd || fault == Ingredient::store_stalls ||
          fault == Ingredient::catalog_errors || fault == Ingredient::catalog_full;
-}
-
-/// Returns true if `target` follows no cuts, and a later write has overtaken one of its copies.
-bool is_out_of_order(sim::Cluster& cluster, const std::string& target) {
-  Catalogs catalogs;
-  catalog::ReplicaState state;
-  for (sim::Cluster::Node& node : cluster.nodes()) {
-    catalogs.merge(node.engine.contents());
-    if (!node.is_up || !node.group) continue;
-    if (const auto member = node.stores().replicas().find(target))
-      state = (*member)->replica->self();
-  }
-  return !state.cut.timeline && has_skipped_write(catalogs, state.id);
 }
 
 }  // namespace
@@ -52,44 +41,22 @@ Nemesis::Nemesis(World& world, const Plan& plan, sim::Cluster& cluster, Story& s
   });
 }
 
-/// A failover counts as forced if the new primary restarts without an in-sync store before the
-/// former primary has rejoined (docs/internals/rare-faults.md).
 void Nemesis::watch_leaving_store() {
-  for (Node& node : cluster_.nodes()) {
-    if (!node.is_up || !node.group || !node.stores().replicas().find(primary_)) continue;
-    const auto is_omitted = [&node](const MemberState& each) {
-      return each.is_in_sync() && node.stores().replicas().peer(each.name) == nullptr;
-    };
-    const auto& members = node.group->role().state().members;
-    if (std::ranges::any_of(members, &MemberState::is_former) &&
-        std::ranges::any_of(members, is_omitted))
-      are_failovers_clean_ = false;
-  }
+  if (omits_in_sync_store(cluster_, primary_)) are_failovers_clean_ = false;
 }
 
 /// With a third store, a new primary must read that store's changes, and then tell the coordinator.
 void Nemesis::watch_primary() {
-  if (std::exchange(primary_, cluster_.primary()) == cluster_.primary()) return;
+  if (std::exchange(primary_, cluster_.primary()) == cluster_.primary() || plan_.is_on_log())
+    return;
   const Duration takeover = 2s + 4 * cluster_.options().coordinator_delay;
   if (cluster_.stores().size() > 2 && now() + takeover > victim_returns_)
     are_failovers_clean_ = false;
-  // A target's copy that outlasts the takeover does not tell whether its write was acknowledged.
-  for (Node& node : cluster_.nodes()) {
-    if (!node.is_up || !node.group) continue;
-    for (const group::Member* const member : node.stores().replicas().members()) {
-      const bool is_source = node.group->role().state().member(member->name()).is_in_sync();
-      if (is_source && member->replica->is_target() && !member->replica->status().pending.empty())
-        are_failovers_clean_ = false;
-    }
-  }
-  if (!plan_.has(Ingredient::slow_transfers)) return;
+  if (has_pending_copy(cluster_)) are_failovers_clean_ = false;
   // A slow copy can keep the commits that a primary has inherited from its targets until the next
-  // failover. Its successor then has every commit only after it has read the former primary.
-  const auto is_needed = [](const MemberState& each) { return each.is_former && each.is_unmerged; };
-  for (const Node& node : cluster_.nodes()) {
-    if (node.group && std::ranges::any_of(node.group->role().state().members, is_needed))
-      are_failovers_clean_ = false;
-  }
+  // failover.
+  if (plan_.has(Ingredient::slow_transfers) && needs_former_primary(cluster_))
+    are_failovers_clean_ = false;
 }
 
 asio::awaitable<void> Nemesis::run() {
@@ -169,12 +136,12 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
            (plan_.has_node_per_store && fault != Ingredient::switchover &&
             &cluster_.node_of(each) == &node);
   });
-  const std::string other = dice.any_of(others);
+  const std::string other = plan_.has_one_store() ? "" : dice.any_of(others);
   switch (fault) {
     case Ingredient::switchover: co_await move_primary(node, {.to = other, .patience = 2s}); break;
     case Ingredient::stop: co_await cluster_.stop(node); break;
-    case Ingredient::kill: co_await cluster_.kill(node, Crash::process); break;
-    case Ingredient::power_loss: co_await cluster_.kill(node, Crash::power); break;
+    case Ingredient::kill: co_await crash(node, Crash::process, dice); break;
+    case Ingredient::power_loss: co_await crash(node, Crash::power, dice); break;
     case Ingredient::blackout: co_await lose_power_everywhere(); break;
     case Ingredient::takeover:
       co_await cluster_.kill(node, dice.chance(50) ? Crash::process : Crash::power);
@@ -213,7 +180,7 @@ asio::awaitable<void> Nemesis::inject(Ingredient fault, const std::string& store
   if (Node* const survivor = running_node_of(other);
       survivor != nullptr && cluster_.primary() == store) {
     // Only `catch_up_failover` promotes a store that is behind.
-    if (survivor->stores().replicas().roster().of(other).standing == Standing::in_sync)
+    if (survivor->state()->member(other).is_in_sync())
       co_await move_primary(*survivor, {.kind = MoveKind::failover, .to = other});
   }
 }
@@ -223,8 +190,8 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
                                                      const std::string& target, Dice& dice) {
   const std::vector<std::string> stores = member_change_.running_stores();
   // G3 does not cover a target that lacks a write which another target has acknowledged.
-  const bool may_have_gap =
-      plan_.mode == Mode::semi_sync && stores.size() > 2 && is_out_of_order(cluster_, target);
+  const bool may_have_gap = !plan_.is_on_log() && plan_.mode == Mode::semi_sync &&
+                            stores.size() > 2 && is_out_of_order(cluster_, target);
   for (const std::string& each : stores) set_isolated(each, true);
   set_isolated(primary, false);
   co_await wait_until(now() + dice.between(5s, 8s));
@@ -253,6 +220,39 @@ asio::awaitable<void> Nemesis::fail_over_in_catch_up(const std::string& primary,
   }
 }
 
+/// A directory writes an object without a pause, so only a crash between two calls of its disk can
+/// meet an unsynced file.
+asio::awaitable<void> Nemesis::crash(Node& node, Crash how, Dice& dice) {
+  ++crashes_;
+  if (double& late = cluster_.options().late; plan_.is_on_log() && late > 0 && dice.chance(50)) {
+    // The last writes of the process arrive after its death.
+    const double usual = std::exchange(late, 1);
+    co_await wait_until(now() + dice.between(0ms, 200ms));
+    late = usual;
+  }
+  if (!node.disk) co_return co_await cluster_.kill(node, how);
+  std::size_t calls_left = dice.below(dice.chance(70) ? 3 : 100);  // after a plain file has changed
+  const auto first = sim::plain_files_of(node);
+  bool has_changed = false;
+  ConditionVariable crashed;
+  node.disk->on_call([&] {
+    has_changed = has_changed || sim::plain_files_of(node) != first;
+    if (!node.is_up || !has_changed || calls_left-- > 0) return;
+    const auto before = sim::plain_files_of(node);
+    node.is_up = false;
+    node.disk->crash(how);
+    node.engine.crash(how);
+    crashed.notify_all();
+    if (sim::plain_files_of(node) != before)
+      world_.mark("a power loss undoes a change of a plain file");
+  });
+  const Context context = Context(world_).with_timeout(2s);
+  const auto waited = co_await crashed.wait_until(context, [&] { return !node.is_up; });
+  if (waited) world_.mark("a crash interrupts the work on a disk");
+  node.disk->on_call({});
+  co_await cluster_.kill(node, how);
+}
+
 void Nemesis::set_isolated(const std::string& store, bool is_isolated) {
   if (!plan_.has_node_per_store) return cluster_.set_away(store, is_isolated);
   cluster_.network().cut(cluster_.node_of(store).name, is_isolated);
@@ -276,7 +276,7 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
   const auto is_ready = [&] {
     const Node* const node = running_node_of(cluster_.primary());
     if (node == nullptr || cluster_.primary() == former) return false;
-    const GroupStatus status = node->group->status();
+    const GroupStatus status = node->replicas().status();
     for (const TargetStatus& target : status.targets) {
       if (target.name != former && target.caught_up && running_node_of(target.name) != nullptr)
         third = target.name;
@@ -290,7 +290,7 @@ asio::awaitable<void> Nemesis::replace_successor(std::string former, Duration en
   if (running_node_of(third) == nullptr || (crashes && running_node_of(third) == successor))
     co_return;
   // The store may have fallen behind during the reign. Only `catch_up_failover` promotes it then.
-  if (crashes && successor->group->role().state().member(third).is_behind()) co_return;
+  if (crashes && successor->state()->member(third).is_behind()) co_return;
   world_.mark("a successor is replaced before the former primary returns");
   if (!crashes) co_return co_await move_primary(*successor, {.to = third, .patience = 2s});
   story_.add("kill of the successor " + successor->name);
@@ -304,12 +304,54 @@ asio::awaitable<void> Nemesis::move_primary(Node& node, MoveOptions options) {
   co_await node.world->until_running();
   const Context context = Context(*node.world).with_timeout(10s);
   if (options.kind == MoveKind::failover) are_failovers_clean_ = false;
-  const auto moved = co_await node.group->move_primary(context, options);
+  const auto moved = co_await node.group->failover().move_primary(context, options);
   story_.add(fmt::format("the operator moves the primary at {}: {}", node.name,
                          moved ? "done" : moved.error().message()));
 }
 
+asio::awaitable<void> Nemesis::replace_process() {
+  Node& node = cluster_.nodes().front();
+  const Ingredient fault =
+      restarts_.any_of(std::array{Ingredient::stop, Ingredient::kill, Ingredient::power_loss});
+  first_fault_ = std::min(first_fault_, now());
+  story_.add(fmt::format("{} of {}", name_of(fault), node.name));
+  co_await inject(fault, node.name, restarts_);
+  after_fault_();
+  co_await restart(node);
+}
+
+asio::awaitable<void> Nemesis::crash_in_recovery(Node& node) {
+  lose_data_dir(node);
+  story_.add("start with an interrupted opening");
+  node.first_open_timeout = restarts_.between(1ms, 2s);
+  co_await cluster_.start(node);
+  co_await until_changed(node.name, 1 + restarts_.below(5), 10s);
+  story_.add("crash in the recovery");
+  co_await crash(node, restarts_.chance(50) ? Crash::process : Crash::power, restarts_);
+  after_fault_();
+}
+
+/// Usually empties the `data_dir`, or puts an earlier catalog there, if the plan has that fault.
+void Nemesis::lose_data_dir(Node& node) {
+  const bool is_lost = restarts_.chance(70);
+  // After the loss of its log, a store cannot tell an outdated catalog from the current one.
+  const bool is_restored =
+      restarts_.chance(30) && first_catalog_ && !plan_.has(Ingredient::folder_deleted);
+  if (!plan_.has(Ingredient::data_dir_lost)) return;
+  if (!first_catalog_) first_catalog_ = node.engine;
+  if (!is_lost) return;
+  const char* const event = is_restored ? "an outdated catalog returns" : "the data_dir is lost";
+  story_.add(event);
+  world_.mark(event);
+  sim::write_image(sim::disk_of(node), sim::data_dir_of(node), {});
+  node.engine = is_restored ? *first_catalog_ : kv::SimEngine([this] { return world_.random(); });
+  node.engine.faults() = {};
+}
+
 asio::awaitable<void> Nemesis::restart(Node& node) {
+  if (restarts_.chance(50) && plan_.has(Ingredient::crash_in_recovery))
+    co_await crash_in_recovery(node);
+  lose_data_dir(node);
   co_await cluster_.start(node);
   // A primary can drop an omitted store from the group's state before any store changes.
   if (plan_.has(Ingredient::leaving)) watch_leaving_store();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "sim/cluster.h"
@@ -25,6 +26,10 @@ class Nemesis {
   [[nodiscard]] asio::awaitable<void> run();
   /// Waits until the change of the members is complete. Returns false if it never completes.
   [[nodiscard]] asio::awaitable<bool> finish_member_change();
+  /// Ends the only node's process in any way, and starts another one.
+  [[nodiscard]] asio::awaitable<void> replace_process();
+  /// Returns the number of kills and power losses in a group of one store.
+  [[nodiscard]] std::size_t crashes() const { return crashes_; }
   /// Returns the time of the first fault or change of the members, or `Duration::max()`.
   [[nodiscard]] Duration first_fault() const { return first_fault_; }
   /// Returns false if a new primary may have met the former primary before it could record that it
@@ -43,12 +48,15 @@ class Nemesis {
                                              Dice& dice);
   [[nodiscard]] asio::awaitable<void> fail_over_in_catch_up(const std::string& primary,
                                                             const std::string& target, Dice& dice);
+  [[nodiscard]] asio::awaitable<void> crash(Node& node, Crash how, Dice& dice);
   void set_isolated(const std::string& store, bool is_isolated);
   [[nodiscard]] asio::awaitable<void> lose_power_everywhere();
   [[nodiscard]] asio::awaitable<void> replace_successor(std::string former, Duration end,
                                                         Dice dice);
   [[nodiscard]] asio::awaitable<void> move_primary(Node& node, MoveOptions options);
   [[nodiscard]] asio::awaitable<void> restart(Node& node);
+  [[nodiscard]] asio::awaitable<void> crash_in_recovery(Node& node);
+  void lose_data_dir(Node& node);
   [[nodiscard]] asio::awaitable<void> heal();
   [[nodiscard]] asio::awaitable<void> wait_until(Duration time);
   [[nodiscard]] Node* running_node_of(const std::string& store);
@@ -67,6 +75,9 @@ class Nemesis {
   std::string watched_store_;
   std::size_t changes_ = 0;  ///< of `watched_store_`
   ConditionVariable changed_;
+  Dice restarts_{plan_.seed, "restarts"};
+  std::optional<kv::SimEngine> first_catalog_;  ///< as the first process has left it
+  std::size_t crashes_ = 0;
 };
 
 }  // namespace godwit::swarm

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "sim/swarm/client.h"
+#include "sim/swarm/dice.h"
 #include "sim/swarm/plan.h"
 
 namespace godwit::swarm {
@@ -27,6 +28,8 @@ class Outsider {
 
  private:
   [[nodiscard]] asio::awaitable<void> write(std::string key, std::string content);
+  [[nodiscard]] asio::awaitable<void> take_turn(std::size_t& number, Dice dice);
+  [[nodiscard]] bool may_have_late_requests() const;
 
   const Context context_;
   const Plan& plan_;

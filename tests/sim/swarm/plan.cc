@@ -61,7 +61,9 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"prefilled", 15, kPrimary},
     {"direct_writer", 12, kPrimary},
     {"backups", 10, kPrimary},
+    {"direct_reader", 20},
     {"lost_disks", 0, kPrimary},
+    {"second_writer", 0, kPrimary},
     {"switchover", 20, kPrimary},
     {"stop", 15},
     {"kill", 30},
@@ -84,6 +86,10 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"target_lost", 8, kPrimary},
     {"target_hangs", 6, kPrimary},
     {"stale_site", 6, kEtcd},
+    {"folder_deleted", 0, kPrimary},
+    {"store_restored", 0, kPrimary},
+    {"machine_restored", 0, kPrimary},
+    {"while_running", 50},
     {"mid_request", 60},
     {"repeated_failovers", 30, kPrimary | kThreeStores},
     {"lost_messages", 12, kNodes},
@@ -94,8 +100,20 @@ constexpr auto kIngredients = std::to_array<IngredientRow>({
     {"refusals", 18, kPrimary},
     {"bit_rot", 15},
     {"vendors", 25},
+    {"directories", 0},
     {"distance", 50},
     {"short_timeouts", 30},
+    {"narrow_links", 10},
+    {"one_store", 0},
+    {"local_targets", 0},
+    {"data_dir_lost", 0},
+    {"crash_in_recovery", 0},
+    {"no_conditions", 0},
+    {"no_copies", 0},
+    {"shared_keys", 0},
+    {"strict", 0},
+    {"large_upload", 0},
+    {"busy_link", 0},
     {"owners", 0},
     {"port_refuses", 0},
     {"port_drops", 0},
@@ -151,6 +169,31 @@ void draw_ingredients(Plan& plan) {
   if (plan.drawn.contains(Ingredient::leaving)) plan.drawn.erase(Ingredient::refusals);
   // Lifecycle rules follow the primary's clock, so the model could not tell when an object expires.
   if (plan.drawn.contains(Ingredient::lifecycle)) plan.drawn.erase(Ingredient::clock_skew);
+}
+
+/// Removes the ingredients with which a store that forgets data may hold the only copy of a write.
+void prepare_amnesia(Plan& plan) {
+  using enum Ingredient;
+  Ingredients& drawn = plan.drawn;
+  const bool is_restored = drawn.contains(store_restored) || drawn.contains(machine_restored);
+  if (is_restored || drawn.contains(folder_deleted)) {
+    drawn.erase(refusals);       // a hole counts as a copy
+    drawn.erase(direct_reader);  // the status cannot know of the fault at once
+    drawn.erase(locations);      // the fault strikes one group
+  }
+  if (is_restored) drawn.erase(direct_writer);  // an older object could be another program's write
+  if (drawn.contains(machine_restored)) drawn.erase(takeover);  // the catalogs are elsewhere
+  if (!drawn.contains(folder_deleted) && !drawn.contains(store_restored))
+    drawn.erase(while_running);
+}
+
+/// Removes the ingredients that need stores in memory.
+void prepare_directories(Plan& plan) {
+  using enum Ingredient;
+  if (!plan.drawn.contains(directories)) return;
+  // The judge could not tell an encrypted file from a damaged one.
+  for (const Ingredient each : {vendors, late_writes, takeover, direct_reader, encryption})
+    plan.drawn.erase(each);
 }
 
 /// Schedules two to four faults, if any was drawn, and one less before a fault that never heals.
@@ -215,6 +258,29 @@ Plan draw_jobs(std::uint64_t seed, const Ingredients& required) {
   return plan;
 }
 
+/// Returns a plan for `Ingredient::second_writer`, which has no episodes either.
+Plan draw_writers(std::uint64_t seed, const Ingredients& required) {
+  using enum Ingredient;
+  constexpr std::array kModes{Mode::async, Mode::semi_sync, Mode::sync};
+  constexpr auto kPercents = std::to_array<std::pair<Ingredient, std::size_t>>({{degrade, 40},
+                                                                                {kill, 40},
+                                                                                {freeze, 70},
+                                                                                {store_away, 30},
+                                                                                {clock_skew, 20},
+                                                                                {distance, 40}});
+  Dice dice(seed, "second_writer");
+  Plan plan{.seed = seed,
+            .mode = dice.any_of(kModes),
+            .stores = 2 + dice.below(2),
+            .has_node_per_store = false,
+            .drawn = required};
+  for (const auto& [ingredient, percent] : kPercents) {
+    if (dice.chance(percent)) plan.drawn.insert(ingredient);
+  }
+  plan.enabled = plan.drawn;
+  return plan;
+}
+
 /// Returns a plan for `Ingredient::owners`. The times of an episode count from the moment at which
 /// the shards have settled.
 Plan draw_owners(std::uint64_t seed, const Ingredients& required) {
@@ -242,6 +308,122 @@ Plan draw_owners(std::uint64_t seed, const Ingredients& required) {
     plan.drawn.insert(fault);
   }
   plan.enabled = plan.drawn;
+  return plan;
+}
+
+/// Returns a plan for `Ingredient::strict`.
+Plan draw_strict(std::uint64_t seed, const Ingredients& required) {
+  using enum Ingredient;
+  constexpr std::array kModes{Mode::async, Mode::async, Mode::semi_sync, Mode::sync};
+  Dice dice(seed, "strict");
+  Plan plan{.seed = seed,
+            .mode = dice.any_of(kModes),
+            .stores = dice.chance(70) ? 2U : 3U,
+            .has_node_per_store = dice.chance(75),
+            .drawn = required};
+  plan.drawn.insert({strict, narrow_links, large_upload, busy_link});
+  for (const Ingredient each : {versions, multipart}) {
+    if (dice.chance(25)) plan.drawn.insert(each);
+  }
+  plan.enabled = plan.drawn;
+  return plan;
+}
+
+/// Removes the ingredients that exclude each other in a group of one store. Required ones stay.
+void prepare_one_store(Plan& plan, const Ingredients& required) {
+  using enum Ingredient;
+  Ingredients& drawn = plan.drawn;
+  const auto exclude = [&](Ingredient one, const Ingredients& others) {
+    const auto is_required = [&](Ingredient each) { return required.contains(each); };
+    if (!is_required(one) && std::ranges::any_of(others, is_required)) drawn.erase(one);
+    if (drawn.contains(one)) std::erase_if(drawn, [&](auto each) { return others.contains(each); });
+  };
+  if (required.contains(shared_keys)) drawn.insert(direct_writer);
+  exclude(directories, {vendors, late_writes, no_conditions, no_copies, direct_reader, encryption});
+  // The folder has the only copy of an older version, and of an object without a plain name.
+  exclude(folder_deleted, {versions, suspension, locks, restore, refusals, hostile_values});
+  exclude(encryption, {direct_reader});
+  // A late request can replace another program's object, which no reader has seen yet.
+  exclude(late_writes, {shared_keys});
+  if (!drawn.contains(direct_writer)) drawn.erase(shared_keys);
+  if (!drawn.contains(folder_deleted)) drawn.erase(while_running);
+  if (!drawn.contains(versions) && !drawn.contains(suspension) && !drawn.contains(locks))
+    drawn.erase(restore);
+}
+
+/// Returns a plan for `Ingredient::one_store`. No other node serves during a fault, so the faults
+/// are shorter than usual, and further apart.
+Plan draw_one_store(std::uint64_t seed, const Ingredients& required) {
+  using enum Ingredient;
+  constexpr std::array kFaults{stop,         kill,           kill,        kill,       power_loss,
+                               power_loss,   power_loss,     freeze,      store_away, store_away,
+                               store_stalls, catalog_errors, catalog_full};
+  constexpr auto kPercents = std::to_array<std::pair<Ingredient, std::size_t>>(
+      {{versions, 55},         {suspension, 25},    {locks, 35},         {tags, 30},
+       {lifecycle, 20},        {multipart, 40},     {conditions, 35},    {listings, 30},
+       {buckets, 25},          {policies, 20},      {access_keys, 20},   {restore, 30},
+       {keep_versions, 25},    {encryption, 20},    {events, 20},        {hostile_values, 20},
+       {prefilled, 25},        {direct_writer, 30}, {direct_reader, 30}, {folder_deleted, 10},
+       {while_running, 50},    {mid_request, 70},   {late_writes, 55},   {refusals, 15},
+       {vendors, 20},          {directories, 25},   {distance, 70},      {short_timeouts, 50},
+       {data_dir_lost, 60},    {no_conditions, 50}, {no_copies, 30},     {shared_keys, 50},
+       {crash_in_recovery, 25}});
+  Dice dice(seed, "one_store");
+  Plan plan{.seed = seed,
+            .mode = Mode::async,
+            .stores = 1,
+            .has_node_per_store = false,
+            .drawn = required,
+            .end = Plan::kStart};
+  plan.drawn.insert(one_store);
+  for (const auto& [ingredient, percent] : kPercents) {
+    if (Dice(seed, name_of(ingredient)).chance(percent)) plan.drawn.insert(ingredient);
+  }
+  prepare_one_store(plan, required);
+  std::vector<Ingredient> faults;
+  std::ranges::copy_if(required, std::back_inserter(faults), is_episode);
+  for (const std::size_t count = 2 + dice.below(3); faults.size() < count;)
+    faults.push_back(dice.any_of(kFaults));
+  for (const Ingredient fault : faults) {
+    // An opener may wait six seconds for its predecessor.
+    const Duration start = plan.end + dice.between(2s, 14s);
+    plan.end = start + dice.between(0s, dice.chance(75) ? 3s : 14s);
+    plan.episodes.push_back({fault, start, plan.end});
+    plan.drawn.insert(fault);
+  }
+  plan.end += dice.between(0s, 12s);
+  plan.enabled = plan.drawn;
+  return plan;
+}
+
+/// Returns a plan for `Ingredient::local_targets`, which adds targets and their faults to a plan
+/// for one store.
+Plan draw_local_targets(std::uint64_t seed, const Ingredients& required) {
+  using enum Ingredient;
+  constexpr std::array kModes{Mode::async, Mode::semi_sync, Mode::semi_sync, Mode::sync};
+  constexpr std::array kFaults{switchover, switchover,   store_away,
+                               store_away, store_stalls, catch_up_failover};
+  constexpr std::array kDisasters{primary_lost, primary_lost, target_lost, target_hangs};
+  Plan plan = draw_one_store(seed, required);
+  Dice dice(seed, "local_targets");
+  plan.mode = dice.any_of(kModes);
+  plan.stores = 2 + dice.below(2);
+  Ingredients& drawn = plan.drawn;
+  std::erase_if(drawn, [&](Ingredient each) {
+    constexpr std::array kUnbuilt{one_store, folder_deleted, while_running, direct_writer,
+                                  shared_keys};
+    return (is_episode(each) || std::ranges::count(kUnbuilt, each) > 0) && !required.contains(each);
+  });
+  for (Episode& episode : plan.episodes) {
+    if (!required.contains(episode.fault) && dice.chance(60)) episode.fault = dice.any_of(kFaults);
+    drawn.insert(episode.fault);
+  }
+  if (dice.chance(40)) drawn.insert(degrade);
+  if (dice.chance(40) && std::ranges::none_of(drawn, is_disaster))
+    drawn.insert(dice.any_of(kDisasters));
+  if (dice.chance(30) && plan.stores == 3) drawn.insert(repeated_failovers);
+  prepare_lossy_failovers(plan);
+  plan.enabled = drawn;
   return plan;
 }
 
@@ -274,9 +456,20 @@ Result<Ingredients> parse_ingredients(std::string_view text) {
 }
 
 Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
+  if (required.contains(Ingredient::local_targets)) return draw_local_targets(seed, required);
+  if (required.lower_bound(Ingredient::one_store) != required.lower_bound(Ingredient::strict))
+    return draw_one_store(seed, required);
   if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
+  if (required.contains(Ingredient::second_writer)) return draw_writers(seed, required);
+  if (required.contains(Ingredient::directories) && !required.contains(Ingredient::power_loss)) {
+    Ingredients more = required;
+    more.insert(Ingredient::power_loss);
+    return draw(seed, more);
+  }
   if (required.lower_bound(Ingredient::owners) != required.end())
     return draw_owners(seed, required);
+  if (required.lower_bound(Ingredient::strict) != required.end())
+    return draw_strict(seed, required);
   Dice dice{seed};
   Plan plan{.seed = seed};
   draw_group(dice, plan);
@@ -288,10 +481,12 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
   }
   plan.drawn = required;
   draw_ingredients(plan);
+  prepare_amnesia(plan);
   draw_episodes(dice, plan);
   for (const Ingredient each : required) {
     if (is_episode(each) && plan.drawn.insert(each).second) plan.episodes.back().fault = each;
   }
+  prepare_directories(plan);
   prepare_lossy_failovers(plan);
   if (required.contains(Ingredient::vault)) plan.drawn.insert(Ingredient::siblings);
   if (!plan.drawn.contains(Ingredient::siblings)) plan.drawn.erase(Ingredient::vault);
@@ -307,6 +502,9 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
     plan.drawn.erase(Ingredient::prefilled);
     plan.drawn.erase(Ingredient::direct_writer);
   }
+  // Nobody can read an encrypted object directly.
+  if (required.contains(Ingredient::direct_reader)) plan.drawn.erase(Ingredient::encryption);
+  if (plan.drawn.contains(Ingredient::encryption)) plan.drawn.erase(Ingredient::direct_reader);
   // Bodies of 8 MiB or more are streamed, but take long to hash. Both sizes keep a transfer above
   // the endpoint's minimum of 16 KiB/s.
   plan.large_size = dice.chance(20) ? 8 * kMiB + 1 : 2 * kMiB;
@@ -315,6 +513,7 @@ Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
 }
 
 std::string Plan::shape() const {
+  if (has_one_store()) return "one store";
   std::string kind(to_string(topology));
   if (has_primary()) kind = to_string(mode);
   if (topology == Topology::multi_primary) kind += fmt::format(" {}", to_string(mode));

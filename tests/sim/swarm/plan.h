@@ -48,7 +48,9 @@ enum class Ingredient : std::uint8_t {
   prefilled,       ///< the first primary's store has objects before the group exists
   direct_writer,   ///< another program keeps writing to that store
   backups,         ///< a `BackupTool` runs, and its packs are slow to reach the targets
+  direct_reader,   ///< another program keeps reading the plain objects; see `DirectReader`
   lost_disks,      ///< short jobs take the place of the nodes (lost_disks.h); never drawn by chance
+  second_writer,   ///< two programs take the place of the nodes (second_writer.h); likewise
   // Faults that last for an episode.
   switchover,
   stop,
@@ -73,6 +75,11 @@ enum class Ingredient : std::uint8_t {
   target_lost,
   target_hangs,  ///< its writes hang, while its reads work
   stale_site,    ///< the primary is lost after all targets have been down for long
+  // Faults that make a store forget data (amnesia.h). A plan has at most one, and none by chance.
+  folder_deleted,    ///< a tool deletes `.godwit/`
+  store_restored,    ///< the store goes back to a snapshot
+  machine_restored,  ///< so do the `data_dir` and the catalogs of its node
+  while_running,     ///< with one of the first two: the store's node is not stopped first
   // Conditions that last for the whole run.
   mid_request,         ///< a fault begins just after the victim's store has changed
   repeated_failovers,  ///< the successor is replaced too, before the former primary returns
@@ -84,8 +91,22 @@ enum class Ingredient : std::uint8_t {
   refusals,        ///< one store refuses some objects; see `RefusalRule`
   bit_rot,         ///< bits flip in the objects of one store, and clients read ranges; see `BitRot`
   vendors,         ///< each store has the limits of a hosted service
+  directories,     ///< see `Cluster::Options::directories`; never drawn by chance
   distance,        ///< nodes are 100 ms apart
   short_timeouts,  ///< see `Cluster::short_timeouts`
+  narrow_links,    ///< the links between the sites have a low rate, and bodies stream
+  // Groups on the log (one_store.h), and what only they have. Never drawn by chance.
+  one_store,
+  local_targets,      ///< one process serves two or three stores
+  data_dir_lost,      ///< most starts find no catalog, or an outdated one
+  crash_in_recovery,  ///< an opening is interrupted, and the process dies soon after the next one
+  no_conditions,      ///< the store has no conditional writes
+  no_copies,          ///< the store has no server-side copy
+  shared_keys,        ///< with `direct_writer`: that program and a client take turns on its keys
+  // Runs without faults that judge speed and traffic (strict.h). Never drawn by chance.
+  strict,
+  large_upload,
+  busy_link,
   // Regions of several nodes (owners.h), and the faults that only they have. Never drawn by chance.
   owners,
   port_refuses,  ///< a firewall rejects the calls to a node, whose own calls work
@@ -105,6 +126,9 @@ inline constexpr Shard kSimulatedShard{1, 2};
 
 /// Longer than `max_failover_lag`, and than every timeout of a request.
 inline constexpr Duration kSlowTransfer = std::chrono::seconds(100);
+
+/// The largest inline body in most runs with one store. Half of the puts have about this size.
+inline constexpr Bytes kSmallInlineLimit = 100;
 
 /// One fault. Times count from the start of the run.
 struct Episode {
@@ -138,10 +162,20 @@ struct Plan {
 
   [[nodiscard]] bool has(Ingredient ingredient) const { return enabled.contains(ingredient); }
   [[nodiscard]] bool has_primary() const { return topology == Topology::primary_replica; }
+  [[nodiscard]] bool has_one_store() const { return stores == 1; }
+  /// Returns true if the group runs on the log, even if the ingredient for that is left out.
+  [[nodiscard]] bool is_on_log() const {
+    return has_one_store() || drawn.contains(Ingredient::local_targets);
+  }
   /// Returns true if the run ends with one store less, and the others must serve.
   [[nodiscard]] bool loses_store() const {
     return has(Ingredient::primary_lost) || has(Ingredient::target_lost) ||
            has(Ingredient::target_hangs);
+  }
+  /// Returns true if a store forgets data after the episodes.
+  [[nodiscard]] bool forgets_data() const {
+    return has(Ingredient::folder_deleted) || has(Ingredient::store_restored) ||
+           has(Ingredient::machine_restored);
   }
   /// Describes the group, for example as "semi_sync, 3 nodes".
   [[nodiscard]] std::string shape() const;

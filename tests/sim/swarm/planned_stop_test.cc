@@ -44,8 +44,8 @@ class PlannedStopTest : public ScriptedTest {
     MemoryBody body(content);
     const transfer::Incoming incoming{.body = &body, .size = content.size()};
     const Context context(*node("a").world);
-    ASSERT_TRUE(
-        result_of(node("a").group->put(context, "docs/new", incoming, {.mode = Mode::async})));
+    ASSERT_TRUE(result_of(
+        primary_role(node("a")).put(context, "docs/new", incoming, {.mode = Mode::async})));
   }
 };
 
@@ -86,7 +86,7 @@ TEST_P(PlannedStop, targets_that_were_down_do_not_take_over_when_they_start_firs
 }
 
 TEST_P(PlannedStop, a_kill_during_the_drain_loses_nothing) {
-  node("a").group->planned_stop().begin();
+  primary_role(node("a")).planned_stop().begin();
   delay_copies();
   put("acknowledged");
   wait(1s);
@@ -181,7 +181,7 @@ TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_of_an_earlier_process) {
 }
 
 TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_that_arrives_during_a_drain_that_is_killed) {
-  node("a").group->planned_stop().begin();
+  primary_role(node("a")).planned_stop().begin();
   delay_copies();
   put_without_waiting("acknowledged");
   wait(1s);
@@ -195,7 +195,7 @@ TEST_P(PlannedStopWithCommits, keeps_a_weaker_write_that_arrives_during_a_drain_
 }
 
 TEST_P(PlannedStopWithCommits, a_kill_during_the_drain_leaves_the_targets_ready_to_take_over) {
-  node("a").group->planned_stop().begin();
+  primary_role(node("a")).planned_stop().begin();
   put("committed");
   wait(1s);
   run(cluster_.kill(node("a"), Crash::process));

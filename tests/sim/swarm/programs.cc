@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "coordination/local_coordinator.h"
-#include "repair/replay.h"
 #include "sim/node_world.h"
 #include "sim/region.h"
 #include "store/layers/forwarding.h"
@@ -71,20 +70,20 @@ class StoreWithPutError final : public ForwardingStore {
 
 struct Programs::Process {
   explicit Process(SimWorld& shared)
-      : world(shared), engine([&shared] { return shared.random(); }), replays(shared.executor()) {}
+      : world(shared), engine([&shared] { return shared.random(); }) {}
 
   sim::NodeWorld world;
   kv::SimEngine engine;
-  TaskGroup replays;
   CancelSource ended;
   bool is_killed = false;
   std::unique_ptr<Coordinator> coordinator;
-  std::unique_ptr<primary::PrimaryReplica> group;
-  std::map<catalog::ReplicaId, std::uint64_t> first_counters;
+  std::unique_ptr<sim::SimGroup> group;
+  std::map<std::string, std::uint64_t> first_counters;
 };
 
-Programs::Programs(SimWorld& world, Options options) : world_(world), options_(std::move(options)) {
-  registry_.add(memory_scheme());
+Programs::Programs(SimWorld& world, Options options, const Programs* other)
+    : world_(world), options_(std::move(options)) {
+  registry_.add(other != nullptr ? other->registry_.schemes().front() : memory_scheme());
   for (const std::string& name : options_.stores)
     stores_[name] = registry_.open(world_, {.scheme = "memory", .name = name}).value();
 }
@@ -97,7 +96,7 @@ std::unique_ptr<Store> Programs::reach(const std::string& name) {
   };
   const auto lateness = [this]() -> std::optional<Duration> {
     if (!sim::happens(world_, options_.late)) return std::nullopt;
-    return sim::up_to(world_, group::GroupOptions().late_write_window / 2);
+    return sim::up_to(world_, GroupSettings().late_write_window / 2);
   };
   sim::Border border{
       .away = &away_[name],
@@ -130,57 +129,40 @@ Task<void> Programs::start(Disk disk) {
   co_return opened;
 }
 
-/// Opens the group as `node::Session` does.
 Task<void> Programs::open() {
   Process& process = *process_;
   const Context context = call();
-  const std::string& first = options_.stores.front();
-  const FailoverConfig failover;
-  group::GroupOptions options{.group = "g",
-                              .data_dir = fmt::format("/disk-{}", disks_),
-                              .topology = Topology::primary_replica,
-                              .configured_primary = first,
-                              .mode = options_.mode,
-                              .on_insufficient_acks = options_.on_insufficient_acks,
-                              .diverged_writes = options_.diverged_writes,
-                              .detection = options_.detection,
-                              .log = options_.log};
-  options.other_process_timeout = 3 * failover.check_interval + failover.check_timeout;
-  options.remembers_state = options.uses_dumps = true;
-  GODWIT_CO_TRY(process.coordinator, co_await LocalCoordinator::open(context, options.data_dir));
-  GODWIT_CO_TRY(const auto saved, co_await process.coordinator->read(context, options.group));
-  options.primary = saved.revision == 0 ? first : saved.state.primary;
-
-  std::vector<group::ReplicaStore> stores;
-  for (const std::string& name : options_.stores) stores.push_back({name, name, reach(name)});
-  GODWIT_CO_TRY(auto base, co_await group::Group::open(context, process.engine, std::move(options),
-                                                       std::move(stores)));
-  primary::PrimaryReplicaOptions roles{.first = first, .failover = failover};
-  GODWIT_CO_TRY(process.group,
-                co_await primary::PrimaryReplica::open(context, *process.coordinator,
-                                                       std::move(roles), std::move(base)));
-  group().stores().dumps().request();  // as the library's Owner does
-  process.first_counters = counters();
-  if (options_.diverged_writes == DivergedWrites::replay) {
-    const Context background = Context(process.world).with_cancel(process.ended.token());
-    process.replays.spawn(repair::run_replays(background, group(), group().stores()));
+  GroupConfig config{{.name = "g",
+                      .data_dir = fmt::format("/{}-{}", options_.machine, disks_),
+                      .mode = options_.mode,
+                      .on_insufficient_acks = options_.on_insufficient_acks,
+                      .diverged_writes = options_.diverged_writes,
+                      .detection = options_.detection}};
+  config.configured_primary = options_.stores.front();
+  GODWIT_CO_TRY(process.coordinator, co_await LocalCoordinator::open(context, config.data_dir));
+  sim::GroupSetup setup{.config = std::move(config),
+                        .program = sim::Program::library,
+                        .engine = process.engine,
+                        .to_nodes = network_.of("program"),
+                        .log = *options_.log,
+                        .background = Context(process.world).with_cancel(process.ended.token()),
+                        .coordinator = process.coordinator.get()};
+  for (const std::string& name : options_.stores) {
+    setup.config.stores.push_back({.name = name, .region = name});
+    setup.local_stores[name] = reach(name);
   }
+  GODWIT_CO_TRY(process.group, co_await sim::open_group(context, std::move(setup)));
+  group().expect_loss_of_data_dir();  // as the library's Owner does
+  process.first_counters = group().last_write_ids();
   co_return Result<void>();
 }
 
 bool Programs::is_drained() {
-  const GroupStatus status = group().status();
+  const GroupStatus status = group().objects().status();
   const auto is_done = [this](const TargetStatus& target) {
     return target.caught_up || target.state == State::paused || down_.contains(target.name);
   };
   return down_.contains(status.primary) || std::ranges::all_of(status.targets, is_done);
-}
-
-std::map<catalog::ReplicaId, std::uint64_t> Programs::counters() {
-  std::map<catalog::ReplicaId, std::uint64_t> all;
-  for (const group::Member* const member : group().stores().replicas().members())
-    all[member->replica->self().id] = member->replica->self().counter;
-  return all;
 }
 
 Task<void> Programs::close(Duration drain_for) {
@@ -192,8 +174,7 @@ Task<void> Programs::close(Duration drain_for) {
       if (!co_await draining.sleep(20ms)) break;
     }
     process.ended.cancel();
-    co_await process.replays.join();
-    for (const auto& [id, last] : counters()) {
+    for (const auto& [id, last] : group().last_write_ids()) {
       const std::uint64_t first = process.first_counters[id];
       has_reused_write_id_ |= first < std::min(last, issued_[id]);
       issued_[id] = std::max(issued_[id], last);
@@ -216,6 +197,8 @@ void Programs::kill() {
 
 bool Programs::is_killed() const { return process_ && process_->is_killed; }
 
+void Programs::freeze(Duration duration) { process_->world.freeze_for(duration); }
+
 void Programs::set_down(std::set<std::string> stores) {
   down_ = std::move(stores);
   for (const std::string& name : options_.stores) away_[name] = is_killed() || down_.contains(name);
@@ -223,19 +206,20 @@ void Programs::set_down(std::set<std::string> stores) {
 
 asio::awaitable<void> Programs::finish() { co_await landings_.join(); }
 
-primary::PrimaryReplica& Programs::group() { return *process_->group; }
+sim::SimGroup& Programs::group() { return *process_->group; }
 
 Context Programs::call() {
   return Context(process_->world).with_cancel(process_->ended.token()).with_timeout(30s);
 }
 
 Task<void> Programs::write(std::string key, std::string value) {
+  co_await process_->world.until_running();
   const Context context = call();
   const WriteParams plain;
   MemoryBody body(value);
   const transfer::Incoming incoming{.body = &body, .size = value.size()};
-  auto writing = value.empty() ? group().remove(context, key, plain)
-                               : group().put(context, key, incoming, plain);
+  auto writing = value.empty() ? group().objects().remove(context, key, plain)
+                               : group().objects().put(context, key, incoming, plain);
   GODWIT_CO_CHECK(co_await std::move(writing));
   co_return Result<void>();
 }
@@ -243,15 +227,15 @@ Task<void> Programs::write(std::string key, std::string value) {
 Task<std::string> Programs::read(std::string key) {
   const Context context = call();
   const ReadOptions plain;
-  const auto got = co_await group().get(context, key, plain);
-  if (replica::is_not_found(got)) co_return "";
+  const auto got = co_await group().objects().get(context, key, plain);
+  if (!got && got.error().code() == Code::not_found) co_return "";
   if (!got) co_return std::unexpected(got.error());
   co_return co_await read_all(*got->object.body, kMiB);
 }
 
 Task<std::set<std::string>> Programs::list() {
   const Context context = call();
-  const auto listing = group().list({}, {});
+  const auto listing = group().objects().list({}, {});
   for (std::set<std::string> keys;;) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return keys;
@@ -262,7 +246,7 @@ Task<std::set<std::string>> Programs::list() {
 Task<MoveReport> Programs::fail_over() {
   const Context context = call();
   const MoveOptions failover{.kind = MoveKind::failover};
-  co_return co_await group().move_primary(context, failover);
+  co_return co_await group().failover().move_primary(context, failover);
 }
 
 Task<std::map<std::string, std::string>> Programs::contents(std::string name, std::string prefix) {

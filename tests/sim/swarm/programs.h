@@ -6,7 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "primary/primary_replica.h"
+#include "sim/core.h"
+#include "sim/network.h"
 #include "store/registry.h"
 #include "support/sim/sim_world.h"
 
@@ -17,6 +18,7 @@ namespace godwit::swarm {
 class Programs {
  public:
   struct Options {
+    std::string machine = "disk";                  ///< begins the name of each `data_dir`
     std::vector<std::string> stores = {"a", "b"};  ///< the first is the configured primary
     Mode mode = Mode::async;
     OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
@@ -30,7 +32,8 @@ class Programs {
   };
   enum class Disk : std::uint8_t { empty, kept };
 
-  Programs(SimWorld& world, Options options);
+  /// With `other`, the programs use the stores of `other`, and can run next to its programs.
+  Programs(SimWorld& world, Options options, const Programs* other = nullptr);
   Programs(Programs&&) = delete;
   ~Programs();
 
@@ -43,6 +46,8 @@ class Programs {
   /// Cuts the program off from its stores and catalogs, and cancels its calls.
   void kill();
   [[nodiscard]] bool is_killed() const;
+  /// Suspends the program for `duration`, as SIGSTOP does.
+  void freeze(Duration duration);
   /// Makes exactly these stores unreachable.
   void set_down(std::set<std::string> stores);
   /// Waits for the late writes.
@@ -53,7 +58,8 @@ class Programs {
   [[nodiscard]] Task<std::string> read(std::string key);
   [[nodiscard]] Task<std::set<std::string>> list();
   [[nodiscard]] Task<MoveReport> fail_over();
-  [[nodiscard]] primary::PrimaryReplica& group();
+  [[nodiscard]] sim::SimGroup& group();
+  [[nodiscard]] const GroupState& state() { return *group().state(); }
 
   [[nodiscard]] Options& options() { return options_; }
   /// Returns a store for direct access.
@@ -73,11 +79,11 @@ class Programs {
   [[nodiscard]] std::unique_ptr<Store> reach(const std::string& name);
   [[nodiscard]] Context call();
   [[nodiscard]] bool is_drained();
-  [[nodiscard]] std::map<catalog::ReplicaId, std::uint64_t> counters();
 
   SimWorld& world_;
   Options options_;
   StoreRegistry registry_;
+  sim::Network network_{world_};  ///< a program calls no other node
   TaskGroup landings_{world_.executor()};
   std::map<std::string, std::unique_ptr<Store>> stores_;
   std::set<std::string> down_;
@@ -86,7 +92,7 @@ class Programs {
   std::size_t disks_ = 0;
   std::size_t requests_ = 0;
   std::size_t kill_at_ = 0;
-  std::map<catalog::ReplicaId, std::uint64_t> issued_;  ///< the last write ID of each replica
+  std::map<std::string, std::uint64_t> issued_;  ///< the last write ID of each replica
   bool has_reused_write_id_ = false;
 };
 

@@ -51,8 +51,8 @@ class TargetProgress : public ScriptedTest {
     };
   }
 
-  Standing standing() { return primary_node().stores().replicas().roster().of("b").standing; }
-  group::Member& target() { return *cluster_.node_of("b").stores().replicas().find("b").value(); }
+  Standing standing() { return stores_of(primary_node()).replicas().roster().of("b").standing; }
+  group::Member& target() { return *stores_of(cluster_.node_of("b")).replicas().find("b").value(); }
 
   void expect_write_drops_target(const std::string& content) {
     const MonoTime begun = world_.mono_now();
@@ -100,7 +100,7 @@ TEST_P(TargetProgress, an_upload_that_still_moves_does_not_hide_that_new_writes_
 
 TEST_P(TargetProgress, pushes_that_write_nothing_do_not_hide_that_writes_hang) {
   put("held");
-  group::ReplicaSet& replicas = cluster_.node_of("b").stores().replicas();
+  group::ReplicaSet& replicas = stores_of(cluster_.node_of("b")).replicas();
   replica::Peer& primary = *replicas.peer("a");
   replica::Push repeated;
   repeated.entry = result_of(primary.read_key(context_, "docs/k")).value();
@@ -170,10 +170,12 @@ TEST_P(TargetProgress, a_large_write_may_be_silent_at_a_working_target) {
 }
 
 TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) {
-  primary_node().stores().replicas().set_role("b", {.sync_timeout = 30s});
+  stores_of(primary_node()).replicas().set_role("b", {.sync_timeout = 30s});
   target().replica->applier().bandwidth().set(transfer::BandwidthTimetable::parse("24KiB").value());
   start({Verb::put, "docs", "k", "", large_});
-  const auto has_problem = [this] { return !primary_node().group->status().primary_error.empty(); };
+  const auto has_problem = [this] {
+    return !primary_node().replicas().status().primary_error.empty();
+  };
   EXPECT_FALSE(until(has_problem, 35s));
   EXPECT_FALSE(holds("b", "docs/k", large_));
   EXPECT_EQ(finish().status, Status::ok);
@@ -184,7 +186,7 @@ TEST_P(TargetProgress, a_bandwidth_limit_drops_no_target_and_raises_no_problem) 
 class BackgroundTarget : public TargetProgress {
  protected:
   std::string last_error() {
-    const std::vector<TargetStatus> targets = primary_node().group->status().targets;
+    const std::vector<TargetStatus> targets = primary_node().replicas().status().targets;
     return std::ranges::find(targets, "c", &TargetStatus::name)->last_error;
   }
 };

@@ -63,7 +63,7 @@ class HiddenProtection : public ScriptedTest {
                        head.header("x-amz-object-lock-retain-until-date"));
   }
   std::vector<std::string> keys_for_review() {
-    const auto page = result_of(repair::review(context_, primary_node().stores(), {}));
+    const auto page = result_of(repair::review(context_, stores_of(primary_node()), {}));
     std::vector<std::string> keys;
     for (const ReviewItem& item : page.value().items) keys.push_back(item.key);
     return keys;
@@ -156,7 +156,9 @@ TEST_P(HiddenProtection, a_locked_version_that_the_new_primary_has_deleted_is_se
 TEST_P(HiddenProtection, the_data_key_of_a_set_aside_object_survives) {
   const auto data_keys = [this] {
     const std::string folder = fmt::format("{}{}/", catalog::kSystemKeys, objects::kDataKeyFolder);
-    return result_of(primary_node().group->local_view().records(context_, folder)).value().size();
+    return result_of(primary_role(primary_node()).local_view().records(context_, folder))
+        .value()
+        .size();
   };
   lose_targets();
   test::S3Request encrypted{"PUT", "/docs/encrypted", "secret"};
@@ -225,7 +227,7 @@ class SlowTakeover : public HiddenProtection {
     isolate_only_a();
     cluster_.node_of("c").reaches_etcd = false;  // only "b" can be promoted
     ASSERT_FALSE(result_of(keys_at("a").allow("edited", {"docs", {Right::list}})));
-    ASSERT_TRUE(until([this] { return cluster_.node_of("b").group->primary() == "b"; }));
+    ASSERT_TRUE(until([this] { return primary_role(cluster_.node_of("b")).primary() == "b"; }));
     set_reachable("c", true);
     wait(5s);
     ASSERT_TRUE(result_of(keys_at("b").deny("edited", {"docs", {Right::write}})));
@@ -233,7 +235,7 @@ class SlowTakeover : public HiddenProtection {
   void return_during_takeover() {
     set_reachable("a", true);
     wait(30s);
-    EXPECT_TRUE(primary_node().group->role().state().may_lack_commits);
+    EXPECT_TRUE(primary_role(primary_node()).role().state().may_lack_commits);
     cluster_.rejected("b").clear();
     bring_back();
     EXPECT_THAT(keys_with(Right::list, "a"), testing::IsEmpty());
@@ -258,7 +260,7 @@ TEST_P(SlowTakeover, a_change_awaits_review_if_the_other_target_is_unreachable) 
 class CopiedProtection : public HiddenProtection {
  protected:
   const GroupState& state_at(const std::string& store) {
-    return cluster_.node_of(store).group->role().state();
+    return primary_role(cluster_.node_of(store)).role().state();
   }
   /// Reconnects the isolated `store`, which stays behind because one copy keeps failing.
   void reconnect_behind(const std::string& store) {
@@ -288,7 +290,7 @@ class CopiedProtection : public HiddenProtection {
   }
   /// Returns the versions of the system records in `folder` that `store` holds.
   std::vector<catalog::Version> records_at(const std::string& store, const std::string& folder) {
-    replica::Peer& peer = *cluster_.node_of(store).stores().replicas().peer(store);
+    replica::Peer& peer = *stores_of(cluster_.node_of(store)).replicas().peer(store);
     const catalog::FeedPage page = result_of(peer.read_feed(context_, 0, 1000)).value();
     std::vector<catalog::Version> versions;
     for (const catalog::FeedEntry& row : page.offers) {
@@ -360,11 +362,11 @@ TEST_P(SharedProtection, survives_a_failover_just_after_its_holder_becomes_reach
   cluster_.network().block("b", "c", true);
   cluster_.node_of("c").reaches_etcd = false;  // only "b" can be promoted
   set_reachable("a", false);
-  const replica::Peer& holder = *cluster_.node_of("b").stores().replicas().peer("c");
+  const replica::Peer& holder = *stores_of(cluster_.node_of("b")).replicas().peer("c");
   ASSERT_TRUE(until([&] { return !holder.last_error().empty(); }));
   wait(1200ms);  // the next poll hangs too, and outlasts the partition
   cluster_.network().block("b", "c", false);
-  ASSERT_TRUE(until([this] { return cluster_.node_of("b").group->primary() == "b"; }));
+  ASSERT_TRUE(until([this] { return primary_role(cluster_.node_of("b")).primary() == "b"; }));
   ASSERT_FALSE(holder.last_error().empty()) << "the poll has recovered before the promotion";
   cluster_.network().block("b", "a", false);
   must({Verb::put, "fresh", "k", "", "kept"});

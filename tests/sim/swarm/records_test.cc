@@ -106,7 +106,7 @@ class FolderBucket : public ScriptedTest {
   Result<Receipt> put_directly(const std::string& key, const std::string& content) {
     ViewBody body{as_bytes(content)};
     const transfer::Incoming upload{.body = &body, .size = content.size()};
-    return result_of(primary_node().group->put(context_.with_timeout(3s), key, upload, {}));
+    return result_of(primary_role(primary_node()).put(context_.with_timeout(3s), key, upload, {}));
   }
 };
 INSTANTIATE_TEST_SUITE_P(, FolderBucket, testing::Values(Variant{.mode = Mode::sync}),

@@ -12,6 +12,8 @@ namespace {
 
 using Points = std::vector<Duration>;
 
+constexpr const char* kTooComplex = "the failovers are too complex to check";
+
 /// Returns true for a request that waits for a second store in every mode.
 bool is_protection(const Request& request) {
   return request.verb >= Verb::remove_version && request.verb <= kLastWrite &&
@@ -80,19 +82,23 @@ class SubjectReigns {
     }
   }
 
-  /// Returns an acknowledged put that is neither visible, replaced nor archived, or null.
-  [[nodiscard]] const Operation* find_vanished(const Points& points, const Archive& archive) const {
+  /// Returns an acknowledged put that is neither visible, replaced nor archived, or null. Unless
+  /// `points` are complete, considers only the puts that they have lost so far.
+  [[nodiscard]] const Placement* find_vanished(const Points& points, const Archive& archive) const {
     for (std::size_t i = 0; i < placements_.size() && !subject_.may_expire; ++i) {
       const Operation& put = *placements_[i].operation;
       if (subject_.candidates[i].is_observer || put.request.verb > Verb::restore || !put.is_ok())
         continue;
-      if (put.end >= archive.complete_until || !is_missed(placements_[i], points) ||
-          archive.holds(put.request))
+      if (put.end >= archive.complete_until) continue;
+      const bool is_undecided = points.size() < failovers_.size() &&
+                                (placements_[i].last > points.size() ||
+                                 Lineage(failovers_, points).fate_of(placements_[i]) != Fate::lost);
+      if (is_undecided || !is_missed(placements_[i], points) || archive.holds(put.request))
         continue;
       // A hole has no body.
       if (!put.request.key.starts_with(kRefusedPrefix) ||
           !exemptions_.excuse(Exemption::unarchived_hole))
-        return &put;
+        return &placements_[i];
     }
     return nullptr;
   }
@@ -201,6 +207,12 @@ class PointSearch {
     if (extend()) return std::nullopt;
     return points_;
   }
+  /// Like `run`, but rejects a point at once if it loses a put that is in no archive. That saves
+  /// trying all later points, but misses those with which a later failover brings the put back.
+  [[nodiscard]] std::optional<Points> run_eagerly() {
+    is_eager_ = true;
+    return run();
+  }
   /// Returns true if `run` has failed because it exceeded its limit.
   [[nodiscard]] bool has_given_up() const { return steps_left_ == 0; }
 
@@ -216,6 +228,8 @@ class PointSearch {
     if (std::optional<Points> objection = widest_objection()) return objection;
     const std::size_t next = points_.size();
     if (next == failovers_.size()) return check_archive();
+    if (std::optional<Points> objection = is_eager_ ? check_archive() : std::nullopt)
+      return objection;
     Points bounds(failovers_.size(), Lineage::kBeforeRun);
     points_.push_back(failovers_[next].time);
     while (may_return_to(failovers_[next], points_.back()) && steps_left_ > 0) {
@@ -243,13 +257,15 @@ class PointSearch {
     return widest;
   }
 
-  /// Like `extend`, for complete points, which must lose only archived puts.
+  /// Like `widest_objection`, for the rule that `points_` must lose only archived puts.
   [[nodiscard]] std::optional<Points> check_archive() const {
     for (const SubjectReigns* const subject : subjects_) {
-      if (subject->find_vanished(points_, archive_) == nullptr) continue;
+      const Placement* const put = subject->find_vanished(points_, archive_);
+      if (put == nullptr) continue;
+      // Only the put's own fate matters. The bounds of its whole key would multiply the steps.
       Points bounds(failovers_.size(), Lineage::kBeforeRun);
       for (std::size_t reign = 1; reign <= points_.size(); ++reign)
-        subject->bound(Lineage(failovers_, std::span(points_).first(reign)), bounds);
+        Lineage(failovers_, std::span(points_).first(reign)).bound(*put, bounds);
       return bounds;
     }
     return std::nullopt;
@@ -260,6 +276,7 @@ class PointSearch {
   Exemptions& exemptions_;
   const Archive archive_;
   Points points_;
+  bool is_eager_ = false;
   std::size_t steps_left_ = 200'000;
 };
 
@@ -314,15 +331,19 @@ std::optional<Violation> judge_recovery(const std::vector<JudgedSubject>& subjec
   for (const JudgedSubject& each : subjects)
     all.push_back(&reigns.emplace_back(each, failovers, exemptions));
 
-  if (PointSearch(all, failovers, exemptions, archive).run()) return std::nullopt;
+  if (PointSearch(all, failovers, exemptions, archive).run_eagerly()) return std::nullopt;
+  PointSearch with_archive(all, failovers, exemptions, archive);
+  if (with_archive.run()) return std::nullopt;
   if (exemptions.is_trial()) return Violation{"the history needs the exemption"};
   PointSearch search(all, failovers, exemptions);
   const std::optional<Points> points = search.run();
-  if (!points && search.has_given_up()) return Violation{"the failovers are too complex to check"};
+  if (!points && search.has_given_up()) return Violation{kTooComplex};
   if (!points) return blame(std::move(all), failovers, exemptions);
   for (SubjectReigns* const each : all) {
-    if (const Operation* const put = each->find_vanished(*points, archive))
-      return Violation{"a lost put is in no archive", chronicle({each}, failovers, put)};
+    const Placement* const put = each->find_vanished(*points, archive);
+    if (put == nullptr) continue;
+    if (with_archive.has_given_up()) return Violation{kTooComplex};  // other points may keep it
+    return Violation{"a lost put is in no archive", chronicle({each}, failovers, put->operation)};
   }
   return std::nullopt;
 }

@@ -272,6 +272,22 @@ TEST_F(RecoveryTest, a_put_needs_no_archive_if_other_points_let_it_survive) {
   EXPECT_EQ(rule(), "");
 }
 
+TEST_F(RecoveryTest, busy_later_reigns_do_not_hide_the_points_that_let_a_put_survive) {
+  require_archive();
+  put("x", "lost");
+  fail_over();
+  put("y", "survivor");
+  for (int reign = 0; reign < 6; ++reign) {
+    fail_over();
+    see("x", "");
+    for (int i = 0; i < 6; ++i) put("y", "successor");
+  }
+  see("x", "");
+  see("y", "successor");
+  archived_ = {"lost", "successor"};
+  EXPECT_EQ(rule(), "");
+}
+
 TEST_F(RecoveryTest, every_lost_version_is_archived) {
   require_archive();
   add({Verb::set_versioning, "b", "", "", "Enabled"});

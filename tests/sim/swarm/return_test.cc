@@ -47,7 +47,7 @@ INSTANTIATE_TEST_SUITE_P(, FastClock, testing::Values(Variant{Mode::async, 2, tr
                          testing::PrintToStringParamName());
 
 TEST_P(FastClock, versions_are_ordered_by_epoch_before_time) {
-  HybridClock& clock = primary_node().stores().replicas().clock();
+  HybridClock& clock = stores_of(primary_node()).replicas().clock();
   clock.raise(HybridTime::at(world_.wall_now() + 10min));
   const std::string first = put("first");
   settle();
@@ -82,7 +82,7 @@ class IncompleteTakeover : public ScriptedTest {
   void rejoin(const std::string& store) {
     run(cluster_.start(cluster_.node_of(store)));
     EXPECT_TRUE(until([&] {
-      return primary_node().stores().replicas().roster().of(store).standing == Standing::in_sync;
+      return stores_of(primary_node()).replicas().roster().of(store).standing == Standing::in_sync;
     }));
   }
 };
@@ -214,7 +214,7 @@ TEST_P(UnjudgedPut, is_not_passed_over_by_a_target_that_has_a_later_version) {
   put("successor");
   // Both stores can read the feed of "a", but "b" cannot fetch the body to set the put aside.
   wait(40s);
-  auto& replicas = primary_node().stores().replicas();
+  auto& replicas = stores_of(primary_node()).replicas();
   const catalog::ReplicaState former = replicas.peer("a")->self();
   const catalog::FeedEntry lost =
       result_of(replicas.peer("a")->read_key(context_, "docs/k")).value();
@@ -239,7 +239,7 @@ class CopyAtStoreBehind : public ScriptedTest {
     cluster_.rejected("b")["docs/k"] = Code::unavailable;
     cluster_.rejected("c")["docs/stuck"] = Code::unavailable;
   }
-  bool is_c_behind() { return primary_node().group->role().state().member("c").is_behind(); }
+  bool is_c_behind() { return primary_role(primary_node()).role().state().member("c").is_behind(); }
   void fail_over_after_copy(const std::string& content) {
     set_reachable("c", true);
     ASSERT_TRUE(until([&] { return holds("c", "docs/k", content); }));
@@ -270,7 +270,7 @@ TEST_P(CopyAtStoreBehind, awaits_review_if_the_put_needed_no_target) {
   ViewBody body{as_bytes(content)};
   const transfer::Incoming upload{.body = &body, .size = content.size()};
   const WriteParams options{.mode = Mode::async};
-  ASSERT_TRUE(result_of(primary_node().group->put(context_, key, upload, options)));
+  ASSERT_TRUE(result_of(primary_role(primary_node()).put(context_, key, upload, options)));
   fail_over_after_copy(content);
   EXPECT_TRUE(is_set_aside(content));
 }

@@ -3,17 +3,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "replica/format/stamp.h"
+#include "base/checksum.h"
 #include "replica/format/upload_state.h"
-#include "replica/state/archive.h"
-#include "sim/region.h"
+#include "sim/swarm/amnesia.h"
 #include "sim/swarm/bit_rot.h"
-#include "sim/swarm/catalog_check.h"
+#include "sim/swarm/direct_reader.h"
 #include "sim/swarm/disaster.h"
+#include "sim/swarm/inspection.h"
 #include "sim/swarm/nemesis.h"
+#include "sim/swarm/one_store.h"
 #include "sim/swarm/outsider.h"
 #include "sim/swarm/store_faults.h"
 #include "sim/swarm/subscriber.h"
@@ -36,7 +36,6 @@ constexpr Duration kMaxStaleness = 2s;
 constexpr Duration kMaxAsyncLag = 3s;
 /// An object of the other shard. It differs in each store, and must stay so.
 constexpr const char* kNeighbour = "d/k";
-constexpr const char* kArchive = ".godwit/conflicts/";
 
 Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscriber) {
   Cluster::Options options{
@@ -64,6 +63,7 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
     if (dice.chance(50)) options.hosts[MemberChange::kJoiningStore] = dice.chance(50) ? "a" : "b";
     if (plan.has(Ingredient::vault)) options.read_replicas = {"c"};
   }
+  options.directories = plan.has(Ingredient::directories);
   options.witness = plan.has(Ingredient::witness);
   if (plan.has(Ingredient::degrade)) options.on_insufficient_acks = OnInsufficientAcks::degrade;
   if (plan.has(Ingredient::failback)) options.failover.failback = Failback::automatic;
@@ -71,7 +71,9 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   if (plan.has(Ingredient::keep_versions)) options.keep_versions = 24h;
   if (plan.has(Ingredient::scrub)) options.scrub_interval = 5s;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
+  if (plan.has(Ingredient::narrow_links)) options.link_rate = sim::megabits(20);
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
+  if (plan.is_on_log()) options.log_core = draw_tuning(plan);
   options.detection.others_write = plan.has(Ingredient::direct_writer);
   if (plan.has(Ingredient::lifecycle))
     options.environment = {
@@ -79,9 +81,12 @@ Cluster::Options options_of(const Plan& plan, Story& story, Subscriber& subscrib
   return options;
 }
 
+/// Returns true if a fault has damaged a store.
+using IsDamaged = std::function<bool(const std::string& store)>;
+
 /// Returns the first problem in a node's status, or "" if all is well.
-std::string problem_in(const GroupStatus& status, const std::string& primary, const BitRot& rot,
-                       Exemptions& exemptions) {
+std::string problem_in(const GroupStatus& status, const std::string& primary,
+                       const IsDamaged& is_damaged, Exemptions& exemptions) {
   if (status.topology == Topology::primary_replica) {
     if (status.primary != primary) return "another primary";
     if (status.primary_health != Health::healthy)
@@ -106,34 +111,16 @@ std::string problem_in(const GroupStatus& status, const std::string& primary, co
   if (status.in_doubt > holes) return "writes in doubt";
   if (status.in_doubt > 0) exemptions.excuse(Exemption::holes_in_status);
   for (const ScrubStatus& scrub : status.scrubs) {
-    if (scrub.damaged + scrub.repaired > 0 && !rot.has_struck(scrub.store))
+    if (scrub.damaged + scrub.repaired > 0 && !is_damaged(scrub.store))
       return "damage that did not happen: " + scrub.store;
     if (scrub.damaged > 0) return "damage: " + scrub.store;
   }
-  if (status.background_failures.empty()) return "";
-  const BackgroundFailure& failure = status.background_failures.front();
-  return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);
-}
-
-/// Returns true for the keys that every store must hold. Each store has its own marker, safety
-/// copies, conflict archive and staged parts.
-bool is_replicated(const std::string& key) {
-  return !key.starts_with(catalog::kInternalKeys) || key.starts_with(catalog::kSystemKeys) ||
-         key.starts_with(catalog::kVersionKeys);
-}
-
-/// Returns true for the keys that the home group may hold, and their safety copies. Any other key
-/// belongs to a bucket with a location, even if the key does not name its bucket, as with parts and
-/// events.
-bool may_be_at_home(const std::string& key) {
-  constexpr std::array kAllowed{
-      ".godwit/cut/",         ".godwit/group",           ".godwit/overflow/",
-      ".godwit/probes/",      ".godwit/system/buckets/", ".godwit/system/data-keys/",
-      ".godwit/system/keys/", ".godwit/safety/deletes/"};
-  // A body that waits for a cut is named after its write, whose key the home group has received.
-  // The delete journal likewise holds only rows of the home group's own catalog.
-  return key.contains(kRoamingPrefix) ||
-         std::ranges::any_of(kAllowed, [&](const char* part) { return key.contains(part); });
+  for (const BackgroundFailure& failure : status.background_failures) {
+    // The log must report a name that the store refuses.
+    if (failure.work.starts_with("install ") && failure.work.contains(kRefusedPrefix)) continue;
+    return fmt::format("failing work: cannot {}: {}", failure.work, failure.error);
+  }
+  return "";
 }
 
 bool has_undelivered_events(const Cluster::Node* node) {
@@ -154,6 +141,7 @@ class Run {
     }
     std::ranges::move(judge(client_.history(), expectations(), &exemptions_),
                       std::back_inserter(violations_));
+    std::ranges::move(direct_reader_.judge(unsettled_from()), std::back_inserter(violations_));
     for (const Operation& operation : client_.history()) {
       const std::string result = operation.is_ok() ? "ok" : operation.response.error;
       world_.mark(fmt::format("{}: {}", name_of(operation.request.verb),
@@ -179,6 +167,11 @@ class Run {
 
   std::unique_ptr<Store> wrap(const std::string& name, std::unique_ptr<Store> store) {
     store = rot_.wrap(name, std::move(store));
+    if (plan_.is_on_log()) {
+      store =
+          with_limits(std::move(store), {.has_conditions = !plan_.has(Ingredient::no_conditions),
+                                         .has_copies = !plan_.has(Ingredient::no_copies)});
+    }
     if (plan_.has(Ingredient::refusals) && name == refusal_.store)
       store = with_refusals(std::move(store), world_, refusal_);
     const auto is_target = [this, name] { return cluster_.primary() != name; };
@@ -213,8 +206,67 @@ class Run {
           is_disaster ? disaster_time_ : std::min(nemesis_.first_fault(), each.time);
       each.oldest_point = each.timely_point = fault - kMaxAsyncLag;
       if (may_stall) each.oldest_point = is_disaster ? recovery_time_ : Duration();
+      if (!is_disaster && each.time > amnesia_.time())
+        each.oldest_point = each.timely_point = amnesia_.time();
+      hold_to_record(each);
     }
     return all;
+  }
+
+  /// Forbids the recovery points that contradict godwit's own record of `failover`.
+  void hold_to_record(Failover& failover) {
+    const auto record = incidents_.find(failover.epoch);
+    if (failover.epoch == 0 || record == incidents_.end()) return;
+    const std::optional<WallTime>& point = record->second.recovery_point;
+    if (record->second.is_lossless) {
+      failover.oldest_point = failover.time;
+      world_.mark("a failover that could lose writes is recorded as lossless");
+    } else if (point && !plan_.has(Ingredient::clock_skew)) {
+      const Duration promised = now() - (world_.wall_now() - *point);
+      failover.oldest_point = std::max(failover.oldest_point, std::min(promised, failover.time));
+      world_.mark("a failover is recorded with its recovery point");
+    }
+  }
+
+  /// Remembers the failovers that the running nodes have recorded.
+  void collect_incidents() {
+    for (const Cluster::Node& node : cluster_.nodes()) {
+      if (!node.is_up) continue;
+      for (const Incident& each : node.replicas().status().incidents) {
+        if (each.kind == IncidentKind::failover) incidents_[each.epoch] = each;
+      }
+    }
+  }
+
+  /// Returns a flaw in the incidents of a group that has recovered, or "".
+  [[nodiscard]] std::string flaw_in_incidents() {
+    // A status keeps reporting refused writes, and their incident, until a client's put succeeds.
+    const auto refuses = [](const Cluster::Node& node) {
+      return node.is_up && node.replicas().status().refusal.has_value();
+    };
+    // The log records no incidents yet.
+    if (plan_.is_on_log() || std::ranges::any_of(cluster_.nodes(), refuses)) return "";
+    std::optional<IncidentLog> first;
+    for (const Cluster::Node& node : cluster_.nodes()) {
+      if (!node.is_up) continue;
+      const IncidentLog log = node.replicas().status().incidents;
+      if (first.value_or(log) != log) return "the nodes tell different histories";
+      if (!std::ranges::all_of(log, [](const Incident& each) { return each.ended.has_value(); }))
+        return "all is well, but an incident is open";
+      first = log;
+    }
+    const auto& promotions = cluster_.promotions();
+    if (first && !promotions.empty() &&
+        std::ranges::count(*first, promotions.back().epoch, &Incident::epoch) == 0)
+      return "a failover has no record";
+    return "";
+  }
+
+  /// Returns the time from which a plain object may lack an acknowledged write without any lag.
+  [[nodiscard]] Duration unsettled_from() {
+    if (plan_.has(Ingredient::late_writes)) return {};
+    const Failovers lossy = failovers();
+    return lossy.empty() ? Duration::max() : lossy.front().time;
   }
 
   [[nodiscard]] bool may_have_lost_writes() {
@@ -223,6 +275,11 @@ class Run {
 
   /// Reads the entries that await review in all stores, including those that have left.
   asio::awaitable<void> read_archives() {
+    if (plan_.is_on_log()) {
+      const auto items = co_await review_items_of(cluster_.nodes().front());
+      for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
+      co_return;
+    }
     for (const std::string& group : cluster_.groups()) {
       for (const auto* const names : {&cluster_.options().stores, &cluster_.options().spares}) {
         for (const std::string& name : *names) co_await read_archive(cluster_.view_of(name, group));
@@ -231,12 +288,8 @@ class Run {
   }
 
   asio::awaitable<void> read_archive(std::unique_ptr<Store> store) {
-    const auto names = (co_await replica::archived_names(context_, *store)).value();
-    for (const std::string& name : names) {
-      if (const auto aside = replica::parse_set_aside(name); aside && !aside->is_put()) continue;
-      const std::string digest = co_await sim::digest_at(context_, *store, kArchive + name);
-      archived_.emplace(name, client_.content_of(digest));
-    }
+    const auto puts = co_await puts_for_review(context_, *store);
+    for (const auto& [name, digest] : puts) archived_.emplace(name, client_.content_of(digest));
   }
 
   [[nodiscard]] bool is_archived(const Request& put) const {
@@ -250,13 +303,13 @@ class Run {
   }
 
   [[nodiscard]] Expectations expectations() {
-    Expectations expected{
-        .first_fault = std::min({nemesis_.first_fault(), rot_.first_flip(), disaster_time_}),
-        .are_final_copies_fresh = disaster_.permits_writes(),
-        .lifecycle_day = kShortDay,
-        .failovers = failovers(),
-        .home_failovers = failovers(Cluster::kHomeGroup),
-        .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
+    Expectations expected{.first_fault = std::min({nemesis_.first_fault(), rot_.first_flip(),
+                                                   amnesia_.time(), disaster_time_}),
+                          .are_final_copies_fresh = disaster_.permits_writes(),
+                          .lifecycle_day = kShortDay,
+                          .failovers = failovers(),
+                          .home_failovers = failovers(Cluster::kHomeGroup),
+                          .archive = {recovery_time_, std::bind_front(&Run::is_archived, this)}};
     if (plan_.has(Ingredient::stale_reads)) expected.max_staleness = kMaxStaleness;
     if (!plan_.has_primary()) expected.promise = Promise::last_write_wins;
     return expected;
@@ -264,13 +317,18 @@ class Run {
 
   asio::awaitable<void> play() {
     co_await set_up();
+    if (plan_.has(Ingredient::direct_reader)) direct_reader_.start(500ms);
     co_await play_episodes();
     // G4 does not wait for a good status, so the disaster strikes even without one.
     bool is_serving = co_await recover();
     if (is_serving) co_await check_recovered_state();
+    if (is_serving && plan_.forgets_data()) is_serving = co_await forget_data();
+    if (is_serving && plan_.is_on_log()) is_serving = co_await settle_one_store();
     are_failovers_clean_ = nemesis_.are_failovers_clean();  // a lost primary never returns
     if (plan_.loses_store()) is_serving = co_await lose_store();
     if (is_serving) co_await check_final_state();
+    co_await direct_reader_.stop();
+    collect_incidents();
     if (is_serving && plan_.has(Ingredient::stale_site)) {
       if (auto violation = co_await disaster_.leave_only_stale_sites())
         violations_.push_back(*std::move(violation));
@@ -313,6 +371,36 @@ class Run {
       violate("the change of the members never completes");
   }
 
+  /// Makes a store forget data under load. Returns true if the group has recovered.
+  asio::awaitable<bool> forget_data() {
+    if (plan_.is_on_log()) co_await one_store_.until_settled();
+    co_await amnesia_.run([this] { return until_all_is_well(); });
+    // The status cannot know of the fault before the node has looked at the store.
+    const bool do_agree =
+        co_await until_stores_agree("a store that has lost data is never repaired");
+    const bool is_well = co_await recover();
+    if (is_well && do_agree) co_await check_recovered_state();
+    co_return is_well;
+  }
+
+  /// Lets the store come to rest, and checks what remains below `.godwit/`. A restart before or
+  /// after that makes the final reads depend on the log alone. Returns false if the status is bad.
+  asio::awaitable<bool> settle_one_store() {
+    Dice dice(plan_.seed, "last restarts");
+    const bool loses_data_dir = plan_.has(Ingredient::data_dir_lost);
+    // A log that was deleted must first be rewritten.
+    if (dice.chance(40) && loses_data_dir && !amnesia_.has_struck())
+      co_await nemesis_.replace_process();
+    co_await one_store_.until_settled();
+    // Only a scan finds a body that a dead process has staged under its key's name.
+    co_await outsider_.scan();
+    co_await one_store_.until_settled();
+    if (auto violation = co_await one_store_.check_spares(nemesis_.crashes()))
+      violations_.push_back(*std::move(violation));
+    if (dice.chance(60) && loses_data_dir) co_await nemesis_.replace_process();
+    co_return co_await until_all_is_well();
+  }
+
   /// Destroys a store under load. Returns true if service has resumed in time.
   asio::awaitable<bool> lose_store() {
     TaskGroup clients(world_.executor());
@@ -339,22 +427,43 @@ class Run {
       co_await sleep(1s);
       if (seconds == 60 && exemptions_.excuse(Exemption::inherited_events)) break;
     }
+    co_await until_stores_agree("the survivors never agree");
+  }
+
+  /// Waits until the stores are equal. After some minutes, reports `rule` and returns false.
+  asio::awaitable<bool> until_stores_agree(std::string rule) {
     std::string difference;
     for (Duration pause = 1s; pause < 5min; pause *= 2) {
       difference = co_await find_difference(Cluster::kGroup);
-      if (difference.empty()) co_return;
+      if (difference.empty()) co_return true;
       co_await sleep(pause);
     }
-    violate("the survivors never agree", difference);
+    violate(std::move(rule), difference);
+    co_return false;
+  }
+
+  /// Checks that each plain file of the nodes that are down holds a whole body that a client has
+  /// sent. No process has yet had the chance to repair the file.
+  void check_plain_files() {
+    for (const Cluster::Node& node : cluster_.nodes()) {
+      if (node.is_up || !node.disk) continue;
+      for (const auto& [path, inode] : sim::plain_files_of(node)) {
+        const std::string bytes = read_file(*node.disk, path, kGiB).value();
+        const std::string content = client_.content_of(to_hex(md5(as_bytes(bytes))));
+        if (path.ends_with(kNeighbour) || !content.starts_with(Client::kUnknownContent)) continue;
+        return violate("a crash leaves a damaged plain file",
+                       fmt::format("{} has {} bytes", path, bytes.size()));
+      }
+    }
   }
 
   /// Checks the catalogs of all nodes, including stopped nodes. Reports each rule only once.
   void check_invariants() {
-    Catalogs catalogs;
-    for (const Cluster::Node& node : cluster_.nodes()) catalogs.merge(node.engine.contents());
+    if (amnesia_.has_struck() && plan_.has(Ingredient::machine_restored)) return;
+    if (plan_.is_on_log()) return;  // The invariants are those of the old core.
     const bool is_changing = plan_.has(Ingredient::joining) || plan_.has(Ingredient::leaving);
     for (const auto& [rule, details] :
-         check_catalogs(catalogs, is_changing ? MemberSet::changing : MemberSet::fixed)) {
+         swarm::check_invariants(cluster_, is_changing ? MemberSet::changing : MemberSet::fixed)) {
       if (std::ranges::count(violations_, rule, &Violation::rule) > 0) continue;
       story_.add(rule);
       violate(rule, details);
@@ -373,7 +482,13 @@ class Run {
   asio::awaitable<void> check_recovered_state() {
     story_.add("all is well");
     recovery_time_ = now();
+    for (int seconds = 0; seconds < 5 && !flaw_in_incidents().empty(); ++seconds)
+      co_await sleep(1s);
+    if (std::string flaw = flaw_in_incidents(); !flaw.empty()) violate(std::move(flaw));
+    collect_incidents();
     if (may_have_lost_writes()) co_await read_archives();
+    // The plain object of a write that a crash has interrupted stays until the next scan.
+    if (plan_.is_on_log() && nemesis_.crashes() > 0) co_await one_store_.until_settled();
     for (const std::string& group : cluster_.groups()) {
       if ((co_await find_difference(group)).empty()) continue;
       co_await sleep(2s);
@@ -393,7 +508,14 @@ class Run {
 
   /// Checks that nothing awaits review, unless an acknowledged write may have lost a conflict.
   asio::awaitable<void> check_reviews() {
-    if (!plan_.has_primary() || may_have_lost_writes()) co_return;
+    if (plan_.is_on_log()) {
+      if (may_have_lost_writes()) co_return;
+      if (auto violation = co_await one_store_.check_reviews())
+        violations_.push_back(*std::move(violation));
+      co_return;
+    }
+    // godwit keeps the objects of a store that has forgotten data, unless it knows them.
+    if (!plan_.has_primary() || may_have_lost_writes() || amnesia_.has_struck()) co_return;
     may_need_review_ = !are_failovers_clean_;
     if (may_need_review_) co_return;
     if (!cluster_.promotions().empty()) world_.mark("a failover is clean");
@@ -409,7 +531,7 @@ class Run {
   asio::awaitable<std::string> find_review_item() {
     for (const std::string& name : cluster_.nodes().front().config) {
       const std::unique_ptr<Store> store = cluster_.view_of(name);
-      const auto entries = (co_await replica::archived_names(context_, *store)).value();
+      const auto entries = co_await names_for_review(context_, *store);
       if (!entries.empty()) co_return name + " has " + entries.front();
     }
     co_return "";
@@ -478,6 +600,10 @@ class Run {
     client_.begin_final_reads();
     co_await outsider_.read_everything();
     co_await workload_.read_everything();
+    if (plan_.is_on_log()) {
+      if (auto violation = co_await one_store_.check_plain_objects(disaster_.victims()))
+        violations_.push_back(*std::move(violation));
+    }
     if (plan_.has(Ingredient::events)) check_events();
     if (disaster_.permits_writes()) co_await workload_.write_everywhere();
     const auto failed = std::ranges::find_if(client_.history(), [this](const Operation& operation) {
@@ -496,16 +622,19 @@ class Run {
   asio::awaitable<bool> until_all_is_well() {
     std::string problem;
     std::string reporter;
+    const IsDamaged is_damaged = [this](const std::string& store) {
+      return rot_.has_struck(store) || (amnesia_.has_struck() && amnesia_.victim() == store);
+    };
     for (int seconds = 0; seconds < 300; ++seconds) {
       co_await sleep(1s);
       problem.clear();
       Exemptions needed;
       for (const Cluster::Node& node : cluster_.nodes()) {
         if (!node.is_up || !problem.empty()) continue;
-        problem = problem_in(node.replicas().status(), cluster_.primary(), rot_, needed);
+        problem = problem_in(node.replicas().status(), cluster_.primary(), is_damaged, needed);
         if (problem.empty() && node.home.group) {
-          problem = problem_in(node.home.group->status(), cluster_.primary(Cluster::kHomeGroup),
-                               rot_, needed);
+          problem = problem_in(node.home.replicas().status(), cluster_.primary(Cluster::kHomeGroup),
+                               is_damaged, needed);
           if (!problem.empty()) problem.insert(0, "in the home group ");
         }
         if (problem.empty() && has_undelivered_events(&node)) problem = "undelivered events";
@@ -518,13 +647,6 @@ class Run {
     violate("status keeps reporting " + problem.substr(0, problem.find(':')),
             fmt::format("node {} reports {}", reporter, problem));
     co_return false;
-  }
-
-  /// Returns the MD5 of an object, and the label that holds its version ID and its original lock.
-  asio::awaitable<std::string> fingerprint(Store& store, const std::string& key) {
-    const std::string digest = co_await sim::digest_at(context_, store, key);
-    Result<ObjectInfo> info = co_await store.head(context_, key);
-    co_return info ? digest + " " + info->metadata.user[replica::kLabelMetadata] : digest;
   }
 
   /// Reads the stores directly, and describes a key on which they differ. Returns "" if none does.
@@ -540,16 +662,14 @@ class Run {
         co_return kNeighbour;
       const std::unique_ptr<Store> view = cluster_.view_of(name, group);
       Store& store = *view;
-      const auto listing = store.list({.page_size = 1'000'000});
-      const std::vector<ListEntry> entries = (co_await listing->next(context_)).value();
-      for (const ListEntry& entry : entries) {
+      const std::map<std::string, Bytes> sizes = co_await list_replicated(context_, store);
+      for (const auto& [key, size] : sizes) {
         const bool is_skipped =
-            plan_.has_primary() && plan_.mode == Mode::async && replica::is_upload_state(entry.key);
-        if (!is_replicated(entry.key)) continue;
-        if (is_skipped || entry.key.contains(kRefusedPrefix)) {
-          ++excused[{entry.key, entry.size}];
+            plan_.has_primary() && plan_.mode == Mode::async && replica::is_upload_state(key);
+        if (is_skipped || key.contains(kRefusedPrefix)) {
+          ++excused[{key, size}];
         } else {
-          digests[entry.key][name] = co_await fingerprint(store, entry.key);
+          digests[key][name] = co_await fingerprint(context_, store, key);
         }
       }
     }
@@ -581,14 +701,21 @@ class Run {
   BitRot rot_{world_, plan_, cluster_, story_};
   Client client_{world_, cluster_, story_};
   Workload workload_{world_, plan_, cluster_, client_};
-  Nemesis nemesis_{world_, plan_, cluster_, story_, [this] { check_invariants(); }};
+  Nemesis nemesis_{world_, plan_, cluster_, story_, [this] {
+                     check_invariants();
+                     check_plain_files();
+                   }};
   Outsider outsider_{world_, plan_, cluster_, client_};
+  OneStore one_store_{world_, plan_, cluster_, client_};
+  Amnesia amnesia_{world_, plan_, cluster_, workload_, story_};
   Disaster disaster_{world_, plan_, cluster_, story_};
+  DirectReader direct_reader_{world_, cluster_, {&client_, &disaster_.client()}};
   const RefusalRule refusal_ = RefusalRule::draw(plan_);
   bool are_failovers_clean_ = true;
   bool may_need_review_ = false;  ///< although no acknowledged write was lost
   Duration recovery_time_{};      ///< when all stores had returned and caught up
   std::multimap<std::string, std::string> archived_;  ///< the contents at that time, by entry name
+  std::map<std::uint32_t, Incident> incidents_;       ///< the recorded failovers, by epoch
   Duration disaster_time_ = Duration::max();
   std::vector<Violation> violations_;
 };

@@ -27,9 +27,15 @@ struct Report {
 /// 3. every node serves reads and writes;
 /// 4. the reference model explains all responses, including those of the final reads (judge.h);
 /// 5. no data of a bucket with a location was ever written to the home group;
-/// 6. the catalogs keep their invariants, also after each fault (catalog_check.h);
+/// 6. the catalogs keep their invariants, also after each fault (inspection.h);
 /// 7. nothing awaits review, unless a failover may have lost acknowledged writes. Each lost put
-///    must then await review.
+///    must then await review;
+/// 8. a direct reader sees only clients' bodies, and current ones without lag (sightings.h);
+/// 9. no crash leaves a damaged plain file in a directory.
+///
+/// If a store forgets data (amnesia.h), the checks 1 and 2 are repeated afterwards.
+///
+/// A group of one store has further checks (one_store.h) in place of 6 and 7.
 ///
 /// A fault that never heals strikes between the checks 2 and 3, under load. Service must then
 /// resume in time (liveness.h), and the survivors must pass the other checks.

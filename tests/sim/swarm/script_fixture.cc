@@ -153,7 +153,7 @@ void ScriptedTest::fail_over() {
     wait(1s);  // the node may be copying an object that it has already read from "a"
   }
   isolate_only_a();
-  const auto has_successor = [this] { return primary_node().group->primary() != "a"; };
+  const auto has_successor = [this] { return primary_role(primary_node()).primary() != "a"; };
   EXPECT_TRUE(until(has_successor)) << "no failover";
 }
 
@@ -161,7 +161,7 @@ void ScriptedTest::force_failover(const std::string& to) {
   const MoveOptions forced{.kind = MoveKind::failover, .to = to};
   EXPECT_TRUE(until([&] {
     return cluster_.primary() == to ||
-           result_of(cluster_.node_of(to).group->move_primary(context_, forced));
+           result_of(primary_role(cluster_.node_of(to)).move_primary(context_, forced));
   }));
 }
 

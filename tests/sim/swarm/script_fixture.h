@@ -8,6 +8,7 @@
 #include <ostream>
 #include <string>
 
+#include "sim/old_core/old_group.h"
 #include "sim/swarm/client.h"
 #include "support/run_task.h"
 #include "world/signal.h"

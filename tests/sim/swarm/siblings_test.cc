@@ -11,14 +11,14 @@ using namespace std::chrono_literals;
 
 class SiblingsTest : public ScriptedTest {
  protected:
-  GroupStatus status() { return primary_node().group->status(); }
-  const GroupState& state() { return primary_node().group->role().state(); }
+  GroupStatus status() { return primary_node().replicas().status(); }
+  const GroupState& state() { return primary_role(primary_node()).role().state(); }
   void lose_node(const std::string& name) {
     run(cluster_.kill(cluster_.node_of(name), Crash::power));
   }
   void start_node(const std::string& name) { run(cluster_.start(cluster_.node_of(name))); }
   [[nodiscard]] bool becomes_primary(const std::string& store) {
-    return until([&] { return cluster_.node_of(store).group->primary() == store; }, 10s);
+    return until([&] { return primary_role(cluster_.node_of(store)).primary() == store; }, 10s);
   }
 };
 
@@ -64,7 +64,7 @@ TEST_P(AnySibling, a_store_that_no_write_waits_for_keeps_a_state_that_the_primar
 }
 
 TEST_P(AnySibling, a_stopping_node_hands_over_to_the_other_node) {
-  cluster_.node_of("a").stores().replicas().set_role("b", {.priority = 2});
+  stores_of(cluster_.node_of("a")).replicas().set_role("b", {.priority = 2});
   run(cluster_.stop(cluster_.node_of("a")));
   EXPECT_EQ(cluster_.primary(), "b");
 }
@@ -76,7 +76,7 @@ INSTANTIATE_TEST_SUITE_P(, ReturningSibling, testing::Values(with_c_at("a")),
 TEST_P(ReturningSibling, takes_the_verdict_on_a_leftover_only_with_its_cut) {
   put("old");
   settle();
-  auto& replicas = cluster_.node_of("a").stores().replicas();
+  auto& replicas = stores_of(cluster_.node_of("a")).replicas();
   const Context context(*cluster_.node_of("a").world);
   replica::Peer& former = *replicas.peer("a");
   cluster_.rejected("c") = {{"docs/", Code::throttled}};
@@ -124,7 +124,7 @@ TEST_P(TwoDisks, the_second_disk_acknowledges_after_the_first_has_failed) {
   put("two copies");
   EXPECT_TRUE(holds("c", "docs/k", "two copies"));
   const MoveOptions back{.to = "c"};
-  ASSERT_TRUE(result_of(primary_node().group->move_primary(context_, back)));
+  ASSERT_TRUE(result_of(primary_role(primary_node()).move_primary(context_, back)));
   ASSERT_TRUE(becomes_primary("c"));
   put("at home");
   EXPECT_TRUE(holds("b", "docs/k", "at home"));

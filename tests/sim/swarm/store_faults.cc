@@ -124,7 +124,58 @@ class SlowStore final : public ForwardingStore {
   const Pace pace_;
 };
 
+class LimitedStore final : public ForwardingStore {
+ public:
+  LimitedStore(std::unique_ptr<Store> inner, StoreLimits limits)
+      : ForwardingStore(std::move(inner)), limits_(limits), can_(ForwardingStore::capabilities()) {
+    if (!limits_.has_conditions)
+      can_.put_if_absent = can_.put_if_match = can_.remove_if_match = false;
+    can_.server_side_copy &= limits_.has_copies;
+  }
+
+  const Capabilities& capabilities() const override { return can_; }
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    GODWIT_CO_CHECK(require(limits_.has_conditions || options.condition == Condition::none));
+    co_return co_await inner().put(context, key, upload, options);
+  }
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
+                       const PutOptions& options) override {
+    GODWIT_CO_CHECK(require(limits_.has_copies));
+    GODWIT_CO_CHECK(require(limits_.has_conditions || options.condition == Condition::none));
+    co_return co_await inner().copy(context, key, source, options);
+  }
+  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
+                                         const RemoveOptions& options) override {
+    GODWIT_CO_CHECK(require(limits_.has_conditions || options.if_match.empty()));
+    co_return co_await inner().remove(context, keys, options);
+  }
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition position,
+                           const CopySource& source) override {
+    GODWIT_CO_CHECK(require(limits_.has_copies));
+    co_return co_await inner().multipart()->copy_part(context, upload, position, source);
+  }
+  Task<PutResult> complete(const Context& context, const UploadId& upload,
+                           std::span<const PartInfo> parts, const PutOptions& options) override {
+    GODWIT_CO_CHECK(require(limits_.has_conditions || options.condition == Condition::none));
+    co_return co_await inner().multipart()->complete(context, upload, parts, options);
+  }
+
+ private:
+  [[nodiscard]] static Result<void> require(bool is_supported) {
+    if (is_supported) return {};
+    return fail(Code::unsupported, "the store lacks a capability that the request needs");
+  }
+
+  const StoreLimits limits_;
+  Capabilities can_;
+};
+
 }  // namespace
+
+std::unique_ptr<Store> with_limits(std::unique_ptr<Store> inner, StoreLimits limits) {
+  return std::make_unique<LimitedStore>(std::move(inner), limits);
+}
 
 RefusalRule RefusalRule::draw(const Plan& plan) {
   // The statuses 408, 429 and 503 are timeouts and throttling, and no refusals.

@@ -42,4 +42,13 @@ struct Pace {
 
 [[nodiscard]] std::unique_ptr<Store> with_slow_uploads(std::unique_ptr<Store> inner, Pace pace);
 
+/// What a store lacks.
+struct StoreLimits {
+  bool has_conditions = true;
+  bool has_copies = true;
+};
+
+/// A request that needs a missing capability fails with `unsupported`.
+[[nodiscard]] std::unique_ptr<Store> with_limits(std::unique_ptr<Store> inner, StoreLimits limits);
+
 }  // namespace godwit::swarm

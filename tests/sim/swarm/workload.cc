@@ -137,13 +137,18 @@ asio::awaitable<void> Workload::run_around(Duration time) {
   return run_clients(time - 4s, time + 6s, {time - 200ms});
 }
 
+asio::awaitable<void> Workload::run_for(Duration duration) {
+  const Duration now = world_.mono_now().time_since_epoch();
+  return run_clients(now, now + duration, {});
+}
+
 asio::awaitable<void> Workload::transfer_slowly(Duration time) {
   (co_await world_.sleep_until(MonoTime(time), CancelToken())).value();
   const std::string key = fmt::format("{}{:02}", kLargePrefix, subjects_.size());
   subjects_.push_back({.bucket = kDocs, .key = key});
   Dice dice{plan_.seed, "slow_transfers"};
   const Bytes rate = plan_.large_size / 20;
-  // The simulated network delivers only whole bodies, so a slow client calls the primary's node.
+  // Most runs deliver only whole bodies between nodes, so a slow client calls the primary's node.
   const bool is_slow = dice.chance(30);
   Node& node =
       is_slow ? cluster_.node_of(cluster_.primary()) : *dice.any_of(running_nodes(cluster_));
@@ -322,6 +327,8 @@ std::optional<Request> Workload::make_request(Subject& subject, Verb verb, Dice&
       if (plan_.drawn.contains(Ingredient::bit_rot) && sometimes(Ingredient::bit_rot, 8) &&
           !request.value.contains(kSized))
         request.value += fmt::format("{}{}", kSized, Client::kTwoBlocks);
+      if (plan_.is_on_log() && dice.chance(50) && !request.value.contains(kSized))
+        request.value += fmt::format("{}{}", kSized, kSmallInlineLimit - 1 + dice.below(8));
       if (sometimes(Ingredient::multipart, 30)) request.value += kInParts;
       if (sometimes(Ingredient::conditions, 40)) request.expected = subject.content;
       if (subject.kind == kLockableKey) request.lock = {dice.chance(15), dice.chance(10)};

@@ -33,6 +33,8 @@ class Workload {
   [[nodiscard]] asio::awaitable<void> run();
   /// Runs the clients again from four seconds before a fault at `time` until six seconds after it.
   [[nodiscard]] asio::awaitable<void> run_around(Duration time);
+  /// Runs the clients again, from now on for `duration`.
+  [[nodiscard]] asio::awaitable<void> run_for(Duration duration);
   /// Puts a large object at `time`, and reads the object back slowly if the put succeeds.
   [[nodiscard]] asio::awaitable<void> transfer_slowly(Duration time);
   /// Deletes the lifecycle rules, so that the stores stop changing.

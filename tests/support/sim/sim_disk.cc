@@ -296,7 +296,10 @@ Result<std::unique_ptr<File>> SimDisk::open_unnamed(const std::string& directory
     return failed(Code::unsupported, "open a file in", directory, "Operation not supported");
   }
   if (injects_fault(directory, &DiskFaults::no_space)) return disk_full(directory);
-  return std::make_unique<SimFile>(*this, make_inode(FileType::regular), directory + "/(unnamed)",
+  InodePtr inode = make_inode(FileType::regular);
+  std::erase_if(unnamed_, [](const auto& each) { return each.expired(); });
+  unnamed_.push_back(inode);
+  return std::make_unique<SimFile>(*this, std::move(inode), directory + "/(unnamed)",
                                    OpenMode::write_new);
 }
 
@@ -306,6 +309,7 @@ Result<void> SimDisk::link(File& file, const std::string& path) {
   if (node.inode) return failed(Code::precondition_failed, "link", path, "File exists");
   if (injects_fault(path, &DiskFaults::no_space)) return disk_full(path);
   const InodePtr inode = dynamic_cast<SimFile&>(file).inode();
+  std::erase_if(unnamed_, [&inode](const auto& each) { return each.lock() == inode; });
   inode->changed = now_();
   names_.apply({{{node.directory, node.name, inode}}, nullptr});
   return {};
@@ -460,6 +464,9 @@ Result<void> SimDisk::sync_all(const std::string& path) {
     for (const auto& [name, entry] : inode->entries) self(self, entry);
   };
   sync_below(sync_below, error ? top : root_);
+  for (const auto& each : unnamed_) {
+    if (const InodePtr inode = each.lock(); inode && !error) inode->sync();
+  }
   if (error) return io_error("sync", path);
   names_.sync_all();
   return {};
@@ -468,7 +475,7 @@ Result<void> SimDisk::sync_all(const std::string& path) {
 Result<FileSystem> SimDisk::file_system(const std::string& path) {
   GODWIT_CHECK(begin(path));
   GODWIT_CHECK(existing(path, LastLink::follow));
-  return FileSystem{.has_links_and_holes = true, .has_cached_reads = true};
+  return FileSystem{.has_links_and_holes = true, .has_cached_reads = true, .has_sync_all = true};
 }
 
 bool SimDisk::read_cached(const std::string& path, const FileStat& known, Bytes offset,

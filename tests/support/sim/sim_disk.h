@@ -135,6 +135,7 @@ class SimDisk final : public Disk {
   std::function<WallTime()> now_;
   std::function<void()> on_call_;
   sim_storage::InodePtr root_;
+  std::vector<sim_storage::InodePtr::weak_type> unnamed_;
   sim_storage::NameLog names_;
   std::map<std::string, DiskFaults> faults_;
   std::map<const sim_storage::Inode*, std::weak_ptr<void>> locks_;

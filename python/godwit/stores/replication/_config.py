@@ -96,6 +96,13 @@ class ReplicationConfig:
     """Retention of overwritten and deleted items."""
     diverged_writes: str = "replay"
     """Saves that a failover has set aside are written again ("replay"), or wait for `resolve` ("review")."""
+    region: str = ""
+    """This program's region. ReadPreference.NEAREST prefers the stores in that region."""
+    before_failover_command: str = ""
+    """A shell command that must succeed before any failover or switchover."""
+    after_failover_command: str = ""
+    """A shell command that runs after any failover or switchover, until it succeeds."""
+    failover_command_timeout_seconds: float = 30.0
 
     def validate(self) -> None:
         """Raises InvalidArgumentError, naming the field, if the config is invalid.
@@ -117,7 +124,7 @@ class ReplicationConfig:
                 f"min_sync_replicas is {self.min_sync_replicas}, but must be 1 to {can_acknowledge}: "
                 "the number of targets that can acknowledge a write (read replicas do not count)"
             )
-        _check_positive(self, "health_check_interval_seconds")
+        _check_positive(self, "health_check_interval_seconds", "failover_command_timeout_seconds")
         if not self.max_replication_lag_ms >= 0:
             raise InvalidArgumentError("max_replication_lag_ms is negative")
         seconds_to_keep(self.keep_versions)

@@ -6,15 +6,36 @@ import os
 from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import partial
-from typing import Any
+from typing import Any, overload
 
 from ... import _native
-from .._items import Items
+from .._items import Items, T
 from ._config import ReplicationConfig, TargetsInUse
 from ._group import CALL_SECONDS, announce
 from ._metrics import ReplicationMetrics
 from ._monitor import Handler, ReplicationMonitor
 from ._store import ReplicatedStore
+
+
+@overload
+def connect(
+    daemons: str | Sequence[str],
+    group: str,
+    *,
+    token: str = "",
+    ca_file: str | os.PathLike[str] = "",
+    region: str = "",
+    item_type: type[T],
+) -> ReplicatedStore[T]: ...
+@overload
+def connect(
+    daemons: str | Sequence[str],
+    group: str,
+    *,
+    token: str = "",
+    ca_file: str | os.PathLike[str] = "",
+    region: str = "",
+) -> ReplicatedStore[Any]: ...
 
 
 def connect(
@@ -24,7 +45,8 @@ def connect(
     token: str = "",
     ca_file: str | os.PathLike[str] = "",
     region: str = "",
-) -> ReplicatedStore:
+    item_type: Any = None,
+) -> ReplicatedStore[Any]:
     """Returns a store whose calls go to the first of `daemons` that responds, and move on if it fails.
 
     `daemons` are the URLs of the HTTP APIs of the daemons that serve `group`, and `token` is their
@@ -36,14 +58,14 @@ def connect(
     """
     urls = [daemons] if isinstance(daemons, str) else list(daemons)
     return _ConnectedStore(
-        {"daemons": urls, "group": group, "token": token, "ca_file": os.fspath(ca_file), "region": region}
+        {"daemons": urls, "group": group, "token": token, "ca_file": os.fspath(ca_file), "region": region}, item_type
     )
 
 
-class _ConnectedStore(ReplicatedStore):
-    def __init__(self, where: dict[str, Any]) -> None:
+class _ConnectedStore(ReplicatedStore[Any]):
+    def __init__(self, where: dict[str, Any], item_type: Any) -> None:
         handlers: list[Handler] = []
-        Items.__init__(self, partial(_connect, where, handlers))
+        Items.__init__(self, partial(_connect, where, handlers), item_type)
         self.primary = None
         self.config = ReplicationConfig(targets=TargetsInUse())
         self.metrics = ReplicationMetrics(self._keeper)

@@ -46,6 +46,7 @@ def open_group(
     for target in config.targets:
         if target.state is ReplicaState.PAUSED:
             engine.pause(target.name)
+    _suspend_reads(engine, config)
     return engine
 
 
@@ -62,7 +63,14 @@ def open_reader(primary: Any, config: ReplicationConfig, closing: ExitStack) -> 
     spec["read_only"] = True
     engine = _native.ReplicatedStore(spec)
     closing.callback(engine.close)
+    _suspend_reads(engine, config)
     return engine
+
+
+def _suspend_reads(engine: _native.ReplicatedStore, config: ReplicationConfig) -> None:
+    for target in config.targets:
+        if target.is_marked_unhealthy:
+            engine.suspend_reads(target.name)
 
 
 def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
@@ -74,6 +82,7 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
         "on_insufficient_acks": OnInsufficientAcks(config.on_insufficient_acks).value,
         "diverged_writes": config.diverged_writes,
         "read_preference": ReadPreference(config.read_preference).value,
+        "region": config.region,
         "conflict_resolution": ConflictResolution(config.conflict_resolution).value,
         "keep_versions": seconds_to_keep(config.keep_versions),
         "max_replication_lag": config.max_replication_lag_ms / 1000,
@@ -81,6 +90,9 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
             config.health_check_interval_seconds if config.enable_health_checks else _SELDOM
         ),
         "automatic_failover": config.enable_failover,
+        "before_failover_command": config.before_failover_command,
+        "after_failover_command": config.after_failover_command,
+        "failover_command_timeout": config.failover_command_timeout_seconds,
         "call_timeout": CALL_SECONDS,
     }
     if isinstance(config.merge, str):

@@ -42,6 +42,7 @@ class ReplicationEventType(Word):
     FAILOVER_FAILED = "failover_failed"
     PRIMARY_MOVED = "primary_moved"
     TAKEN_OVER = "taken_over"
+    FAILOVER_COMMAND = "failover_command"
 
 
 # Maps the engine's event names to the Python names, where the two differ.
@@ -56,7 +57,7 @@ _WORDS = {
 
 @dataclass(frozen=True)
 class ReplicationEvent:
-    """An event. `details` may contain `key`, `message` and, for a sync, `failed`."""
+    """An event. `details` may contain `key`, `message` and, for a sync or a command, `failed`."""
 
     event_type: ReplicationEventType
     replica_name: str = ""  # the affected target or primary, or ""

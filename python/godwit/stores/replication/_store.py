@@ -8,24 +8,21 @@ import time
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar
+from typing import Any, Literal, TypedDict, TypeVar, overload
 
 from ... import _native, _review, _versions
 from ..._closing import CloseReport, close, stop
-from ..._engine import answered
+from ..._engine import answered, awaitable
 from ..._review import ReviewAction, ReviewItem, ReviewKind
 from ..._versions import ObjectVersion, RestoreStep
 from ...errors import GodwitError, InvalidArgumentError
-from .._items import Items, check_id, pack, unpack
+from .._items import Items, T, check_id
 from .._store import settled
 from ._config import ReadPreference, ReplicationConfig, ReplicationMode, TargetsInUse
 from ._group import group_spec, open_group, open_reader, target_spec
 from ._metrics import ReplicationMetrics
 from ._monitor import Handler, ReplicationMonitor
 from ._target import ReplicaTarget
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 _T = TypeVar("_T")
 
@@ -51,7 +48,7 @@ class SyncResult(TypedDict):
     error: str  # "" if there was no error
 
 
-class ReplicatedStore(Items[_native.ReplicatedStore]):
+class ReplicatedStore(Items[_native.ReplicatedStore, T]):
     """A primary that accepts writes and replicates them to the targets in `config`.
 
     `primary` is a store, which gets the name "primary", or a ReplicaTarget, whose settings apply
@@ -65,7 +62,32 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
     With `read_only`, any number of machines can read beside the writer. Such a store needs no
     `data_dir`, writes nothing, and reads the stores directly by `config.read_preference`, so a read
     can return an older item. Calls that would change the group raise `GodwitError`.
+
+    With `item_type`, the store accepts and returns only instances of that class: a dataclass, a
+    class with to_dict() and from_dict(), or bytes. The default is the primary's.
     """
+
+    @overload
+    def __init__(
+        self: ReplicatedStore[Any],
+        primary: Any,
+        config: ReplicationConfig | None = None,
+        *,
+        name: str = "",
+        data_dir: str | os.PathLike[str] = "",
+        read_only: bool = False,
+    ) -> None: ...
+    @overload
+    def __init__(
+        self,
+        primary: Any,
+        config: ReplicationConfig | None = None,
+        *,
+        name: str = "",
+        data_dir: str | os.PathLike[str] = "",
+        read_only: bool = False,
+        item_type: type[T],
+    ) -> None: ...
 
     def __init__(
         self,
@@ -75,6 +97,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
         read_only: bool = False,
+        item_type: type[T] | None = None,
     ) -> None:
         primary = settled(primary)
         self.primary = primary.store if isinstance(primary, ReplicaTarget) else primary
@@ -90,26 +113,37 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         handlers: list[Handler] = []
         place = settled(data_dir) if data_dir else ""
         open_writer = partial(open_group, primary, config, name, place, handlers)
-        super().__init__(partial(open_reader, primary, config) if read_only else open_writer)
+        if item_type is None and isinstance(self.primary, Items):
+            item_type = self.primary.item_type
+        super().__init__(partial(open_reader, primary, config) if read_only else open_writer, item_type)
         self.metrics = ReplicationMetrics(self._keeper if config.enable_metrics else None)
         self.monitor = ReplicationMonitor(config, self._keeper, handlers)
         for store in (primary, *config.targets):
             if isinstance(store, ReplicaTarget):
                 store.attach(self._keeper, config.max_replication_lag_ms)
 
-    async def save_async(self, item: Any, id: str = "") -> str:
+    # The two most frequent calls use the engine's callbacks, and so need no thread.
+
+    async def _save_by_callback(
+        self, item: T, id: str = "", *, if_absent: bool = False, if_revision: str | None = None
+    ) -> str:
         """Like `save`, without blocking the event loop."""
-        id, body, metadata = pack(item, id)
+        if if_absent or if_revision is not None:
+            return await super().save_async(item, id, if_absent=if_absent, if_revision=if_revision)
+        id, body, metadata = self._pack(item, id)
         engine = await self._keeper.awaited()
         await answered(lambda done: engine.put_async(id, body, done, metadata))
         return id
 
-    async def get_async(self, id: str) -> Any:
+    async def _get_by_callback(self, id: str) -> T:
         """Like `get`, without blocking the event loop."""
         check_id(id)
         engine = await self._keeper.awaited()
         body, info = await answered(lambda done: engine.get_async(id, done))
-        return unpack(id, body, info["metadata"])
+        return self._unpack(id, body, info)
+
+    save_async = _save_by_callback
+    get_async = _get_by_callback
 
     def _call(self, call: Callable[[_native.ReplicatedStore], _T]) -> _T:
         return call(self._keeper())  # the native call handles Ctrl-C itself
@@ -121,6 +155,8 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         """Adds a target, which receives all existing items. Include it in the config from now on.
         """
         self._ask(lambda engine: engine.add_target(target_spec(target)))
+        if target.is_marked_unhealthy:
+            self._ask(lambda engine: engine.suspend_reads(target.name))
         list.append(self.config.targets, target)  # `config.targets.append` would raise
         target.attach(self._keeper, self.config.max_replication_lag_ms)
 
@@ -155,7 +191,8 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         """Promotes the target `to`, or by default the best target, and returns a report.
 
         A switchover waits until the target has caught up. A failover replaces a lost primary and
-        reports the writes that only the old primary holds.
+        reports the writes that only the old primary holds. If `config.after_failover_command` fails,
+        raises a `GodwitError` whose `outcome` is "applied".
         """
 
         def run(engine: _native.ReplicatedStore) -> dict[str, Any]:
@@ -203,6 +240,15 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         selected = _versions.selection(id, prefix, at, version)
         return self._ask(partial(_versions.restore, selected=selected, remove_newer=remove_newer, dry_run=dry_run))
 
+    add_target_async = awaitable(add_target)
+    remove_target_async = awaitable(remove_target)
+    full_sync_async = awaitable(full_sync)
+    move_primary_async = awaitable(move_primary)
+    review_async = awaitable(review)
+    resolve_async = awaitable(resolve)
+    versions_async = awaitable(versions)
+    restore_async = awaitable(restore)
+
     def get_stats(self) -> dict[str, Any]:
         engine = self._keeper.opened
         return {
@@ -222,12 +268,9 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         engine = self._keeper.unless_closed() if self.config.enable_metrics else None
         return engine.prometheus() if engine else ""
 
-    async def start(self) -> None:
-        await self._keeper.awaited()
-
     async def stop(self, drain_for: float | None = None) -> CloseReport:
         """Like `close`, but does not block the event loop. Cancellation ends the wait."""
-        return await stop(self._keeper, drain_for)
+        return await stop(self._keeper, self._keeper.current, drain_for)
 
     def close(self, drain_for: float | None = None) -> CloseReport:  # type: ignore[override]
         """Finishes the pending copies and closes the store. A later call reopens the store.
@@ -242,10 +285,3 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         share one close, which ends at the earliest of their limits.
         """
         return close(self._keeper, self._keeper.current, drain_for)
-
-    async def __aenter__(self) -> Self:
-        await self.start()
-        return self
-
-    async def __aexit__(self, *error: object) -> None:
-        await self.stop()

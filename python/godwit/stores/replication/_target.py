@@ -6,6 +6,7 @@ import json
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
+from ..._engine import awaitable
 from ..._words import Word
 from .._store import settled
 
@@ -21,7 +22,7 @@ class ReplicaHealth(Word):
     DEGRADED = "degraded"
     """Lags more than `max_replication_lag_ms`, or failed recently."""
     UNHEALTHY = "unhealthy"
-    """Unreachable."""
+    """Unreachable, or marked by `ReplicaTarget.mark_unhealthy`."""
     UNKNOWN = "unknown"
 
 
@@ -58,7 +59,8 @@ class ReplicaTarget:
     target: "10MiB", "off", or a timetable in UTC such as "08:00,1MiB 19:00,off".
 
     While a ReplicatedStore with this target is open, the status fields come from the engine. A
-    `health` or `state` assigned by the program is reported until the engine observes a change.
+    `health` or `state` assigned by the program is reported until the engine observes a change,
+    except that UNHEALTHY lasts; see `mark_unhealthy`.
     """
 
     health: ReplicaHealth = _seen("health")
@@ -91,6 +93,7 @@ class ReplicaTarget:
         self.max_retry_attempts = max_retry_attempts
         self.retry_delay_seconds = retry_delay_seconds
         self.bandwidth = bandwidth
+        self.is_marked_unhealthy = health == ReplicaHealth.UNHEALTHY
         self._set: dict[str, Any] = {
             "health": health,
             "state": ReplicaState.ACTIVE,
@@ -106,6 +109,7 @@ class ReplicaTarget:
         return f"<target {self.name}: {self.health.value}, {self.state.value}>"
 
     def mark_healthy(self) -> None:
+        """Undoes `mark_unhealthy`."""
         self.health = ReplicaHealth.HEALTHY
 
     def mark_degraded(self, lag_ms: float = 0.0) -> None:
@@ -113,6 +117,7 @@ class ReplicaTarget:
         self.replication_lag_ms = lag_ms
 
     def mark_unhealthy(self) -> None:
+        """Takes the target out of the reads until `mark_healthy`. The target still receives writes."""
         self.health = ReplicaHealth.UNHEALTHY
 
     def mark_syncing(self) -> None:
@@ -132,11 +137,20 @@ class ReplicaTarget:
             self._engine.opened.resume(self.name)
         self._set["state"] = ReplicaState.ACTIVE
 
+    pause_async = awaitable(pause)
+    resume_async = awaitable(resume)
+
     def attach(self, engine: Lazy[ReplicatedStore], most_lag_ms: float) -> None:
         """Makes the status fields read from `engine` whenever the engine is open."""
         self._engine, self._most_lag_ms = engine, most_lag_ms
 
     def _mark(self, name: str, value: Any) -> None:
+        if name == "health":
+            is_unhealthy = value == ReplicaHealth.UNHEALTHY
+            engine = self._engine.opened if self._engine else None
+            if engine and (is_unhealthy or self.is_marked_unhealthy or self.health == ReplicaHealth.UNHEALTHY):
+                (engine.suspend_reads if is_unhealthy else engine.resume_reads)(self.name)
+            self.is_marked_unhealthy = is_unhealthy
         self._set, self._seen_then = {**self._look(), name: value}, self._ask()
 
     def _look(self) -> dict[str, Any]:
@@ -161,9 +175,10 @@ class ReplicaTarget:
             if target["name"] == self.name:
                 seen = target
         is_late = seen["health"] == "healthy" and (seen["lag_ms"] or 0) > self._most_lag_ms
+        health = "unhealthy" if seen.get("reads_suspended") else "degraded" if is_late else seen["health"]
         last_sync = seen.get("last_sync_time")
         return {
-            "health": ReplicaHealth.DEGRADED if is_late else ReplicaHealth(seen["health"]),
+            "health": ReplicaHealth(health),
             "state": ReplicaState(seen["state"]),
             "replication_lag_ms": seen["lag_ms"],
             "last_sync_time": datetime.fromisoformat(last_sync.replace("Z", "+00:00")) if last_sync else None,

@@ -1,0 +1,35 @@
+#pragma once
+
+#include "group/interface/outbox.h"
+#include "log/decide/draft.h"
+#include "replica/format/operation.h"
+#include "replica/format/write_params.h"
+
+// Turns each operation into one entry, or into an error. All functions are pure: they read the
+// draft's rows and fill its entry.
+namespace godwit::log {
+
+/// A client's operation, after its body has been staged.
+struct ClientWrite {
+  const std::string& key;
+  const replica::Operation& operation;
+  const WriteParams& options;
+  /// The attributes and the body of a put or of a new bucket's marker, or the value of a record.
+  const format::Row& content;
+  const group::Subscriptions& subscriptions;
+};
+
+/// Decides a client's operation. The receipt's version lacks its region.
+/// Errors: those of the operation, of its condition, and of replica::bucket_is_gone.
+[[nodiscard]] Result<Receipt> decide(Draft& draft, const ClientWrite& write);
+
+/// Returns the notification in a row of EVENT. Errors: corrupted.
+[[nodiscard]] Result<group::Notice> notice_in(const format::Row& row);
+
+/// Returns the review item that keeps the body of `version`. Every store may lack that body.
+[[nodiscard]] format::Row review_item(format::Row version);
+
+/// Returns the row of the system record `key`.
+[[nodiscard]] format::Row record_row(std::string key, std::string value);
+
+}  // namespace godwit::log

@@ -1,0 +1,42 @@
+// Checks the inputs that the models in tests/model/log never produce.
+#include <gtest/gtest.h>
+
+#include <array>
+
+#include "log/jump.h"
+#include "log/open_step.h"
+#include "log/recovery_point.h"
+
+namespace godwit::log {
+namespace {
+
+TEST(Decisions, logs_without_a_shared_epoch_compare_all_rows) {
+  constexpr std::array one{Position{{1, 7}, 5}};
+  constexpr std::array other{Position{{1, 8}, 5}};
+  EXPECT_EQ(scope_of_jump(common_point(one, other), {}, {}), JumpScope::all_rows);
+}
+
+TEST(Decisions, a_write_that_may_have_failed_is_never_replayed) {
+  EXPECT_EQ(handover_of({.time = 9, .needed_target = true}, Write{.time = 1}, {}),
+            Handover::review);
+}
+
+TEST(Decisions, the_rows_of_an_entry_are_applied_together) {
+  constexpr std::array changes{RowChange{1, 'a'}, RowChange{2, 'b'},
+                               RowChange{2, 'c', BodyStatus::awaited}};
+  EXPECT_EQ(recovery_point(0, changes), 1);
+}
+
+TEST(Decisions, a_run_ends_at_its_seal) {
+  constexpr std::array segments{SegmentSummary{1}, SegmentSummary{2, SegmentSummary::Kind::seal},
+                                SegmentSummary{3}};
+  EXPECT_EQ(find_end(0, segments).last, 1);
+  EXPECT_FALSE(find_end(0, segments).is_damaged);
+}
+
+TEST(Decisions, a_store_without_a_log_prefers_another_member_to_adoption) {
+  EXPECT_EQ(open_step({.has_other_source = true}), OpenStep::refill);
+}
+
+}  // namespace
+}  // namespace godwit::log

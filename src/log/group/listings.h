@@ -1,0 +1,16 @@
+#pragma once
+
+#include <memory>
+
+#include "log/primary/replica_set.h"
+
+namespace godwit::log {
+
+/// Lists objects, system records, parts or replica::kHistoryKeys from the catalog alone. Each page
+/// is consistent. `stores` must outlive the result. Errors of a page: the catalog's.
+[[nodiscard]] std::unique_ptr<Listing> list_rows(ReplicaSet& stores, const ListOptions& range);
+
+/// Returns the table that has the addressable key `key`, or the keys with that prefix.
+[[nodiscard]] format::Table table_of(std::string_view key);
+
+}  // namespace godwit::log

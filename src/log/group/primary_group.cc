@@ -1,0 +1,422 @@
+#include "log/group/primary_group.h"
+
+#include <fmt/core.h>
+
+#include "base/described.h"
+#include "group/probe.h"
+#include "log/decide/attributes.h"
+#include "log/decide/decide.h"
+#include "log/decide/history.h"
+#include "log/group/listings.h"
+#include "log/group/status.h"
+#include "log/group/versions.h"
+#include "replica/format/upload_state.h"
+#include "replica/format/version_key.h"
+#include "transfer/attributes.h"
+
+namespace godwit::log {
+namespace {
+
+using replica::is_any;
+
+constexpr Duration kRecheckInterval = std::chrono::seconds(2);
+constexpr Duration kExpiryInterval = std::chrono::hours(1);
+/// A later process finishes the installs that take longer.
+constexpr Duration kCloseTimeout = std::chrono::seconds(30);
+
+Result<void> check_addressable(const std::string& key) {
+  const catalog::KeyKind& kind = catalog::kind_of(key);
+  return kind.is_addressable && !kind.is_user_data ? check_key(key) : check_user_key(key);
+}
+
+Result<void> check_write(const std::string& key, const WriteParams& options) {
+  if (options.merge || options.time || options.replay)
+    return fail(Code::unsupported, "a group with a primary takes no `merge` and no `time`");
+  return check_addressable(key);
+}
+
+/// A completion names its parts in its own entry, so their list needs no row.
+bool is_part_list(const std::string& key) {
+  return catalog::kind_of(key).has_draft && replica::part_number_in(key) == 0;
+}
+
+}  // namespace
+
+PrimaryGroup::PrimaryGroup(World& world, GroupOptions options, FailureLog& failures)
+    : world_(world),
+      failures_(failures),
+      options_(std::move(options)),
+      pace_(options_.detection),
+      events_(world),
+      background_(Context(world).with_cancel(stop_.token())),
+      loops_(world.executor()) {}
+
+Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
+                                                       std::vector<ReplicaSet::Setup> stores,
+                                                       const GroupOptions& options,
+                                                       FailureLog& failures) {
+  std::unique_ptr<PrimaryGroup> group(new PrimaryGroup(context.world(), options, failures));
+  for (ReplicaSet::Setup& store : stores) {
+    ReplicaOptions& replica = store.options.replica;
+    replica.keeps_versions = options.keep_versions > Duration();
+    replica.installer.has_other_writers = options.detection.others_write;
+    replica.on_delete = std::bind_front(&PrimaryGroup::judge_delete, group.get());
+  }
+  GODWIT_CO_TRY(group->stores_,
+                co_await ReplicaSet::open(context, stores, options.stores, failures));
+  ReplicaSet& set = *group->stores_;
+  group->router_.emplace(set, options.read_preference, options.region);
+  group->view_.emplace(set);
+  group->outbox_.emplace(context.world(), set, failures);
+  set.observe({std::bind_front(&PrimaryGroup::observe, group.get()),
+               std::bind_front(&PrimaryGroup::on_epoch, group.get()),
+               std::bind_front(&PrimaryGroup::on_move, group.get())});
+  group->loops_.spawn(group->maintain());
+  co_return group;
+}
+
+Scanner& PrimaryGroup::scanner_of(const Member& member) {
+  return scanners_.try_emplace(member.name(), *member.replica(), pace_).first->second;
+}
+
+ExternalChange PrimaryGroup::judge_delete() {
+  if (!options_.detection.others_write && !options_.detection.propagate_deletes)
+    return ExternalChange::kept;
+  return pace_.take_removal(world_.mono_now()) ? ExternalChange::removed : ExternalChange::held;
+}
+
+void PrimaryGroup::observe(const format::Entry& entry) {
+  for (const format::Row& row : entry.rows()) {
+    if (row.table() == format::RECORD) journal_.add(row.key());
+    if (row.table() == format::EVENT && !row.is_tombstone()) outbox_->on_added(row.key());
+    if (row.table() == format::REVIEW && std::exchange(are_reviews_counted_, false))
+      has_work_.notify_all();
+  }
+}
+
+void PrimaryGroup::on_epoch() {
+  journal_.restart();
+  outbox_->restart();
+  are_reviews_counted_ = false;
+  has_work_.notify_all();
+}
+
+void PrimaryGroup::on_move(const MoveReport& move) {
+  if (move.kind == MoveKind::failover) {
+    ++metrics_.failovers;
+    events_.emit({.type = EventType::failover_triggered, .target = move.from});
+  }
+  const std::string loss =
+      move.exact ? "" : "; writes that only the former primary has are set aside";
+  events_.emit({.type = EventType::primary_moved,
+                .target = move.to,
+                .message = fmt::format("from '{}' to '{}'{}", move.from, move.to, loss)});
+}
+
+/// Returns true if the store may have a newer object for `key` than the catalog, and that matters.
+bool PrimaryGroup::must_refresh(const std::string& key, bool wants_latest) const {
+  return catalog::kind_of(key).is_user_data &&
+         (replica().importer().is_adopting() || (wants_latest && options_.detection.others_write));
+}
+
+Task<void> PrimaryGroup::refresh(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await replica().importer().adopt_early(context, key));
+  if (options_.detection.others_write)
+    GODWIT_CO_CHECK(co_await replica().installer().inspect(context, key));
+  co_return Result<void>();
+}
+
+Task<Receipt> PrimaryGroup::apply(const Context& context, const std::string& key,
+                                  replica::Operation operation, const WriteParams& options) {
+  const MonoTime begun = world_.mono_now();
+  GODWIT_CO_CHECK(check_write(key, options));
+  if (is_part_list(key)) co_return Receipt();
+  if (must_refresh(key, true)) {
+    Result<void> fresh = co_await refresh(context, key);
+    // Whether a bucket exists, and is empty, depends on all its keys.
+    if (fresh && is_any<replica::CreateBucket, replica::DeleteBucket>(operation))
+      fresh = co_await replica().importer().wait_until_adopted(context);
+    if (!fresh) co_return fail(std::move(fresh).error().with(Outcome::not_applied));
+  }
+  const auto* const put = std::get_if<replica::Put>(&operation);
+  while (true) {
+    GODWIT_CO_TRY(const std::shared_ptr<Leader> leader, co_await stores_->leader(context));
+    Result<Receipt> receipt = co_await write(context, *leader, key, operation, options);
+    if (receipt && catalog::kind_of(key).is_user_data) {
+      ++metrics_.writes_to_primary;
+      metrics_.write_time.add(world_.mono_now() - begun);
+    }
+    const bool can_repeat = !receipt && receipt.error().outcome() == Outcome::not_applied &&
+                            (put == nullptr || put->body->is_whole);
+    if (!can_repeat || leader.get() == stores_->current_leader()) co_return receipt;
+  }
+}
+
+Task<Receipt> PrimaryGroup::write(const Context& context, Leader& leader, const std::string& key,
+                                  const replica::Operation& operation, const WriteParams& options) {
+  group::Subscriptions subscriptions;
+  if (!options.subscriptions.empty() && !unpack(options.subscriptions, subscriptions))
+    co_return fail(Code::invalid_argument, "the subscriptions of the write are malformed");
+  format::Row content;
+  std::vector<StagedBody> bodies;
+  transfer::PrefetchedBody empty{.is_whole = true};
+  const auto* const put = std::get_if<replica::Put>(&operation);
+  const auto* const bucket = std::get_if<replica::CreateBucket>(&operation);
+  if (put != nullptr || (bucket != nullptr && bucket->pointer.empty())) {
+    transfer::PrefetchedBody& bytes = put != nullptr ? *put->body : empty;
+    GODWIT_CO_TRY(content, co_await prepare_content(context, leader, key, bytes, options, bodies));
+  }
+  outbox_->admit(subscriptions);
+  const ClientWrite request{key, operation, options, content, subscriptions};
+  Receipt receipt;
+  const auto decision = [&](Draft& draft) -> Result<void> {
+    GODWIT_TRY(receipt, decide(draft, request));
+    return {};
+  };
+  const Mode mode = options.mode.value_or(stores_->policy().mode);
+  const Result<std::uint64_t> index =
+      co_await leader.write(context, decision, std::move(bodies), mode);
+  if (!index && index.error().outcome() != Outcome::applied) co_return fail(index.error());
+  receipt.version.region = leader.primary().options().replica.region;
+  for (const Feed& feed : leader.feeds()) {
+    const bool has_entry = index && feed.complete_index() >= *index;
+    const Ack waiting = feed.target().is_paused() ? Ack::excluded : Ack::pending;
+    receipt.targets.push_back({feed.target().name(), has_entry ? Ack::acknowledged : waiting});
+  }
+  if (options.receipt != nullptr) *options.receipt = receipt;
+  GODWIT_CO_CHECK(index);
+  if (options_.waits_for_installs && catalog::kind_of(key).is_user_data) {
+    auto installed = co_await leader.wait_until_installed(context, key, *index, mode);
+    if (!installed) co_return fail(std::move(installed).error().with(Outcome::applied));
+  }
+  co_return receipt;
+}
+
+/// Returns ClientWrite::content, and adds any new body to `bodies`.
+Task<format::Row> PrimaryGroup::prepare_content(const Context& context, Leader& leader,
+                                                const std::string& key,
+                                                transfer::PrefetchedBody& bytes,
+                                                const WriteParams& options,
+                                                std::vector<StagedBody>& bodies) {
+  format::Row content;
+  if (catalog::kind_of(key).has_value_in_catalog) {
+    if (!bytes.is_whole || bytes.begun.size() > replica::kMaxSystemRecordSize)
+      co_return fail(Code::limit_exceeded, "a system record holds at most 64 KiB");
+    content.set_value(bytes.begun);
+    co_return content;
+  }
+  format::Attributes& attributes = *content.mutable_attributes() = attributes_of(options.metadata);
+  if (bytes.rest.uploaded != nullptr) {
+    content.mutable_body()->set_id(replica().new_id(key));
+    attributes.set_etag(bytes.rest.uploaded->etag);
+  } else {
+    const Mode mode = options.mode.value_or(stores_->policy().mode);
+    GODWIT_CO_TRY(StagedBody body,
+                  co_await leader.stage(context, key, options.metadata, bytes, mode));
+    *content.mutable_body() = body.body;
+    attributes.set_etag(body.etag);
+    bodies.push_back(std::move(body));
+  }
+  if (!options.attributes.empty())
+    attributes.set_checksums(transfer::with_digest(options.attributes, bytes.rest));
+  co_return content;
+}
+
+Result<RowFinder> PrimaryGroup::finder_of(const std::string& key) const {
+  auto older = replica::parse_version_key(key);
+  if (!older) {
+    GODWIT_CHECK(check_addressable(key));
+    return [&key](const Rows& rows) { return rows.find({table_of(key), key}); };
+  }
+  return [name = *std::move(older)](const Rows& rows) -> Result<OptionalRow> {
+    GODWIT_TRY(OptionalRow version, find_older_version(rows, name.key, name.id));
+    return version ? version : rows.find({format::RETAINED, name.key, version_subkey(name.id)});
+  };
+}
+
+/// Returns the store whose catalog serves a read.
+Task<Member*> PrimaryGroup::source_of(const Context& context, const ReadOptions& options) {
+  if (options.from.empty()) {
+    GODWIT_CO_CHECK(co_await stores_->await_readable(context));
+    co_return &stores_->primary();
+  }
+  const Result<Member*> member = stores_->find(options.from);
+  if (!member) co_return fail(Code::invalid_argument, member.error().message());
+  if ((*member)->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
+  if ((*member)->replica() == nullptr)
+    co_return fail(Code::unavailable, fmt::format("store '{}' is not open", options.from));
+  co_return member;
+}
+
+Task<group::ReadResult> PrimaryGroup::read(const Context& context, const RowFinder& find,
+                                           const ReadOptions& options) {
+  GODWIT_CO_TRY(const Member* const source, co_await source_of(context, options));
+  const std::vector<Member*> targets =
+      options.from.empty() ? router_->targets_for(options) : std::vector<Member*>();
+  const Member* server = source;
+  const BodyReader from_targets = [&](const format::Body& body) -> Task<GetResult> {
+    for (const Member* const target : targets) {
+      Result<GetResult> object =
+          co_await target->replica()->open_body(context, body, options.range);
+      if (!object) continue;
+      server = target;
+      co_return object;
+    }
+    co_return no_such_object();
+  };
+  GODWIT_CO_TRY(Replica::Object object,
+                co_await source->replica()->get(context, find, options.range,
+                                                targets.empty() ? nullptr : from_targets));
+  if (server == source && object.row.has_body() && options.from.empty() &&
+      router_->excludes_primary(options))
+    co_return fail(Code::unavailable, "no target has the object's latest version");
+  co_return group::ReadResult{std::move(object.content),
+                              version_of(object.row, source->options().replica.region),
+                              server->name()};
+}
+
+Task<group::ReadResult> PrimaryGroup::get(const Context& context, const std::string& key,
+                                          const ReadOptions& options) {
+  const MonoTime begun = world_.mono_now();
+  GODWIT_CO_TRY(const RowFinder find, finder_of(key));
+  // The GET of an installed body shows whether that is still the object. An error shows nothing.
+  const bool may_miss_change =
+      replica().installer().has_work_for(key) ||
+      options.preference.value_or(options_.read_preference) != ReadPreference::primary;
+  if (must_refresh(key, may_miss_change)) GODWIT_CO_CHECK(co_await refresh(context, key));
+  auto object = co_await read(context, find, options);
+  const bool is_refused = !object && (object.error().code() == Code::not_found ||
+                                      object.error().code() == Code::invalid_argument);
+  if (is_refused && must_refresh(key, true)) {
+    GODWIT_CO_CHECK(co_await refresh(context, key));
+    object = co_await read(context, find, options);
+  }
+  if (object && catalog::kind_of(key).is_user_data)
+    metrics_.read_time.add(world_.mono_now() - begun);
+  co_return object;
+}
+
+Task<Head> PrimaryGroup::head(const Context& context, const std::string& key,
+                              const ReadOptions& options) {
+  GODWIT_CO_TRY(RowFinder find, finder_of(key));
+  if (must_refresh(key, true)) GODWIT_CO_CHECK(co_await refresh(context, key));
+  GODWIT_CO_TRY(const Member* const source, co_await source_of(context, options));
+  GODWIT_CO_TRY(Replica::Object object, co_await source->replica()->head(context, std::move(find)));
+  co_return Head{std::move(object.content.info),
+                 version_of(object.row, source->options().replica.region), source->name()};
+}
+
+std::unique_ptr<Listing> PrimaryGroup::list(const ListOptions& range,
+                                            const ReadOptions& /*options*/) {
+  return list_rows(*stores_, range);
+}
+
+GroupStatus PrimaryGroup::status() const {
+  GroupStatus status = status_of(world_, *stores_);
+  status.conflicts = conflicts_;
+  status.set_aside = set_aside_;
+  for (const auto& [store, scanner] : scanners_) {
+    status.left_out += scanner.omissions().left_out;
+    status.unreadable += scanner.omissions().unreadable;
+  }
+  status.being_written = pace_.being_written();
+  status.background_errors = failures_.count();
+  for (const auto& [activity, since, error] : failures_.persistent()) {
+    const auto is_subject = [&activity](const Member* member) {
+      return member->name() == activity.subject ||
+             member->store().identity().url == activity.subject;
+    };
+    const std::vector<Member*> members = stores_->members();
+    const auto subject = std::ranges::find_if(members, is_subject);
+    status.background_failures.push_back(
+        {subject == members.end() ? "" : (*subject)->name(), activity.work, since, error});
+  }
+  return status;
+}
+
+asio::awaitable<std::vector<StoreProbe>> PrimaryGroup::probe(const Context& context) {
+  const std::vector<Member*> members = stores_->members();
+  std::vector<StoreProbe> probes(members.size());
+  TaskGroup probing(world_.executor());
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    probes[i] = {.store = members[i]->name(), .asked = !members[i]->is_paused()};
+    if (probes[i].asked)
+      probing.spawn(probe_store(context, members[i]->options().check_timeout, members[i]->store(),
+                                probes[i]));
+  }
+  co_await probing.join();
+  co_return probes;
+}
+
+asio::awaitable<void> PrimaryGroup::maintain() {
+  MonoTime next_expiry = world_.mono_now() + stores_->primary().options().check_interval;
+  std::set<const Member*> unscanned;
+  do {
+    while (!std::exchange(are_reviews_counted_, true))
+      failures_.report({"count the review items", ""}, co_await count_review_items());
+    for (const Member* const member : stores_->members()) {
+      if (!member->is_available()) continue;
+      if (member->replica()->take_scan_request()) unscanned.insert(member);
+      if (!unscanned.contains(member)) continue;
+      const ScanReport report = co_await scanner_of(*member).scan(background_);
+      if (!report.error && report.failed == 0) unscanned.erase(member);
+    }
+    if (world_.mono_now() < next_expiry || stores_->current_leader() == nullptr) continue;
+    failures_.record({"delete expired data", ""}, co_await expire());
+    const Duration kept =
+        options_.keep_versions > Duration() ? options_.keep_versions : kExpiryInterval;
+    next_expiry = world_.mono_now() + std::min(kExpiryInterval, kept);
+  } while (co_await has_work_.wait(background_, world_.mono_now() + kRecheckInterval));
+}
+
+Task<void> PrimaryGroup::count_review_items() {
+  constexpr std::size_t kMaxCount = 1000;
+  const std::string all_keys;
+  const RowKey first{format::REVIEW, ""};
+  GODWIT_CO_TRY(const auto items,
+                co_await replica().catalog().scan(background_, all_keys, first, kMaxCount));
+  set_aside_ = static_cast<std::uint64_t>(std::ranges::count_if(items, is_set_aside));
+  conflicts_ = items.size() - set_aside_;
+  co_return Result<void>();
+}
+
+/// Deletes the retained versions and the review items that have expired.
+Task<void> PrimaryGroup::expire() {
+  const WallTime now = world_.wall_now();
+  const auto has_expired = [&](const format::Attributes& version) {
+    return WallTime(Duration(version.destroyed())) + options_.keep_versions <= now;
+  };
+  // Without `keep_versions`, the versions of an earlier configuration wait for a purge.
+  for (PurgeOptions page; options_.keep_versions > Duration();) {
+    GODWIT_CO_TRY(const auto report,
+                  co_await purge_retained(background_, replica(), page, has_expired));
+    page.start_after = report.next;
+    if (report.next.empty()) break;
+  }
+  const std::string all_keys;
+  for (RowKey after{format::REVIEW, ""}; options_.review_retention > Duration();) {
+    GODWIT_CO_TRY(const auto items,
+                  co_await replica().catalog().scan(background_, all_keys, after, 1000));
+    if (items.empty()) break;
+    after = RowKey::of(items.back());
+    GODWIT_CO_CHECK(co_await replica().write(background_, [&](Draft& draft) -> Result<void> {
+      for (const format::Row& item : items) {
+        if (!is_set_aside(item) &&
+            HybridTime{item.time()}.wall() + options_.review_retention <= now)
+          draft.erase(RowKey::of(item));
+      }
+      return {};
+    }));
+  }
+  co_return Result<void>();
+}
+
+Task<void> PrimaryGroup::close() {
+  stop_.cancel();
+  co_await loops_.join();
+  const Context limited = Context(world_).with_timeout(kCloseTimeout);
+  co_await stores_->close(limited);
+  co_return Result<void>();
+}
+
+}  // namespace godwit::log

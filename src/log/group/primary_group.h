@@ -1,0 +1,103 @@
+#pragma once
+
+#include "group/interface/group_interface.h"
+#include "group/record_journal.h"
+#include "log/group/log_outbox.h"
+#include "log/group/log_view.h"
+#include "log/group/read_routing.h"
+#include "log/group/scanner.h"
+
+namespace godwit::log {
+
+struct GroupOptions {
+  ReplicaSetOptions stores;
+  ReadPreference read_preference = ReadPreference::primary;
+  std::string region = {};  ///< of this process
+  Detection detection = {};
+  /// Each write waits for its plain object, because programs may read the store directly.
+  bool waits_for_installs = false;
+  Duration keep_versions{};
+  Duration review_retention{};
+};
+
+/// A group with a primary, whose stores one process serves.
+class PrimaryGroup final : public group::GroupInterface {
+ public:
+  /// Sets the options of `stores` that follow from `options`. Errors: those of ReplicaSet::open.
+  [[nodiscard]] static Task<std::unique_ptr<PrimaryGroup>> open(
+      const Context& context, std::vector<ReplicaSet::Setup> stores, const GroupOptions& options,
+      FailureLog& failures);
+
+  Task<Receipt> apply(const Context& context, const std::string& key, replica::Operation operation,
+                      const WriteParams& options) override;
+  Task<group::ReadResult> get(const Context& context, const std::string& key,
+                              const ReadOptions& options) override;
+  Task<Head> head(const Context& context, const std::string& key,
+                  const ReadOptions& options) override;
+  std::unique_ptr<Listing> list(const ListOptions& range, const ReadOptions& options) override;
+  Task<group::RecordChanges> record_changes(const Context& context,
+                                            const group::RecordQuery& query) override {
+    return journal_.read(context, *this, query);
+  }
+  group::LocalView& local_view() override { return *view_; }
+  group::Outbox* outbox() override { return &*outbox_; }
+  GroupStatus status() const override;
+  ReplicationMetrics metrics() const override { return metrics_; }
+  Events& events() override { return events_; }
+  asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
+  Task<void> close() override;
+
+  [[nodiscard]] ReplicaSet& stores() { return *stores_; }
+  /// Returns the replica of the present primary.
+  [[nodiscard]] Replica& replica() const { return stores_->replica(); }
+  /// REQUIRES: the store of `member` is open.
+  [[nodiscard]] Scanner& scanner_of(const Member& member);
+  [[nodiscard]] const GroupOptions& options() const { return options_; }
+
+ private:
+  PrimaryGroup(World& world, GroupOptions options, FailureLog& failures);
+
+  [[nodiscard]] ExternalChange judge_delete();
+  void observe(const format::Entry& entry);
+  [[nodiscard]] bool must_refresh(const std::string& key, bool wants_latest) const;
+  [[nodiscard]] Task<void> refresh(const Context& context, const std::string& key);
+  void on_epoch();
+  void on_move(const MoveReport& move);
+  [[nodiscard]] Task<Receipt> write(const Context& context, Leader& leader, const std::string& key,
+                                    const replica::Operation& operation,
+                                    const WriteParams& options);
+  [[nodiscard]] Task<format::Row> prepare_content(const Context& context, Leader& leader,
+                                                  const std::string& key,
+                                                  transfer::PrefetchedBody& bytes,
+                                                  const WriteParams& options,
+                                                  std::vector<StagedBody>& bodies);
+  [[nodiscard]] Task<Member*> source_of(const Context& context, const ReadOptions& options);
+  [[nodiscard]] Task<group::ReadResult> read(const Context& context, const RowFinder& find,
+                                             const ReadOptions& options);
+  [[nodiscard]] Result<RowFinder> finder_of(const std::string& key) const;
+  [[nodiscard]] asio::awaitable<void> maintain();
+  [[nodiscard]] Task<void> count_review_items();
+  [[nodiscard]] Task<void> expire();
+
+  World& world_;
+  FailureLog& failures_;
+  const GroupOptions options_;
+  replica::ExternalChanges pace_;
+  std::unique_ptr<ReplicaSet> stores_;
+  std::optional<ReadRouter> router_;
+  std::optional<LogView> view_;
+  std::optional<LogOutbox> outbox_;
+  std::map<std::string, Scanner> scanners_;  ///< by store
+  group::RecordJournal journal_;
+  Events events_;
+  ReplicationMetrics metrics_;
+  std::uint64_t conflicts_ = 0;
+  std::uint64_t set_aside_ = 0;
+  bool are_reviews_counted_ = false;
+  ConditionVariable has_work_;
+  CancelSource stop_;
+  const Context background_;
+  TaskGroup loops_;
+};
+
+}  // namespace godwit::log

@@ -1,0 +1,11 @@
+#pragma once
+
+#include "godwit/status.h"
+#include "log/primary/replica_set.h"
+
+namespace godwit::log {
+
+/// Returns the part of a group's status that concerns the primary, the targets and failovers.
+[[nodiscard]] GroupStatus status_of(World& world, ReplicaSet& stores);
+
+}  // namespace godwit::log

@@ -1,0 +1,166 @@
+#include "log/local/importer.h"
+
+#include "base/checksum.h"
+#include "log/decide/decide.h"
+#include "log/decide/history.h"
+#include "store/objects.h"
+#include "world/for_each.h"
+
+namespace godwit::log {
+namespace {
+
+/// The record of the adoption's cursor. No key sorts after the last cursor.
+const RowKey kAdoption{format::RECORD, ".godwit/system/adoption"};
+constexpr std::string_view kLastCursor = "\xff";
+
+std::string_view body_id_in(const OptionalRow& row) {
+  return row ? std::string_view(row->body().id()) : "";
+}
+
+}  // namespace
+
+PlainListing::PlainListing(Store& store, const std::string& after) {
+  ListOptions range{.start_after = after, .end_before = std::string(kOwnKeys)};
+  range.left_out = [this](const std::string&, std::string_view) { ++left_out_; };
+  range.unreadable = [this](const std::string&, std::string_view) { ++unreadable_; };
+  if (after < kOwnKeys) ranges_.push_back(store.list(range));
+  range.start_after = std::max(after, std::exchange(range.end_before, {}) + "\U0010ffff");
+  ranges_.push_back(store.list(range));
+}
+
+Task<std::vector<ListEntry>> PlainListing::next(const Context& context) {
+  for (; !ranges_.empty(); ranges_.pop_front()) {
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await ranges_.front()->next(context));
+    if (!page.empty()) co_return page;
+  }
+  co_return std::vector<ListEntry>();
+}
+
+Task<void> Importer::start(const Context& context) {
+  GODWIT_CO_TRY(const OptionalRow record, co_await parts_.catalog.find(context, kAdoption));
+  cursor_ = record ? record->value() : "";
+  if (cursor_ == kLastCursor) co_return Result<void>();
+  listing_ = std::make_unique<PlainListing>(parts_.store, cursor_);
+  GODWIT_CO_TRY(const auto pending, co_await parts_.catalog.pending(context));
+  for (const format::Location& body : pending) in_use_.insert(body.key());
+  co_return Result<void>();
+}
+
+Task<void> Importer::adopt(const Context& context) {
+  Result<void> adopted = co_await adopt_page(context);
+  if (!adopted) listing_ = std::make_unique<PlainListing>(parts_.store, cursor_);
+  co_return adopted;
+}
+
+void Importer::stop() {
+  listing_.reset();
+  in_use_.clear();
+  adopted_.notify_all();
+}
+
+Task<void> Importer::adopt_page(const Context& context) {
+  constexpr std::size_t kConcurrentHeads = 16;
+  GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));
+  const std::string end = page.empty() ? std::string(kLastCursor) : page.back().key;
+  const auto complete = [&](std::size_t i) -> Task<void> {
+    if (!page[i].etag.empty()) co_return Result<void>();
+    GODWIT_CO_TRY(const auto object, co_await head_if_exists(context, parts_.store, page[i].key));
+    if (object) page[i] = row_of(*object);
+    co_return Result<void>();
+  };
+  GODWIT_CO_CHECK(co_await for_each_index(world_, page.size(), kConcurrentHeads, complete));
+  std::vector<format::Row> versions;
+  for (const ListEntry& object : page) {
+    if (!object.etag.empty() && !in_use_.contains(object.key))
+      versions.push_back(version_of(object));
+  }
+  GODWIT_CO_CHECK(co_await write(context, [&](Draft& draft) -> Result<void> {
+    for (const format::Row& version : versions) {
+      GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, version.key()));
+      if (!history.current()) GODWIT_CHECK(history.put(version));
+    }
+    draft.put(record_row(kAdoption.key, end));
+    return {};
+  }));
+  cursor_ = end;
+  in_use_.erase(in_use_.begin(), in_use_.upper_bound(end));
+  if (page.empty()) listing_.reset();
+  adopted_.notify_all();
+  co_return Result<void>();
+}
+
+Task<void> Importer::adopt_early(const Context& context, const std::string& key) {
+  if (key <= cursor_) co_return Result<void>();
+  // Once the import has succeeded, the key is in the hands of the request.
+  GODWIT_CO_CHECK(co_await parts_.installer.inspect(context, key));
+  in_use_.insert(key);
+  co_return Result<void>();
+}
+
+format::Row Importer::version_of(const ListEntry& object) const {
+  format::Row row;
+  row.set_key(object.key);
+  row.set_is_body_optional(true);
+  row.mutable_attributes()->set_etag(object.etag);
+  row.mutable_attributes()->set_modified(object.modified.time_since_epoch().count());
+  row.mutable_body()->set_id(new_body_id(world_, options_.group, object.key));
+  row.mutable_body()->set_size(object.size);
+  row.mutable_body()->set_adopted_etag(object.etag);
+  return row;
+}
+
+Task<void> Importer::write(const Context& context, Decision decision) {
+  std::vector<StagedBody> no_bodies;
+  const auto import = [&decision](Draft& draft) {
+    draft.entry.set_kind(format::Entry::IMPORT);
+    return decision(draft);
+  };
+  co_return co_await parts_.sequencer.write(context, import, no_bodies);
+}
+
+Task<ExternalChange> Importer::review_at_target(const Context& context, const Finding& finding) {
+  if (!finding.object) co_return ExternalChange::kept;
+  if (parts_.others == nullptr) co_return fail(primary_has_moved());
+  format::Row version = version_of(row_of(*finding.object));
+  version.mutable_body()->set_id(stranger_id(options_.store, *finding.object));
+  GODWIT_CO_CHECK(co_await parts_.others->add_review_item(context, review_item(version)));
+  co_return fail(Error(Code::unavailable, "another program's object is on its way to the review")
+                     .at(location_of(parts_.store, "head", finding.key)));
+}
+
+Task<ExternalChange> Importer::review(const Context& context, const Finding& finding) {
+  if (!parts_.sequencer.is_leading()) co_return co_await review_at_target(context, finding);
+  const ExternalChange change = finding.object ? ExternalChange::written : options_.on_delete();
+  if (change == ExternalChange::kept || change == ExternalChange::held) co_return change;
+  OptionalRow version;
+  bool is_archived = false;
+  if (finding.object) {
+    version = version_of(row_of(*finding.object));
+    // A dead process may have staged such an object, for a write that has never happened.
+    const bool is_stray = !finding.row && !options_.has_other_writers && finding.key <= cursor_ &&
+                          is_body_id_of(body_id_of(*finding.object), options_.group, finding.key);
+    is_archived = finding.is_uninstalled || is_stray;
+  }
+  bool is_outdated = false;
+  GODWIT_CO_CHECK(co_await write(context, [&](Draft& draft) -> Result<void> {
+    // The other program has destroyed the bytes here. The other stores keep theirs, unless the
+    // change is an expected overwrite.
+    draft.keeps_versions =
+        parts_.others != nullptr && (!options_.has_other_writers || !finding.object);
+    GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, finding.key));
+    is_outdated = body_id_in(history.current()) != body_id_in(finding.row);
+    if (is_outdated) return {};
+    if (is_archived) {
+      draft.put(review_item(*version));
+      return {};
+    }
+    // A single store has had an adopted object only under its name, so no version can remain.
+    const bool is_adopted = finding.row && !finding.row->body().adopted_etag().empty();
+    if (is_adopted && !finding.has_spare && parts_.others == nullptr) history.forget_current();
+    GODWIT_CHECK(version ? history.put(*version) : history.remove());
+    return {};
+  }));
+  co_return is_outdated || is_archived ? ExternalChange::none : change;
+}
+
+}  // namespace godwit::log

@@ -1,0 +1,191 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "godwit/types.h"
+#include "log/install_step.h"
+#include "log/local/bodies.h"
+#include "log/local/catalog.h"
+#include "log/local/other_stores.h"
+#include "log/stored/run.h"
+#include "world/failure_log.h"
+
+// Makes a store's plain objects match the catalog's rows.
+//
+// For each key with work, the installer gathers NameFacts, executes `next_install_step`, and
+// repeats. It writes nothing to the log. After a request with an unknown outcome, the key is in
+// *doubt* until the late write window has passed: the installer then examines the name and the
+// spares before it acts, and releases nothing. After an unclean start, every key is in doubt.
+//
+// The installer also *fills* the store: it copies each missing body from another store.
+namespace godwit::log {
+
+/// The time within which a displaced process has cancelled its requests.
+inline constexpr Duration kInstallerHandoverTime = 2 * kHandoverTime + std::chrono::seconds(1);
+
+/// A name whose content the catalog does not explain.
+struct Finding {
+  const std::string& key;
+  const std::optional<ObjectInfo>& object;  ///< absent: the current body has vanished
+  const OptionalRow& row;                   ///< the current version, as the installer has read it
+  bool is_uninstalled = false;  ///< The last write awaits its install, so it is the later one.
+  bool has_spare = false;       ///< The store still has the body of `row`.
+};
+
+/// Returns the error for a body that is nowhere in the store.
+[[nodiscard]] Error lost_body();
+
+struct InstallerOptions {
+  Duration late_write_window = std::chrono::minutes(1);
+  bool has_other_writers = false;  ///< Examine each name before it is changed.
+  std::size_t max_concurrent_keys = 64;
+};
+
+/// Thread safety: engine executor only.
+class Installer {
+ public:
+  /// The parts of the replica. All outlive the installer.
+  struct Parts {
+    Store& store;
+    Run& run;
+    Catalog& catalog;
+    Bodies& bodies;
+    FailureLog& failures;
+    /// Commits an entry that explains a finding. Only a vanished body may stay unexplained.
+    std::function<Task<ExternalChange>(const Context&, const Finding&)> review;
+    OtherStores* others = nullptr;  ///< null in a group of one store
+  };
+
+  /// Requests of earlier processes can change any name until `late_until`.
+  Installer(World& world, Parts parts, const InstallerOptions& options, MonoTime late_until);
+
+  /// Installs the scheduled keys until `context` is cancelled.
+  [[nodiscard]] asio::awaitable<void> run(Context context);
+
+  /// Reports that the bodies of `key` have changed.
+  void schedule(const std::string& key);
+  /// Schedules a key whose locations in the catalog may be outdated, also by a request that can
+  /// arrive until `late_until`.
+  void doubt(const std::string& key, MonoTime late_until = {});
+  /// Schedules a key that an earlier process may have installed, wholly or in part.
+  void inherit(const std::string& key);
+  /// Records that a request has just failed. Returns the time until which it can take effect.
+  MonoTime record_failure(const Error& error);
+  /// Returns the time until which any request so far can still take effect.
+  [[nodiscard]] MonoTime late_until() const { return last_late_until_; }
+
+  /// HEADs the name `key`, and has a difference reviewed. Does nothing while a body is being
+  /// staged under that name.
+  [[nodiscard]] Task<ExternalChange> inspect(const Context& context, const std::string& key);
+
+  /// Keeps the body `id` of `key` while the result exists, even if no row needs the body any more.
+  /// Has no effect on a body that is obsolete already. The result must not outlive the installer.
+  [[nodiscard]] std::shared_ptr<void> pin(const std::string& key, const std::string& id);
+  /// Waits until no key is being worked on, and starts no work while the result exists.
+  [[nodiscard]] Task<std::shared_ptr<void>> pause(const Context& context);
+  /// Tries the refused keys again now.
+  void retry_refusals();
+
+  /// Deletes a spare, but not before `earliest`.
+  void discard(std::string spare, MonoTime earliest = {});
+
+  /// Returns the exclusive use of the name `key` if a new body may be staged there.
+  [[nodiscard]] Task<std::optional<KeyLocks::Held>> reserve_name(const Context& context,
+                                                                 const std::string& key);
+
+  using NameRequest = std::function<Task<PutResult>(const Context&)>;
+  /// Sends a request that changes the name `key`, and cancels it if another process opens the
+  /// store. After an error, the key is in doubt. REQUIRES: the caller has the exclusive use of the
+  /// name.
+  [[nodiscard]] Task<PutResult> change_name(const Context& context, const std::string& key,
+                                            NameRequest request);
+
+  // The waits fail with the errors of `context`, and once the run or the installer has ended.
+
+  /// Waits until a program that reads the store finds the applied state of `key`, or the store has
+  /// refused that name.
+  [[nodiscard]] Task<void> wait_until_installed(const Context& context, const std::string& key);
+  /// Waits until at most `max_keys` keys are not installed.
+  [[nodiscard]] Task<void> wait_for_backlog(const Context& context, std::size_t max_keys);
+  /// Waits until all work is done that needs no further waiting.
+  [[nodiscard]] Task<void> wait_until_idle(const Context& context);
+
+  /// Why a key has no plain object: the store refuses the name, or has lost the body (corrupted).
+  struct Refusal {
+    Error error;
+    WallTime since;
+    MonoTime next_attempt;
+    bool lacks_body = false;  ///< The store has no copy of one of the key's bodies.
+  };
+  [[nodiscard]] const std::map<std::string, Refusal>& refusals() const { return refused_; }
+  /// Returns true if the last write of a plain object or a spare has found the store full.
+  [[nodiscard]] bool is_store_full() const { return is_store_full_; }
+  /// Returns true if reads of `key` may come from a spare, and so not notice another object.
+  [[nodiscard]] bool has_work_for(const std::string& key) const { return work_.contains(key); }
+  /// Returns the number of keys whose plain objects a late request can still change, apart from
+  /// the refused keys.
+  [[nodiscard]] std::size_t doubts() const;
+  [[nodiscard]] std::size_t backlog() const { return not_installed_.size(); }
+
+ private:
+  class Pass;
+
+  /// A key with work. A key is either due at some time, or being installed.
+  struct Work {
+    std::uint64_t changed = 0;    ///< the number of the key's last change
+    std::uint64_t written = 0;    ///< the last change that comes from an entry
+    std::uint64_t installed = 0;  ///< the last change that the plain object reflects
+    std::optional<MonoTime> due;
+    int failures = 0;  ///< of passes, since the last complete one
+    std::optional<WallTime> refused_since;
+    bool is_awaited = false;
+  };
+
+  struct Pin {
+    std::size_t holders = 0;
+    bool has_kept_body = false;
+  };
+
+  [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
+  [[nodiscard]] Task<void> delete_spares(const Context& context);
+  [[nodiscard]] asio::awaitable<void> watch_tenure(Context context);
+  void revisit(const std::string& key);
+  void mark_installed(const std::string& key, std::uint64_t change);
+  void set_due(const std::string& key, Work& work, MonoTime due);
+  /// Takes the name of `key`, and waits for the end of a pause.
+  [[nodiscard]] Task<KeyLocks::Held> take_turn(const Context& context, const std::string& key);
+  [[nodiscard]] asio::awaitable<void> install(Context context, std::string key);
+
+  World& world_;
+  const Parts parts_;
+  const InstallerOptions options_;
+  const MonoTime first_late_until_;
+  MonoTime last_late_until_;
+  std::map<std::string, Work> work_;
+  std::set<std::pair<MonoTime, std::string>> queue_;
+  std::set<std::string> not_installed_;
+  std::map<std::string, MonoTime> doubts_;  ///< with the time of the last possible late request
+  std::map<std::string, Refusal> refused_;
+  std::map<std::string, Pin> pins_;  ///< by ID
+  KeyLocks names_;  ///< held by a pass, an inspection, or a body that is staged under its name
+  std::multiset<std::string> inspected_;
+  CancelSource tenure_;
+  std::size_t name_requests_ = 0;  ///< in flight
+  ConditionVariable has_name_requests_;
+  const std::shared_ptr<RetryBudget> no_retries_ = std::make_shared<RetryBudget>(0);
+  ConditionVariable changed_;
+  ConditionVariable has_work_;
+  std::uint64_t changes_ = 0;
+  std::uint64_t unsure_requests_ = 0;  ///< failed with an unknown outcome
+  std::uint64_t flushed_ = 0;          ///< their number at the last Store::flush
+  std::size_t active_ = 0;
+  std::size_t waiting_ = 0;      ///< the active passes without their turn
+  std::size_t inspections_ = 0;  ///< that have their names
+  bool is_paused_ = false;
+  bool has_stopped_ = false;
+  bool is_store_full_ = false;
+};
+
+}  // namespace godwit::log

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <memory>
+
+#include "log/local/catalog.h"
+#include "log/stored/marker.h"
+#include "log/stored/run.h"
+
+// Opens a store's log for writing, and applies every complete entry of that log.
+namespace godwit::log {
+
+/// The origin of the catalog's rows.
+enum class CatalogOrigin : std::uint8_t {
+  loaded,  ///< the log's last checkpoint
+  kept,    ///< the previous process
+  ahead    ///< The store has lost a part of the log, which must be rewritten from the catalog.
+};
+
+/// The part of a log that the catalog does not have.
+struct Remainder {
+  struct Piece {
+    Place place;
+    Committed committed;  ///< with its inline bodies
+  };
+  std::vector<Piece> pieces = {};  ///< of the entries after the last complete one
+  format::Notes notes = {};
+  std::uint64_t last_sequence = 0;  ///< also counts an entry that lacks its last piece
+};
+
+struct OpenedLog {
+  std::unique_ptr<Run> run;
+  CatalogOrigin origin = CatalogOrigin::loaded;
+  Tail tail = {};  ///< empty if the catalog is ahead
+  Remainder remainder = {};
+};
+
+/// Displaces any other process. Creates a log in a store that has never had one. `has_marker` shows
+/// that it has had one. Errors: those of Run::open, and of the catalog; corrupted if the log is
+/// damaged or gone, and the catalog cannot replace it; unavailable if the store has been emptied.
+[[nodiscard]] Task<OpenedLog> open_log(const Context& context, LogObjects& objects,
+                                       Catalog& catalog, bool has_marker, bool has_other_stores);
+
+}  // namespace godwit::log

@@ -1,0 +1,23 @@
+#pragma once
+
+#include "log/log.pb.h"
+#include "store/store.h"
+
+namespace godwit::log {
+
+/// The rest of a group, from the view of one replica. Thread safety: engine executor only.
+class OtherStores {
+ public:
+  virtual ~OtherStores() = default;
+
+  /// Opens a body at any other store, and verifies it with the checksums in `body`.
+  /// Errors: not_found if no store has the body; the error of a possible holder.
+  [[nodiscard]] virtual Task<GetResult> open(const Context& context, const format::Body& body,
+                                             const std::optional<ByteRange>& range) = 0;
+  /// Has the primary append the review item `item`, unless the item exists.
+  /// Errors: those of Sequencer::submit.
+  [[nodiscard]] virtual Task<void> add_review_item(const Context& context,
+                                                   const format::Row& item) = 0;
+};
+
+}  // namespace godwit::log

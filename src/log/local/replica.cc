@@ -1,0 +1,388 @@
+#include "log/local/replica.h"
+
+#include "log/decide/attributes.h"
+#include "replica/format/marker.h"
+#include "replica/format/operation.h"
+#include "store/errors.h"
+
+namespace godwit::log {
+namespace {
+
+using format::Location;
+
+/// Returns how long requests of the earlier processes can still change the store.
+Duration late_time(World& world, const Tail& tail, Duration window) {
+  if (!tail.is_closed()) return kInstallerHandoverTime + window;
+  if (tail.segments.empty()) return {};
+  // The closing process's clock may be ahead by any time, or behind by one window.
+  const WallTime late_until{Duration(tail.segments.back().late_until())};
+  return std::clamp<Duration>(late_until + window - world.wall_now(), {},
+                              kInstallerHandoverTime + window);
+}
+
+/// Makes sure that a store's refusal of an object does not look like a fault of the client.
+Error blame_store(Error error) {
+  const Code code = error.code();
+  const bool blames_client = code == Code::invalid_argument || code == Code::unsupported ||
+                             code == Code::precondition_failed;
+  if (!blames_client || error.where().store.empty()) return error;
+  return Error(Code::unavailable, error.message()).caused_by(error).at(error.where());
+}
+
+}  // namespace
+
+Replica::Replica(World& world, Resources resources, const ReplicaOptions& options, Marker marker)
+    : world_(world),
+      resources_(resources),
+      options_(options),
+      marker_(std::move(marker)),
+      background_(Context(world).with_cancel(stop_.token())),
+      objects_(resources.store, marker_.fencing),
+      catalog_(world, resources.database),
+      adoption_(world.executor()),
+      loops_(world.executor()) {}
+
+Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources resources,
+                                             const ReplicaOptions& options) {
+  Store& store = resources.store;
+  if (MountPoint* const mount = store.mount_point()) {
+    // The empty mount point of an unmounted disk must not look like a store without its log.
+    GODWIT_CO_TRY(std::string place, co_await mount->name(context));
+    mount->bind(std::move(place));
+  }
+  GODWIT_CO_TRY(const std::optional<Marker> found, co_await read_marker(context, store));
+  const Marker marker =
+      found.value_or(Marker{options.group, options.store, best_fencing(store.capabilities())});
+  GODWIT_CO_CHECK(replica::check_marker_names(store, {marker.group, marker.store},
+                                              {options.group, options.store}));
+  if (marker.fencing == Fencing::seals && !store.capabilities().put_if_absent)
+    co_return fail(Code::unsupported, "the store's log needs conditional writes, which are off");
+
+  std::unique_ptr<Replica> replica(new Replica(context.world(), resources, options, marker));
+  GODWIT_CO_TRY(OpenedLog log, co_await open_log(context, replica->objects_, replica->catalog_,
+                                                 found.has_value(), resources.others != nullptr));
+  replica->run_ = std::move(log.run);
+  GODWIT_CO_CHECK(co_await replica->assemble(context, log));
+  const Result<void> started = co_await replica->start(context, log, found.has_value());
+  if (started) co_return replica;
+  replica->stop_.cancel();
+  std::ignore = co_await replica->close(replica->background_);  // The first error explains more.
+  co_return fail(started.error());
+}
+
+/// Creates the parts, which do nothing yet.
+Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
+  Store& store = resources_.store;
+  const Duration window =
+      store.capabilities().no_late_writes ? Duration() : options_.installer.late_write_window;
+  const bool is_rewritten = log.origin == CatalogOrigin::ahead;
+  const Duration late =
+      is_rewritten ? kInstallerHandoverTime + window : late_time(world_, log.tail, window);
+  // A directory shows the last changes of a killed process before those are durable.
+  if (is_rewritten || !log.tail.is_closed()) GODWIT_CO_CHECK(co_await store.flush(context));
+  const auto review = [this](const Context& caller, const Finding& finding) {
+    return importer_->review(caller, finding);
+  };
+  bodies_.emplace(world_, store, objects_, catalog_, run_->id());
+  installer_.emplace(world_,
+                     Installer::Parts{store, *run_, catalog_, *bodies_, resources_.failures, review,
+                                      resources_.others},
+                     options_.installer, world_.mono_now() + late);
+  stager_.emplace(world_, Stager::Parts{store, *run_, catalog_, *bodies_, *installer_},
+                  options_.max_inline_size);
+  // The catalog counts as complete only with the locations of all bodies.
+  GODWIT_CO_CHECK(co_await find_new_spares(context, log.tail.checkpoint.first_unlisted_spare()));
+  if (!is_rewritten)
+    GODWIT_CO_CHECK(co_await catalog_.set_checkpoint(context, log.tail.checkpoint));
+
+  journal_.emplace(Journal::Parts{*run_, catalog_, *bodies_, *stager_, *installer_,
+                                  resources_.failures, [this] { checkpointer_->notify(); }});
+  GODWIT_CO_CHECK(co_await journal_->start(context, log.remainder));
+  sequencer_.emplace(world_, Sequencer::Parts{*run_, catalog_, *journal_}, options_.keeps_versions);
+  importer_.emplace(world_,
+                    Importer::Parts{store, catalog_, *sequencer_, *installer_, resources_.others},
+                    Importer::Options{options_.group, options_.store,
+                                      options_.installer.has_other_writers, options_.on_delete});
+  checkpointer_.emplace(
+      world_,
+      Checkpointer::Parts{objects_, *run_, catalog_, *bodies_, *journal_, resources_.failures}, log,
+      options_.segments_per_checkpoint);
+  co_return Result<void>();
+}
+
+Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has_marker) {
+  GODWIT_CO_TRY(const std::vector<Location> pending, co_await catalog_.pending(context));
+  for (const Location& body : pending) installer_->inherit(body.key());
+  loops_.spawn(discard_late_spares(log.tail.checkpoint.first_unlisted_spare()));
+  if (log.origin == CatalogOrigin::ahead) {
+    GODWIT_CO_CHECK(co_await rewrite_log(context));
+  } else if (!has_marker) {
+    GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
+  }
+  loops_.spawn(journal_->run(background_));
+  resources_.failures.report({"keep a reserve", resources_.store.identity().url},
+                             co_await objects_.keep_reserve(context, options_.reserve_size));
+  loops_.spawn(installer_->run(background_));
+  loops_.spawn(checkpointer_->run(background_));
+  co_return Result<void>();
+}
+
+Task<void> Replica::lead(const Context& context, const Epoch& epoch, Sequencer::Listener listener) {
+  GODWIT_CO_CHECK(co_await importer_->start(context));
+  sequencer_->begin_epoch(epoch, std::move(listener));
+  resignation_ = CancelSource(stop_.token());
+  adoption_.spawn(finish_adoption(background_.with_cancel(resignation_.token())));
+  co_return Result<void>();
+}
+
+Task<void> Replica::lead_alone(const Context& context) {
+  if (journal_->unapplied() > 0) {
+    co_return fail(Error(Code::precondition_failed, "the store lacks the data of its last writes")
+                       .with_hint("fail over to this store before removing the other stores"));
+  }
+  const std::uint64_t last = std::max(journal_->received().end().epoch.number,
+                                      journal_->notes().promised().epoch_number());
+  const Epoch epoch{std::max(last + 1, run_->id().generation), run_->id().id};
+  journal_->commit(Journal::kEverything);
+  co_return co_await lead(context, epoch, nullptr);
+}
+
+asio::awaitable<void> Replica::resign() {
+  sequencer_->end_epoch();
+  resignation_.cancel();
+  co_await adoption_.join();
+  importer_->stop();
+}
+
+asio::awaitable<void> Replica::finish_adoption(Context context) {
+  while (importer_->is_adopting()) {
+    const Result<void> adopted = co_await importer_->adopt(context);
+    resources_.failures.record({"adopt the objects", resources_.store.identity().url}, adopted);
+    if (!adopted && !co_await context.sleep(std::chrono::seconds(1))) break;
+  }
+}
+
+Task<void> Replica::rewrite_log(const Context& context) {
+  GODWIT_CO_CHECK(co_await checkpointer_->rewrite_log(context));
+  GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
+  has_lost_log_ = false;
+  needs_scan_ = true;
+  co_return Result<void>();
+}
+
+Task<void> Replica::check_store(const Context& context, Duration timeout) {
+  // Giving up a target costs less than a failover.
+  if (run_->is_hung(sequencer_->is_leading() ? timeout : timeout / 2))
+    co_return fail(Code::timed_out, "the store does not complete its writes");
+  // Only a segment can distinguish a slow upload from a store whose writes hang.
+  if (uploads_ > 0 && resources_.others != nullptr && world_.mono_now() >= next_probe_) {
+    next_probe_ = world_.mono_now() + timeout;
+    GODWIT_CO_CHECK(journal_->note({}));
+  }
+  const Context limited = context.with_timeout(timeout);
+  GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited));
+  has_lost_log_ |= !is_intact || checkpointer_->has_lost_base();
+  if (has_lost_log_) GODWIT_CO_CHECK(co_await rewrite_log(context));
+  if (const Error* const fault = journal_->fault())
+    co_return fail(Error(*fault).with(Outcome::not_applied));
+  co_return Result<void>();
+}
+
+/// Gives each body its newest spare, and discards the other spares that the checkpoint lacks.
+Task<void> Replica::find_new_spares(const Context& context, const std::string& first) {
+  const Bodies::SpareVisitor adopt = [&](const std::string& name,
+                                         const std::string& id) -> Task<void> {
+    GODWIT_CO_TRY(std::optional<Location> body, co_await catalog_.locate(context, id));
+    std::string needless = name;
+    // A segment is safer than a spare, whose delete may be on its way.
+    if (body && !body->has_spare_segment() && body->spare_object() <= name) {
+      needless = body->spare_object() == name ? "" : body->spare_object();
+      body->set_spare_object(name);
+      body->set_is_pending(true);
+      GODWIT_CO_CHECK(co_await catalog_.relocate(context, {&*body, 1}));
+      installer_->doubt(body->key());
+    }
+    if (!needless.empty()) installer_->discard(std::move(needless), installer_->late_until());
+    co_return Result<void>();
+  };
+  co_return co_await bodies_->visit_spares(context, first, adopt);
+}
+
+/// Deletes the spares that the late requests of earlier processes have written.
+asio::awaitable<void> Replica::discard_late_spares(std::string first) {
+  const MonoTime late_until = installer_->late_until();
+  if (late_until <= world_.mono_now()) co_return;
+  // A checkpoint must not hide these spares from the next process before the sweep.
+  const std::string mark =
+      first.empty() ? std::string(kSpareKeys) : first.substr(0, kSpareStemSize);
+  bodies_->mark_unrecorded(mark);
+  if (!co_await background_.sleep(late_until - world_.mono_now())) co_return;
+  const Result<void> discarded = co_await sweep_spares(background_, first);
+  resources_.failures.report({"delete replaced data", resources_.store.identity().url}, discarded);
+  if (discarded) bodies_->mark_recorded(mark);
+  // Only a listing finds the bodies that were staged under their names, and never got an entry.
+  needs_scan_ = true;
+}
+
+Task<void> Replica::sweep_spares(const Context& context, const std::string& first) {
+  const Bodies::SpareVisitor sweep = [&](const std::string& name,
+                                         const std::string& id) -> Task<void> {
+    GODWIT_CO_TRY(const auto body, co_await catalog_.locate(context, id));
+    if (!body || body->spare_object() != name) installer_->discard(name);
+    co_return Result<void>();
+  };
+  co_return co_await bodies_->visit_spares(context, first, sweep);
+}
+
+Task<StagedBody> Replica::stage(const Context& context, const Destination& to,
+                                transfer::PrefetchedBody& bytes) {
+  GODWIT_CO_CHECK(run_->admit());
+  if (objects_.has_spent_reserve()) {
+    // New data must not take the room that deletes need.
+    auto kept = co_await objects_.keep_reserve(context, options_.reserve_size);
+    if (!kept) co_return fail(std::move(kept).error().with(Outcome::not_applied));
+  }
+  // The backlog of an initial sync is no sign of overload.
+  if (installer_->backlog() > options_.max_backlog && !journal_->notes().is_filling()) {
+    auto waited = co_await installer_->wait_for_backlog(context, options_.max_backlog);
+    if (!waited) co_return fail(std::move(waited).error().with(Outcome::not_applied));
+  }
+  if (uploads_++ == 0) next_probe_ = world_.mono_now() + std::chrono::milliseconds(500);
+  Result<StagedBody> staged = co_await stager_->stage(context, to, bytes);
+  --uploads_;
+  co_return staged;
+}
+
+Task<void> Replica::write(const Context& context, Decision decision,
+                          std::vector<StagedBody> bodies) {
+  Result<void> written = co_await sequencer_->write(context, std::move(decision), bodies);
+  for (StagedBody& body : bodies) co_await discard(std::move(body));
+  co_return written;
+}
+
+asio::awaitable<void> Replica::discard(StagedBody body) {
+  resources_.failures.report({"delete unused data", resources_.store.identity().url},
+                             co_await stager_->discard(std::move(body)));
+}
+
+Result<void> Replica::check_readable() const {
+  if (!run_->error()) return {};
+  return fail(Error(Code::unavailable, run_->error()->message()).caused_by(*run_->error()));
+}
+
+Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
+                                   std::optional<ByteRange> range, BodyReader preferred) {
+  const Access open = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
+    GODWIT_CO_CHECK(resolve_range({.range = range}, body.size()));
+    if (preferred) {
+      if (auto object = co_await preferred(row.body())) co_return object;
+    }
+    Result<GetResult> own = no_such_object();
+    if (!body.is_missing()) own = co_await bodies_->open(context, row.body(), body, range);
+    co_return co_await or_elsewhere(context, std::move(own), row, body, range);
+  };
+  GODWIT_CO_TRY(Object object, co_await read(context, std::move(find), open));
+  if (object.row.has_body()) co_return object;
+  const std::string& value = object.row.value();
+  GODWIT_CO_TRY(const ByteRange part, resolve_range({.range = range}, value.size()));
+  object.content.body = std::make_unique<MemoryBody>(value.substr(part.offset, part.size));
+  co_return object;
+}
+
+Task<Replica::Object> Replica::head(const Context& context, RowFinder find) {
+  const Access describe = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
+    if (row.body().adopted_etag().empty()) co_return GetResult();
+    Result<ObjectInfo> stored = co_await bodies_->head(context, body);
+    if (stored) co_return GetResult{*std::move(stored)};
+    co_return co_await or_elsewhere(context, fail(std::move(stored).error()), row, body, {});
+  };
+  co_return co_await read(context, std::move(find), describe);
+}
+
+/// Replaces the failure `own` by another store's copy. A body that has vanished is left to `read`,
+/// because another program may have replaced the object.
+Task<GetResult> Replica::or_elsewhere(const Context& context, Result<GetResult> own,
+                                      const format::Row& row, const Location& body,
+                                      std::optional<ByteRange> range) {
+  const bool has_vanished = replica::is_not_found(own) && has_place(body);
+  if (own || has_vanished || resources_.others == nullptr) co_return own;
+  Result<GetResult> other = co_await resources_.others->open(context, row.body(), range);
+  co_return other || replica::is_not_found(own) ? std::move(other) : std::move(own);
+}
+
+Task<GetResult> Replica::open_body(const Context& context, const format::Body& body,
+                                   const std::optional<ByteRange>& range) {
+  for (std::string missing_at;;) {
+    std::optional<Location> location;
+    if (const StagedBody* const staged = journal_->find_staged(body.id())) {
+      location = staged->location;
+    } else {
+      GODWIT_CO_TRY(location, co_await catalog_.locate(context, body.id()));
+    }
+    if (!location && !body.parts().empty()) {  // The upload's completion is not applied yet.
+      location.emplace().set_size(body.size());
+      *location->mutable_spare_parts()->mutable_parts() = body.parts();
+    }
+    if (!location || location->is_missing()) co_return no_such_object();
+    const std::string state = location->SerializeAsString();
+    if (std::exchange(missing_at, state) == state) co_return no_such_object();
+    Result<GetResult> object = co_await bodies_->open(context, body, *location, range);
+    if (!replica::is_not_found(object)) co_return object;
+  }
+}
+
+// The installer records a new spare before it reuses a name, and a write replaces the row before
+// its body goes. If a body is not in its place although the catalog has not changed, then another
+// program has changed the store.
+Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Access access) {
+  GODWIT_CO_CHECK(check_readable());
+  std::optional<Location> body;
+  const auto find_with_body = [&](const CatalogRows& rows) -> Result<OptionalRow> {
+    GODWIT_TRY(OptionalRow row, find(rows));
+    if (!row || !row->has_body()) return row;
+    GODWIT_TRY(body, rows.locate(row->body().id()));
+    return row;
+  };
+  std::string missing_at;
+  for (bool has_inspected = false;;) {
+    GODWIT_CO_TRY(OptionalRow row, co_await catalog_.read(context, find_with_body));
+    if (!row || row->attributes().is_delete_marker()) co_return no_such_object();
+    Result<GetResult> content = GetResult();
+    if (row->has_body()) content = body ? co_await access(*row, *body) : no_such_object();
+    if (content) {
+      Metadata stored = std::exchange(content->info, info_of(*row)).metadata;
+      stored.user.erase(kBodyMetadata);
+      if (!row->body().adopted_etag().empty()) content->info.metadata = std::move(stored);
+      co_return Object{*std::move(row), *std::move(content)};
+    }
+    if (content.error().code() != Code::not_found && !is_unmet_condition(content.error()))
+      co_return fail(blame_store(std::move(content).error()));
+    const std::string state = body ? body->SerializeAsString() : row->body().id();
+    if (std::exchange(missing_at, state) != state) {
+      has_inspected = false;
+    } else if (!std::exchange(has_inspected, true)) {
+      GODWIT_CO_CHECK(co_await installer_->wait_until_installed(context, owner_of(*row)));
+      GODWIT_CO_CHECK(co_await installer_->inspect(context, owner_of(*row)));
+    } else {
+      co_return fail(lost_body().at(location_of(resources_.store, "get", row->key())));
+    }
+  }
+}
+
+Task<void> Replica::close(const Context& context) {
+  Result<void> finished = co_await sequencer_->drain(context);
+  if (finished) finished = co_await installer_->wait_until_idle(context);
+  if (finished) {
+    resources_.failures.report({"write a checkpoint", resources_.store.identity().url},
+                               co_await checkpointer_->write_if_due(context));
+  }
+  stop_.cancel();
+  co_await resign();
+  co_await loops_.join();
+  const Duration late = installer_->late_until() - world_.mono_now();
+  const Result<void> closed =
+      co_await run_->close(late > Duration() ? world_.wall_now() + late : WallTime());
+  co_return finished ? closed : finished;
+}
+
+}  // namespace godwit::log

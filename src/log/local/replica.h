@@ -1,0 +1,164 @@
+#pragma once
+
+#include <memory>
+
+#include "log/local/checkpointer.h"
+#include "log/local/importer.h"
+#include "log/local/stager.h"
+
+// One store with its log, its catalog and its installer.
+//
+// A write calls `stage` for its body, and then `write` with a decision. The entry is durable in the
+// log before the catalog shows it, and nothing is destroyed before that. The installer then moves
+// the body to the key's name. `get` finds the body wherever it is.
+//
+// A replica decides writes only between `lead` and `resign`. Otherwise it is a target, and its
+// journal receives the primary's entries.
+namespace godwit::log {
+
+struct ReplicaOptions {
+  std::string group;
+  std::string store;
+  std::string region = {};
+  bool keeps_versions = false;
+  InstallerOptions installer = {};
+  Importer::DeletePolicy on_delete = [] { return ExternalChange::kept; };
+  Bytes max_inline_size = 64 * kKiB;
+  std::optional<std::size_t> segments_per_checkpoint = {};
+  Bytes reserve_size = kMiB;  ///< see LogObjects::keep_reserve
+  /// Writes wait while more keys than this are not installed.
+  std::size_t max_backlog = 10'000;
+};
+
+/// Selects the row to read. Must be pure: it may run twice, on any thread.
+using RowFinder = std::function<Result<OptionalRow>(const Rows&)>;
+/// Opens the body of a row, or a range of that body, at some store.
+using BodyReader = std::function<Task<GetResult>(const format::Body&)>;
+
+/// Errors of all calls: those of the store, the catalog and the context. Once another process has
+/// opened the store, every write fails. Thread safety: engine executor only; calls may run
+/// concurrently.
+class Replica {
+ public:
+  /// Everything outlives the replica.
+  struct Resources {
+    Store& store;
+    kv::Database& database;  ///< may be empty or outdated
+    FailureLog& failures;
+    OtherStores* others = nullptr;  ///< null in a group of one store
+  };
+
+  /// Displaces any other process, and brings the catalog to the end of the log. Costs no request
+  /// per object. Errors: those of `read_marker` and `open_log`; precondition_failed for a store of
+  /// another group.
+  [[nodiscard]] static Task<std::unique_ptr<Replica>> open(const Context& context,
+                                                           Resources resources,
+                                                           const ReplicaOptions& options);
+
+  /// Makes this store the primary, which also adopts the store's objects if no primary has done so.
+  /// The caller commits the entries in the journal. REQUIRES: as for Sequencer::begin_epoch.
+  [[nodiscard]] Task<void> lead(const Context& context, const Epoch& epoch,
+                                Sequencer::Listener listener);
+  /// Begins the next epoch of a store that has no targets.
+  [[nodiscard]] Task<void> lead_alone(const Context& context);
+  /// Ends the epoch, if any. The writes that await their commit fail.
+  [[nodiscard]] asio::awaitable<void> resign();
+
+  /// Returns the ID for a new body of `key`.
+  [[nodiscard]] std::string new_id(const std::string& key) const {
+    return new_body_id(world_, options_.group, key);
+  }
+  /// Calls Stager::stage, once the installer has caught up.
+  [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
+                                       transfer::PrefetchedBody& bytes);
+  /// Deletes a staged body that no entry will name.
+  [[nodiscard]] asio::awaitable<void> discard(StagedBody body);
+  /// Calls Sequencer::write, and deletes `bodies` unless the entry takes them.
+  [[nodiscard]] Task<void> write(const Context& context, Decision decision,
+                                 std::vector<StagedBody> bodies = {});
+
+  /// Fails with unavailable once another process is known to have the store.
+  [[nodiscard]] Result<void> check_readable() const;
+
+  struct Object {
+    format::Row row;
+    GetResult content;  ///< Its body fails with corrupted instead of returning a damaged block.
+  };
+  /// Opens a version or a record. The body comes from `preferred` if that succeeds, and from
+  /// another store if this one fails. Errors: not_found if the row is absent or a delete marker;
+  /// corrupted if the body is lost; invalid_argument for a range outside the body.
+  [[nodiscard]] Task<Object> get(const Context& context, RowFinder find,
+                                 std::optional<ByteRange> range = {}, BodyReader preferred = {});
+  /// Opens this store's copy of a body, even before the body's entry is applied.
+  /// Errors: not_found if the store does not have the body.
+  [[nodiscard]] Task<GetResult> open_body(const Context& context, const format::Body& body,
+                                          const std::optional<ByteRange>& range);
+  /// Like `get`, without the body. Makes a request only for another program's object.
+  [[nodiscard]] Task<Object> head(const Context& context, RowFinder find);
+
+  /// Checks that the store responds within `timeout`. Rewrites a log that has lost a part.
+  [[nodiscard]] Task<void> check_store(const Context& context, Duration timeout);
+  /// Returns true once after each new log or unclean start, when the plain objects may differ from
+  /// the catalog.
+  [[nodiscard]] bool take_scan_request() { return std::exchange(needs_scan_, false); }
+  /// Deletes the earlier processes' spares that the catalog does not know, from the name `first`
+  /// on. A crash between a release and its delete leaves such a spare.
+  [[nodiscard]] Task<void> sweep_spares(const Context& context, const std::string& first = {});
+
+  [[nodiscard]] Catalog& catalog() { return catalog_; }
+  [[nodiscard]] Installer& installer() { return *installer_; }
+  [[nodiscard]] bool is_staging() const { return uploads_ > 0; }
+  [[nodiscard]] Store& store() { return resources_.store; }
+  [[nodiscard]] Run& run() { return *run_; }
+  [[nodiscard]] Stager& stager() { return *stager_; }
+  [[nodiscard]] Journal& journal() { return *journal_; }
+  [[nodiscard]] Sequencer& sequencer() { return *sequencer_; }
+  [[nodiscard]] Importer& importer() { return *importer_; }
+
+  /// Finishes the installs, or gives up when `context` ends, and closes the log. Must end before
+  /// the replica is destroyed. REQUIRES: no other call is running.
+  [[nodiscard]] Task<void> close(const Context& context);
+
+ private:
+  /// Opens or describes the object that holds a row's body.
+  using Access = std::function<Task<GetResult>(const format::Row&, const format::Location&)>;
+
+  Replica(World& world, Resources resources, const ReplicaOptions& options, Marker marker);
+
+  [[nodiscard]] Task<void> start(const Context& context, const OpenedLog& log, bool has_marker);
+  [[nodiscard]] Task<void> assemble(const Context& context, const OpenedLog& log);
+  [[nodiscard]] Task<void> rewrite_log(const Context& context);
+  [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
+  [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);
+  [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);
+  [[nodiscard]] Task<GetResult> or_elsewhere(const Context& context, Result<GetResult> own,
+                                             const format::Row& row, const format::Location& body,
+                                             std::optional<ByteRange> range);
+  [[nodiscard]] Task<Object> read(const Context& context, RowFinder find, Access access);
+
+  World& world_;
+  const Resources resources_;
+  const ReplicaOptions options_;
+  const Marker marker_;
+  CancelSource stop_;
+  const Context background_;
+  LogObjects objects_;
+  Catalog catalog_;
+  std::unique_ptr<Run> run_;
+  std::optional<Bodies> bodies_;
+  std::optional<Installer> installer_;
+  std::optional<Stager> stager_;
+  std::optional<Journal> journal_;
+  std::optional<Sequencer> sequencer_;
+  std::optional<Importer> importer_;
+  std::optional<Checkpointer> checkpointer_;
+  std::size_t uploads_ = 0;  ///< running calls of `stage`
+  MonoTime next_probe_{};
+  bool has_lost_log_ = false;
+  bool needs_scan_ = false;
+  CancelSource resignation_;
+  TaskGroup adoption_;
+  TaskGroup loops_;
+};
+
+}  // namespace godwit::log

@@ -1,0 +1,115 @@
+#pragma once
+
+#include <list>
+
+#include "log/primary/feed.h"
+
+// The primary of one epoch: stages bodies in several stores concurrently, ships the entries to the
+// targets, and advances the commit position.
+namespace godwit::log {
+
+/// Thread safety: engine executor only; calls may run concurrently.
+class Leader {
+ public:
+  /// All parts outlive the leader.
+  struct Parts {
+    Member& primary;
+    std::vector<Member*> targets;  ///< by priority
+    FailureLog& failures;
+    std::function<void()> on_superseded;  ///< A target has promised a later epoch.
+  };
+  /// The first entry of an epoch, if nothing is undone, and the preceding position.
+  struct Start {
+    Position previous;
+    format::Entry entry;
+  };
+
+  /// REQUIRES, if there are targets: the primary's journal ends with the applied first entry of an
+  /// epoch, which has written `record`.
+  Leader(World& world, Parts parts, const Policy& policy, format::EpochRecord record);
+
+  /// Errors, after which the leader need not be stopped: those of Replica::lead.
+  [[nodiscard]] Task<void> start(const Context& context, const std::optional<Start>& start);
+  /// Ends the epoch. Later calls fail, but the stores of earlier calls may still be writing.
+  [[nodiscard]] asio::awaitable<void> stop();
+  /// Takes notice of any change of a member.
+  void update();
+
+  // `mode` can be stronger than the group's. A weaker one has no effect yet.
+
+  /// Stages a new body of `key` at the primary, and at the targets that the commit will wait for.
+  /// Errors, all not applied: those of Replica::stage; unavailable if too few targets are in sync.
+  [[nodiscard]] Task<StagedBody> stage(const Context& context, const std::string& key,
+                                       const Metadata& metadata, transfer::PrefetchedBody& bytes,
+                                       Mode mode, bool is_current = true);
+  /// Calls Replica::write, and returns the index of the entry. Errors: also those of `stage`;
+  /// timed_out if the targets take longer than their `sync_timeout`.
+  [[nodiscard]] Task<std::uint64_t> write(const Context& context, Decision decision,
+                                          std::vector<StagedBody> bodies, Mode mode);
+  /// Waits until the stores that `mode` counts have installed the entry `index` for `key`.
+  [[nodiscard]] Task<void> wait_until_installed(const Context& context, const std::string& key,
+                                                std::uint64_t index, Mode mode);
+  /// Waits for a moment, if a commit can soon confirm the entries that this epoch has inherited.
+  [[nodiscard]] Task<void> wait_for_first_commit(const Context& context);
+  /// Waits until `target` is filled, and lacks at most `max_backlog` entries. Errors: also
+  /// unavailable if the target is unavailable or has stalled.
+  [[nodiscard]] Task<void> wait_for(const Context& context, const Member& target,
+                                    std::uint64_t max_backlog = 0);
+
+  [[nodiscard]] Member& primary() const { return parts_.primary; }
+  [[nodiscard]] const std::list<Feed>& feeds() const { return feeds_; }
+  [[nodiscard]] std::uint64_t commit() const { return commit_; }
+  [[nodiscard]] bool has_committed() const { return feeds_.empty() || commit_ > 0; }
+  [[nodiscard]] const format::EpochRecord& record() const { return record_; }
+  /// Returns the facts for a failover away from this primary.
+  [[nodiscard]] LostPrimary as_lost() const;
+  /// Returns true if `target` lacks no entry that is more than `max_lag` older than the last one.
+  [[nodiscard]] bool is_recent(const Member& target, Duration max_lag) const;
+  /// Returns true if commits wait for `feed`'s target, or may do so.
+  [[nodiscard]] bool counts_on(const Feed& feed) const;
+  /// Returns the error with which a write would now be refused for lack of targets.
+  [[nodiscard]] Result<void> check_targets(Mode mode) const;
+  [[nodiscard]] std::uint64_t degraded_writes() const { return degraded_writes_; }
+
+ private:
+  /// A write needs `count` of the `feeds`.
+  struct Need {
+    std::vector<Feed*> feeds;
+    std::size_t count = 0;
+  };
+
+  [[nodiscard]] Replica& replica() const { return *parts_.primary.replica(); }
+  [[nodiscard]] Need need_of(Mode mode) const;
+  [[nodiscard]] Duration timeout_of(const Need& need) const;
+  [[nodiscard]] std::uint64_t find_commit() const;
+  void ship(const format::Entry& entry, std::span<const StagedBody> bodies);
+
+  [[nodiscard]] Task<void> wait_for_targets(const Context& context, Mode mode);
+  [[nodiscard]] Task<void> wait_for_copies(const Context& context, const Need& need,
+                                           std::uint64_t index);
+  [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
+  [[nodiscard]] Task<StagedBody> stage_at_once(const Context& context, const Destination& to,
+                                               transfer::PrefetchedBody& bytes, const Need& need);
+
+  [[nodiscard]] asio::awaitable<void> supervise(Context context);
+  [[nodiscard]] Names wanted_members() const;
+
+  World& world_;
+  const Parts parts_;
+  const Policy policy_;
+  format::EpochRecord record_;  ///< in the last appended entry
+  Position first_;              ///< of the epoch
+  MonoTime started_{};
+  MonoTime last_shipped_{};
+  mutable std::list<Feed> feeds_;
+  std::vector<Membership> memberships_;  ///< begins with the last committed one, if any
+  std::uint64_t commit_ = 0;
+  std::size_t waiters_ = 0;  ///< for targets that no commit waits for
+  std::uint64_t degraded_writes_ = 0;
+  bool is_updating_ = false;
+  CancelSource stop_;
+  ConditionVariable changed_;
+  TaskGroup loops_;
+};
+
+}  // namespace godwit::log

@@ -1,0 +1,298 @@
+#include "log/primary/replica_set.h"
+
+#include <fmt/core.h>
+#include <gmock/gmock.h>
+
+#include "godwit/log.h"
+#include "log/decide/history.h"
+#include "store/objects.h"
+#include "support/process_store.h"
+#include "support/run_task.h"
+#include "support/sim/sim_engine.h"
+#include "support/sim/sim_world.h"
+
+namespace godwit::log::replica_set_test {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::IsEmpty;
+using testing::Pair;
+using Objects = std::map<std::string, std::string>;
+
+constexpr Bytes kInlineSize = 20;
+const std::string kLarge(kInlineSize, '.');
+
+/// One process, and the stores "a", "b" and "c".
+class Group : public testing::Test {
+ protected:
+  ~Group() override {
+    if (set) kill();
+    EXPECT_TRUE(world.run(tasks.join()));
+  }
+
+  template <class T>
+  Result<T> finish(Task<T> task) {
+    return test::run_task(world, std::move(task));
+  }
+  void sleep(Duration time) { finish(context.sleep(time)).value(); }
+
+  Store& store(const std::string& name) {
+    if (!stores_.contains(name)) stores_[name] = make_memory_store(world, name);
+    return *stores_[name];
+  }
+  test::ProcessStore& view(const std::string& name) { return *views_.at(name); }
+  void set_away(const std::string& name, bool is_away) { view(name).conditions.is_dead = is_away; }
+
+  void start(std::initializer_list<const char*> names, const std::string& away = "") {
+    std::vector<ReplicaSet::Setup> setups;
+    for (const char* const name : names) {
+      views_[name] = &all_views_.emplace_back(world, store(name), tasks);
+      set_away(name, name == away);
+      databases_.push_back(engine_.open(fmt::format("{}{}", name, disk), {}).value());
+      const ReplicaOptions replica{
+          .group = "g", .store = name, .max_inline_size = kInlineSize, .reserve_size = 10};
+      setups.push_back({view(name), *databases_.back(), {replica}});
+    }
+    set = finish(ReplicaSet::open(context, setups, {policy}, failures_)).value();
+  }
+
+  void kill() {
+    for (const auto& [name, each] : views_) set_away(name, true);
+    EXPECT_TRUE(world.run(set->close(context.with_timeout({}))));
+    set.reset();
+    databases_.clear();
+  }
+
+  Task<void> put(std::string key, std::string content, bool is_streamed = false) {
+    GODWIT_CO_TRY(const auto leader, co_await set->leader(context));
+    ViewBody stream(as_bytes(content));
+    transfer::PrefetchedBody bytes{.begun = content, .is_whole = true};
+    if (is_streamed) bytes = {.rest = {.body = &stream, .size = content.size(), .s3_etag = true}};
+    const Metadata none;
+    std::vector<StagedBody> bodies;
+    GODWIT_CO_TRY(StagedBody staged,
+                  co_await leader->stage(context, key, none, bytes, policy.mode));
+    format::Row row;
+    *row.mutable_body() = staged.body;
+    bodies.push_back(std::move(staged));
+    const auto decision = [&](Draft& draft) -> Result<void> {
+      GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key));
+      GODWIT_CHECK(history.put(row));
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await leader->write(context, decision, std::move(bodies), policy.mode));
+    co_return Result<void>();
+  }
+
+  Result<std::string> read(RowKey key) {
+    GODWIT_TRY(
+        const auto object,
+        finish(set->replica().get(context, [&key](const Rows& rows) { return rows.find(key); })));
+    return finish(read_all(*object.content.body, kGiB));
+  }
+
+  /// Returns the contents of the review items, by key.
+  Objects review() {
+    Objects items;
+    const auto rows =
+        finish(set->replica().catalog().scan(context, "", {format::REVIEW, ""}, 1000));
+    for (const format::Row& row : rows.value())
+      items[row.key()] = read(RowKey::of(row)).value_or("lost");
+    return items;
+  }
+
+  /// Returns the objects of a store, as another program sees them.
+  Objects objects(const std::string& name, std::string_view prefix = "k") {
+    Objects found;
+    const auto listing = store(name).list({.prefix = std::string(prefix)});
+    for (const auto page = finish(listing->next(context)).value(); const ListEntry& entry : page) {
+      const GetResult object = finish(store(name).get(context, entry.key, {})).value();
+      found[entry.key] = finish(read_all(*object.body, kGiB)).value();
+    }
+    return found;
+  }
+
+  void plant(const std::string& name, const std::string& key, const std::string& content) {
+    ViewBody bytes(as_bytes(content));
+    finish(store(name).put(context, key, {&bytes, content.size()}, {})).value();
+  }
+
+  const Feed& feed_of(const std::string& name) {
+    return *std::ranges::find(set->current_leader()->feeds(), name,
+                              [](const Feed& feed) { return feed.target().name(); });
+  }
+
+  SimWorld world{1};
+  Context context{world};
+  TaskGroup tasks{world.executor()};
+  Policy policy{.mode = Mode::semi_sync};
+  int disk = 0;  ///< A new number gives the next process empty catalogs.
+  std::unique_ptr<ReplicaSet> set;
+
+ private:
+  std::map<std::string, std::unique_ptr<Store>> stores_;
+  std::list<test::ProcessStore> all_views_;
+  std::map<std::string, test::ProcessStore*> views_;
+  kv::SimEngine engine_{[this] { return world.random(); }};
+  std::vector<std::unique_ptr<kv::Database>> databases_;
+  FailureLog failures_{world, null_log()};
+};
+
+TEST_F(Group, a_new_key_costs_each_store_two_writes_whatever_its_size) {
+  start({"a", "b"});
+  sleep(5s);
+  for (const std::string& content : {std::string("small"), kLarge + "large"}) {
+    const std::pair before{view("a").puts, view("b").puts};
+    ASSERT_TRUE(finish(put("k" + content, content)));
+    sleep(5s);
+    EXPECT_EQ(view("a").puts - before.first, 2);
+    EXPECT_EQ(view("b").puts - before.second, 2);
+    EXPECT_EQ(objects("b").at("k" + content), content);
+  }
+}
+
+TEST_F(Group, a_stream_reaches_both_stores_at_once_and_delays_no_other_write) {
+  start({"a", "b"});
+  sleep(5s);
+  for (const char* const name : {"a", "b"})
+    view(name).conditions = {.put_delay = 10s, .slow_prefix = "kslow"};
+  const std::string content(5 * kMiB, 'x');
+  const MonoTime begun = world.mono_now();
+  Result<void> slow;
+  tasks.spawn(store_result(put("kslow", content, /*is_streamed=*/true), slow));
+  sleep(1s);
+  ASSERT_TRUE(finish(put("kquick", "quick")));
+  EXPECT_LT(world.mono_now() - begun, 2s);
+  ASSERT_TRUE(world.run(tasks.join()) && slow);
+  EXPECT_LT(world.mono_now() - begun, 11s);
+  EXPECT_TRUE(objects("b").at("kslow") == content);
+}
+
+TEST_F(Group, a_body_that_the_only_target_refuses_changes_nothing) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "old")));
+  sleep(5s);
+  set_away("b", true);
+  EXPECT_EQ(finish(put("k", kLarge + "new")).error().outcome(), Outcome::not_applied);
+  set_away("b", false);
+  sleep(10s);
+  EXPECT_EQ(read({.key = "k"}), "old");
+  EXPECT_THAT(objects("a", kSpareKeys), IsEmpty());
+}
+
+TEST_F(Group, a_failover_keeps_every_commit_and_the_former_primary_drops_its_failed_write) {
+  start({"a", "b", "c"});
+  ASSERT_TRUE(finish(put("k1", kLarge + "committed")));
+  sleep(5s);
+  for (const char* const name : {"b", "c"}) set_away(name, true);
+  EXPECT_EQ(finish(put("k1", "failed")).error().outcome(), Outcome::unknown);
+  kill();
+  start({"a", "b", "c"}, /*away=*/"a");
+  ASSERT_TRUE(finish(put("k2", "later")));
+  EXPECT_EQ(set->primary().name(), "b");
+  set_away("a", false);
+  sleep(3min);
+  EXPECT_THAT(objects("a"), ElementsAre(Pair("k1", kLarge + "committed"), Pair("k2", "later")));
+}
+
+TEST_F(Group, with_degrade_writes_continue_and_a_target_that_is_behind_never_takes_over) {
+  policy.degrades = true;
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k1", "both")));
+  set_away("b", true);
+  ASSERT_TRUE(finish(put("k2", "alone")));
+  set_away("a", true);
+  set_away("b", false);
+  sleep(1min);
+  EXPECT_EQ(set->primary().name(), "a");
+
+  const MoveReport forced =
+      finish(set->move_primary(context, {.kind = MoveKind::failover})).value();
+  EXPECT_EQ(forced.to, "b");
+  ASSERT_TRUE(finish(put("k3", "after")));
+  set_away("a", false);
+  sleep(3min);
+  EXPECT_EQ(objects("a"), objects("b"));
+}
+
+TEST_F(Group, an_async_failover_sets_the_lost_writes_aside_in_all_stores) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k1", "old")));
+  sleep(5s);
+  set->find("b").value()->set_paused(true);
+  ASSERT_TRUE(finish(put("k1", "lost")));
+  ASSERT_TRUE(finish(put("k2", kLarge + "lost")));
+  set_away("a", true);
+  sleep(1s);
+  kill();
+  policy.replays = true;
+  start({"a", "b"}, /*away=*/"a");
+  EXPECT_EQ(read({.key = "k1"}), "old");
+  set_away("a", false);
+  sleep(3min);
+  EXPECT_THAT(objects("a"), ElementsAre(Pair("k1", "old")));
+  set_away("a", true);
+  EXPECT_THAT(review(), ElementsAre(Pair("k1", "lost"), Pair("k2", kLarge + "lost")));
+}
+
+TEST_F(Group, the_recovery_point_advances_although_a_key_changes_faster_than_it_is_copied) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  sleep(5s);
+  view("b").conditions = {.put_delay = 2s, .slow_prefix = ".godwit/bodies/"};
+  for (int i = 0; i < 4000; ++i)
+    ASSERT_TRUE(finish(put(fmt::format("k{}", i % 100), kLarge + std::to_string(i))));
+  EXPECT_LT(feed_of("b").lag(), 30s);
+  sleep(3min);
+  EXPECT_EQ(objects("a"), objects("b"));
+  EXPECT_THAT(objects("a", kSpareKeys), IsEmpty());
+}
+
+TEST_F(Group, an_initial_sync_adopts_equal_objects_and_reviews_the_others) {
+  for (const char* const key : {"k1", "k2", "k3"}) plant("a", key, "theirs");
+  plant("b", "k1", "theirs");
+  plant("b", "k2", "another");
+  policy.mode = Mode::async;
+  start({"a"});
+  ASSERT_TRUE(finish(put("k4", kLarge + "ours")));
+  sleep(5s);
+  kill();
+  policy.mode = Mode::semi_sync;
+  const WallTime planted = finish(store("b").head(context, "k1"))->modified;
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k5", "during the sync")));
+  sleep(3min);
+  EXPECT_FALSE(set->find("b").value()->is_filling());
+  EXPECT_EQ(objects("a"), objects("b"));
+  EXPECT_EQ(finish(store("b").head(context, "k1"))->modified, planted);
+  EXPECT_THAT(review(), ElementsAre(Pair("k2", "another")));
+}
+
+TEST_F(Group, a_body_that_the_primary_has_lost_comes_back_from_a_target) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "precious")));
+  sleep(5s);
+  ASSERT_TRUE(finish(remove_one(context, store("a"), "k")));
+  EXPECT_EQ(read({.key = "k"}), "precious");
+  sleep(5s);
+  EXPECT_THAT(objects("a"), ElementsAre(Pair("k", "precious")));
+}
+
+TEST_F(Group, a_switchover_and_the_loss_of_all_catalogs_lose_nothing) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(finish(put(fmt::format("k{}", i), kLarge + "data")));
+  ASSERT_TRUE(finish(set->move_primary(context, {.to = "b"})));
+  ASSERT_TRUE(finish(put("k0", "at b")));
+  kill();
+  ++disk;
+  start({"a", "b"});
+  EXPECT_EQ(set->primary().name(), "b");
+  sleep(3min);
+  EXPECT_EQ(objects("a").size(), 20);
+  EXPECT_EQ(objects("a").at("k0"), "at b");
+  EXPECT_THAT(review(), IsEmpty());
+}
+
+}  // namespace godwit::log::replica_set_test

@@ -1,0 +1,155 @@
+#include "log/primary/succession.h"
+
+#include <utility>
+
+#include "log/start_plan.h"
+
+namespace godwit::log {
+namespace {
+
+using Stores = std::span<const Candidate>;
+
+const Candidate* find_store(Stores stores, const std::string& name) {
+  const auto found = std::ranges::find(stores, name, &Candidate::name);
+  return found == stores.end() ? nullptr : &*found;
+}
+
+bool are_reached(Stores stores, const Names& names) {
+  return std::ranges::all_of(names, [stores](const std::string& name) {
+    const Candidate* const store = find_store(stores, name);
+    return store != nullptr && store->has_log();
+  });
+}
+
+/// Returns true if every quorum has a store among the reached logs.
+bool meets_every_quorum(const Policy& policy, Stores stores) {
+  const auto logs = static_cast<std::size_t>(std::ranges::count_if(stores, &Candidate::has_log));
+  return logs + policy.min_sync_replicas >= stores.size();
+}
+
+/// Returns true if the reached stores can commit, once the paused stores have been dropped. An
+/// epoch that cannot commit would gain nothing, and would outrank the logs of the other stores.
+bool can_commit(const Policy& policy, Stores stores, const std::optional<Names>& members) {
+  if (policy.mode == Mode::async || policy.degrades) return true;
+  const auto reached = std::ranges::count_if(stores, &Candidate::is_reached);
+  if (policy.has_quorum()) return std::cmp_greater(reached, policy.min_sync_replicas);
+  return std::ranges::all_of(stores, [&members](const Candidate& store) {
+    return store.is_reached || store.is_paused || (members && !has_name(*members, store.name));
+  });
+}
+
+/// Returns the most complete log. Among equals, `preferred` comes first.
+/// REQUIRES: some store has a log.
+const Candidate& best_log(Stores stores, const std::string& preferred) {
+  std::vector<const Candidate*> owners;
+  for (const Candidate& store : stores) {
+    if (store.has_log())
+      owners.insert(store.name == preferred ? owners.begin() : owners.end(), &store);
+  }
+  std::vector<LogSummary> logs;
+  for (const Candidate* const store : owners) logs.push_back({store->complete});
+  return *owners[plan_start(logs, 1).successor];
+}
+
+/// Returns the first store that may take over without an operator, or null.
+const Candidate* first_complete(Stores stores, const std::function<bool(const Candidate&)>& fits) {
+  const auto found = std::ranges::find_if(stores, [&fits](const Candidate& store) {
+    return store.has_log() && !store.is_filling && fits(store);
+  });
+  return found == stores.end() ? nullptr : &*found;
+}
+
+/// Returns the members of the first entry. `previous` is absent if commits had no members.
+Names first_members(const Policy& policy, Stores stores, const Succession& plan,
+                    const std::optional<Names>& previous, bool drops_unreached) {
+  Names members;
+  for (const Candidate& store : stores) {
+    if (!policy.has_members() || store.name == plan.successor) continue;
+    if (!store.is_reached && (drops_unreached || store.name == plan.former)) continue;
+    const bool has_room = policy.mode == Mode::sync || members.size() < policy.min_sync_replicas;
+    if (has_room && (!previous || store.name == plan.former || has_name(*previous, store.name)))
+      members.push_back(store.name);
+  }
+  return members;
+}
+
+std::unexpected<Error> too_few_stores(const std::string& why) {
+  return fail(Error(Code::unavailable, why)
+                  .with(Outcome::not_applied)
+                  .with_hint("bring the other stores back, or force a failover"));
+}
+
+}  // namespace
+
+Result<Succession> plan_opening(const Policy& policy, Stores stores,
+                                const std::optional<LastEpoch>& last) {
+  const Candidate& newest = *std::ranges::max_element(stores, {}, [](const Candidate& store) {
+    return store.has_log() ? store.received : Position();
+  });
+  const bool is_new = !newest.has_log();
+  const RecordedRoles roles = newest.roles.value_or(RecordedRoles{newest.name});
+  const bool is_outdated = last && last->epoch.number > newest.received.epoch.number;
+  const bool is_own = last && last->epoch == newest.received.epoch;
+  const Names members = roles.members.value_or(Names());
+
+  Succession plan{.former = is_outdated ? last->primary : roles.primary};
+  const Candidate* const former = find_store(stores, plan.former);
+  const bool has_primary =
+      former != nullptr && (is_new ? former->is_reached : former->has_log() && !is_outdated);
+  const Candidate* const wanted =
+      has_primary ? former : first_complete(stores, [](const Candidate&) { return true; });
+  if (wanted == nullptr) return too_few_stores("no complete store is reachable");
+
+  plan.is_proven = std::ranges::all_of(stores, &Candidate::is_reached);
+  const auto may_continue = [&] {
+    if (!can_commit(policy, stores, roles.members)) return false;
+    if (is_new) return !last;
+    if (!has_primary && !policy.fails_over) return false;
+    if (policy.has_quorum()) return meets_every_quorum(policy, stores);
+    if (has_primary && (is_own || !policy.fails_over)) return true;
+    if (policy.mode == Mode::async) return policy.replays;
+    // A later epoch may have other members. Only an operator's pause lets the primary of a `sync`
+    // group drop a member.
+    const std::uint64_t promised = std::ranges::max(stores, {}, &Candidate::promised).promised;
+    const bool knows_members = has_primary ? promised <= newest.received.epoch.number
+                                           : !policy.degrades && !is_outdated && !members.empty();
+    return knows_members && are_reached(stores, members);
+  };
+  if (!plan.is_proven && !may_continue())
+    return too_few_stores("an unreachable store may have later writes");
+  plan.wanted = wanted->name;
+  plan.successor = is_new ? plan.wanted : best_log(stores, plan.wanted).name;
+  plan.members = first_members(policy, stores, plan, roles.members, policy.degrades);
+  return plan;
+}
+
+Result<Succession> plan_failover(const Policy& policy, Stores all, const LostPrimary& lost,
+                                 bool is_forced, const std::string& wanted) {
+  std::vector<Candidate> stores(all.begin(), all.end());
+  for (Candidate& store : stores) store.is_reached &= store.name != lost.name;
+  const Names members = lost.members.value_or(Names());
+  const Candidate* next = first_complete(stores, [&](const Candidate& store) {
+    if (policy.has_quorum()) return true;
+    return policy.has_members() ? has_name(members, store.name) : store.is_recent;
+  });
+  const bool is_safe = next != nullptr && (policy.has_quorum() ? meets_every_quorum(policy, stores)
+                                                               : are_reached(stores, members));
+  if (!is_safe && !is_forced) return too_few_stores("no reachable target is known to be in sync");
+  if (next == nullptr) next = first_complete(stores, [](const Candidate&) { return true; });
+  if (!wanted.empty()) next = find_store(stores, wanted);
+  if (next == nullptr || !next->has_log()) return too_few_stores("no such target can take over");
+
+  // An entry beyond the members is uncommitted, and a later start would miss that entry.
+  std::vector<Candidate> eligible = stores;
+  if (is_safe && policy.has_members())
+    std::erase_if(eligible, [&](const Candidate& store) { return !has_name(members, store.name); });
+  const Candidate& best = best_log(eligible, next->name);
+  Succession plan{
+      .successor = best.name, .wanted = next->name, .former = lost.name, .is_former_lost = true};
+  const bool has_all = lost.commit != Position() && best.complete >= lost.commit;
+  plan.is_proven = has_all || (is_safe && policy.mode != Mode::async);
+  plan.members = first_members(policy, stores, plan, lost.members, /*drops_unreached=*/true);
+  return plan;
+}
+
+}  // namespace godwit::log

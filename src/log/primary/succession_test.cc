@@ -1,0 +1,102 @@
+#include "log/primary/succession.h"
+
+#include <gmock/gmock.h>
+
+namespace godwit::log::succession_test {
+
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+constexpr Epoch kEpoch{3, 7};
+constexpr Policy kQuorum{.mode = Mode::semi_sync};
+constexpr Policy kDegrade{.mode = Mode::semi_sync, .degrades = true};
+constexpr Policy kSync{.mode = Mode::sync};
+constexpr Policy kAsync{.mode = Mode::async};
+
+/// Returns the stores "a", "b" and "c" with logs of these lengths, in which "a" is the primary. A
+/// negative length stands for an unreachable store.
+std::vector<Candidate> stores(std::initializer_list<int> lengths,
+                              std::optional<Names> members = {}) {
+  std::vector<Candidate> all;
+  for (const int length : lengths) {
+    Candidate& store =
+        all.emplace_back(Candidate{{static_cast<char>('a' + all.size())}, length >= 0});
+    if (length <= 0) continue;
+    store.complete = store.received = {kEpoch, static_cast<std::uint64_t>(length)};
+    store.roles = {"a", members};
+  }
+  return all;
+}
+
+TEST(Commit, a_change_of_the_members_commits_the_entries_before_it) {
+  const std::vector<Membership> drop{{1, {"b", "c"}}, {8, {"c"}}};
+  EXPECT_EQ(members_index({{"b", 3}, {"c", 7}}, drop, 9), 3);
+  EXPECT_EQ(members_index({{"b", 3}, {"c", 8}}, drop, 9), 8);
+  const std::vector<Membership> addition{{1, {}}, {8, {"b"}}};
+  EXPECT_EQ(members_index({{"b", 3}}, addition, 9), 7);
+  EXPECT_EQ(quorum_index({{"b", 3}, {"c", 8}}, 2), 3);
+}
+
+TEST(Opening, needs_a_store_of_every_quorum) {
+  EXPECT_FALSE(plan_opening(kQuorum, stores({5, -1, -1}), LastEpoch{kEpoch, "a"}));
+  EXPECT_FALSE(plan_opening(kQuorum, stores({-1, 5, 0}), {}))
+      << "an emptied store vouches for nothing";
+  const Succession plan = plan_opening(kQuorum, stores({-1, 4, 5}), {}).value();
+  EXPECT_EQ(plan.successor, "c");
+  EXPECT_EQ(plan.wanted, "b");
+}
+
+TEST(Opening, continues_from_a_target_that_is_ahead_of_a_restored_primary) {
+  const Succession plan = plan_opening(kQuorum, stores({2, 9}), LastEpoch{kEpoch, "a"}).value();
+  EXPECT_EQ(plan.successor, "b");
+  EXPECT_EQ(plan.wanted, "a");
+  EXPECT_FALSE(plan_opening(kQuorum, stores({2, 2, -1}), {})->is_proven);
+}
+
+TEST(Opening, with_degrade_needs_the_primary_which_may_have_dropped_its_members) {
+  EXPECT_FALSE(plan_opening(kDegrade, stores({-1, 5}, Names{"b"}), {}));
+  EXPECT_FALSE(plan_opening(kDegrade, stores({5, -1}, Names{"b"}), {}));
+  EXPECT_THAT(plan_opening(kDegrade, stores({5, -1}, Names{"b"}), LastEpoch{kEpoch, "a"})->members,
+              IsEmpty());
+  std::vector<Candidate> alone = stores({5, -1}, Names());
+  EXPECT_TRUE(plan_opening(kDegrade, alone, {}));
+  alone.front().promised = kEpoch.number + 1;
+  EXPECT_FALSE(plan_opening(kDegrade, alone, {}));
+  EXPECT_TRUE(plan_opening(kSync, stores({-1, 5}, Names{"b"}), {}));
+}
+
+TEST(Opening, begins_no_epoch_that_cannot_commit) {
+  EXPECT_FALSE(plan_opening(kQuorum, stores({2, -1}), {}));
+  EXPECT_FALSE(plan_opening(kSync, stores({0, -1}), {}));
+  std::vector<Candidate> half = stores({5, -1}, Names{"b"});
+  EXPECT_FALSE(plan_opening(kSync, half, LastEpoch{kEpoch, "a"}));
+  half.back().is_paused = true;
+  EXPECT_TRUE(plan_opening(kSync, half, LastEpoch{kEpoch, "a"}));
+}
+
+TEST(Failover, to_a_stale_target_begins_at_a_member) {
+  const LostPrimary lost{"a", {kEpoch, 5}, Names{"c"}};
+  const Succession plan = plan_failover(kDegrade, stores({5, 5, 5, 2}), lost, true, "d").value();
+  EXPECT_EQ(plan.successor, "c");
+  EXPECT_EQ(plan.wanted, "d");
+}
+
+TEST(Opening, does_not_return_to_a_primary_that_this_process_has_replaced) {
+  EXPECT_TRUE(plan_opening(kAsync, stores({5, -1}), LastEpoch{kEpoch, "a"}));
+  EXPECT_FALSE(plan_opening(kAsync, stores({5, -1}), LastEpoch{{4, 1}, "b"}));
+}
+
+TEST(Failover, is_automatic_only_to_a_committed_member) {
+  const LostPrimary lost{"a", {kEpoch, 5}, Names{"c"}};
+  const Succession plan = plan_failover(kDegrade, stores({9, 6, 5}), lost, false).value();
+  EXPECT_EQ(plan.successor, "c");
+  EXPECT_TRUE(plan.is_proven);
+  EXPECT_FALSE(plan_failover(kDegrade, stores({9, 4, -1}), lost, false));
+  EXPECT_FALSE(plan_failover(kDegrade, stores({9, 5, 5}), {"a", {kEpoch, 5}}, false));
+  EXPECT_FALSE(plan_failover(kDegrade, stores({9, 4, -1}), lost, true)->is_proven);
+  EXPECT_THAT(
+      plan_failover(kSync, stores({9, 5, 5}), {"a", {kEpoch, 5}, Names{"b", "c"}}, false)->members,
+      ElementsAre("c"));
+}
+
+}  // namespace godwit::log::succession_test

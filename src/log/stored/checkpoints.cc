@@ -1,0 +1,168 @@
+#include "log/stored/checkpoints.h"
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+
+#include "log/stored/frame.h"
+#include "log/stored/run.h"
+
+namespace godwit::log {
+namespace {
+
+/// A part ends with the first block that takes it beyond this size.
+constexpr Bytes kPartSize = 16 * kMiB;
+constexpr Bytes kMaxPartSize = kPartSize + kMaxSegmentSize;
+
+/// A seal must outlive the time for which a displaced process trusts its last check.
+constexpr Duration kSealLifetime = 10 * kSealCheckLifetime;
+
+bool is_manifest(const ListedObject& object) { return object.key == manifest_key(object.place); }
+
+Task<void> write_verified(const Context& context, LogObjects& objects, const std::string& key,
+                          std::string_view bytes) {
+  GODWIT_CO_CHECK(co_await objects.write(context, key, bytes));
+  GODWIT_CO_TRY(const std::string found, co_await objects.read(context, key, bytes.size()));
+  if (found != bytes) co_return fail(Code::corrupted, "the store has damaged a new checkpoint");
+  co_return Result<void>();
+}
+
+/// Returns `manifest` and its bases, ending with a full checkpoint.
+Task<std::vector<format::Manifest>> chain_of(const Context& context, LogObjects& objects,
+                                             const format::Manifest& manifest) {
+  std::vector<format::Manifest> chain{manifest};
+  while (chain.back().has_base()) {
+    GODWIT_CO_TRY(format::Manifest base,
+                  co_await read_manifest(context, objects, from_message(chain.back().base())));
+    chain.push_back(std::move(base));
+  }
+  co_return chain;
+}
+
+/// Returns the newest full checkpoint before `later` whose manifest is readable.
+Task<std::optional<format::Manifest>> previous_full(const Context& context, LogObjects& objects,
+                                                    std::span<const ListedObject> listed,
+                                                    const Place& later) {
+  for (const ListedObject& object : std::views::reverse(listed)) {
+    if (object.place >= later || !is_manifest(object)) continue;
+    auto manifest = co_await read_manifest(context, objects, object.place);
+    if (manifest && !manifest->has_base()) co_return *std::move(manifest);
+    if (!manifest && !is_unusable(manifest.error())) co_return fail(std::move(manifest).error());
+  }
+  co_return std::nullopt;
+}
+
+}  // namespace
+
+Task<void> create_log(const Context& context, LogObjects& objects) {
+  format::Manifest first;
+  *first.mutable_replay_from() = to_message(Place().next());
+  co_return co_await write_manifest(context, objects, first);
+}
+
+Task<std::vector<Place>> list_checkpoints(const Context& context, LogObjects& objects) {
+  GODWIT_CO_TRY(const auto listed, co_await objects.list(context, kCheckpointKeys));
+  std::vector<Place> places;
+  for (const ListedObject& object : std::views::reverse(listed)) {
+    if (is_manifest(object)) places.push_back(object.place);
+  }
+  co_return places;
+}
+
+Task<format::Manifest> read_manifest(const Context& context, LogObjects& objects,
+                                     const Place& place) {
+  GODWIT_CO_TRY(const std::string bytes,
+                co_await objects.read(context, manifest_key(place), kMaxSegmentSize));
+  co_return decode_manifest(bytes, place);
+}
+
+Task<void> read_rows(const Context& context, LogObjects& objects, const format::Manifest& manifest,
+                     const BlockSink& sink) {
+  GODWIT_CO_TRY(const auto chain, co_await chain_of(context, objects, manifest));
+  for (const format::Manifest& checkpoint : std::views::reverse(chain)) {
+    const Place place = from_message(checkpoint.place());
+    std::size_t part = 0;
+    for (const Bytes size : checkpoint.part_sizes()) {
+      GODWIT_CO_TRY(const std::string bytes,
+                    co_await objects.read(context, part_key(place, part++), kMaxPartSize));
+      if (bytes.size() != size)
+        co_return fail(Code::corrupted, "the log is damaged: a checkpoint is truncated");
+      for (std::string_view rest = bytes; !rest.empty();) {
+        GODWIT_CO_TRY(format::Block block, co_await run_blocking(context.world(), [&] {
+                        return take_block(rest, place.run);
+                      }));
+        GODWIT_CO_CHECK(co_await sink(std::move(block)));
+      }
+    }
+  }
+  co_return Result<void>();
+}
+
+Task<void> write_parts(const Context& context, LogObjects& objects, format::Manifest& manifest,
+                       const BlockSource& source) {
+  const Place place = from_message(manifest.place());
+  std::string part;
+  for (bool has_more = true; has_more;) {
+    GODWIT_CO_TRY(const format::Block block, co_await source());
+    const Bytes size = block.ByteSizeLong();
+    has_more = size > 0;
+    if (!manifest.has_base()) manifest.set_full_size(manifest.full_size() + size);
+    if (has_more)
+      part +=
+          co_await run_blocking(context.world(), [&] { return encode_block(block, place.run); });
+    if (has_more ? part.size() < kPartSize : part.empty()) continue;
+    const std::string key = part_key(place, static_cast<std::size_t>(manifest.part_sizes_size()));
+    GODWIT_CO_CHECK(co_await write_verified(context, objects, key, part));
+    manifest.add_part_sizes(std::exchange(part, {}).size());
+  }
+  co_return Result<void>();
+}
+
+Task<void> write_manifest(const Context& context, LogObjects& objects,
+                          const format::Manifest& manifest) {
+  co_return co_await write_verified(context, objects, manifest_key(from_message(manifest.place())),
+                                    encode_manifest(manifest));
+}
+
+Task<void> collect(const Context& context, LogObjects& objects, const format::Manifest& newest) {
+  const Place own = from_message(newest.place());
+  GODWIT_CO_TRY(std::vector<format::Manifest> kept, co_await chain_of(context, objects, newest));
+  GODWIT_CO_TRY(const auto checkpoints, co_await objects.list(context, kCheckpointKeys));
+  GODWIT_CO_TRY(auto fallback, co_await previous_full(context, objects, checkpoints,
+                                                      from_message(kept.back().place())));
+  const auto written = std::ranges::find(checkpoints, manifest_key(own), &ListedObject::key);
+  if (written == checkpoints.end()) co_return Result<void>();
+  if (fallback) kept.push_back(*std::move(fallback));
+
+  std::set<Place> kept_places;
+  Place first_kept = own;
+  for (const format::Manifest& manifest : kept) {
+    kept_places.insert(from_message(manifest.place()));
+    first_kept = std::min(first_kept, from_message(manifest.replay_from()));
+    if (manifest.has_keep_from())
+      first_kept = std::min(first_kept, from_message(manifest.keep_from()));
+  }
+  std::vector<std::string> manifests;
+  std::vector<std::string> others;
+  for (const ListedObject& object : checkpoints) {
+    if (object.place < own && !kept_places.contains(object.place))
+      (is_manifest(object) ? manifests : others).push_back(object.key);
+  }
+  std::vector<ListedObject> segments;
+  if (!newest.has_base()) {
+    GODWIT_CO_TRY(first_kept, co_await objects.find_holder(context, first_kept));
+    GODWIT_CO_TRY(segments, co_await objects.list(context, kSegmentKeys));
+  }
+  for (const ListedObject& object : segments) {
+    const bool may_be_recent_seal =
+        object.place.run != own.run && object.modified + kSealLifetime > written->modified;
+    const bool is_own_claim = object.place == Place{own.run, 0};
+    if (object.place < first_kept && !may_be_recent_seal && !is_own_claim)
+      others.push_back(object.key);
+  }
+  // A process that finds its checkpoint relies on all later segments and seals.
+  GODWIT_CO_CHECK(co_await objects.remove(context, manifests));
+  co_return co_await objects.remove(context, others);
+}
+
+}  // namespace godwit::log

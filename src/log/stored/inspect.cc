@@ -1,0 +1,55 @@
+#include "log/stored/inspect.h"
+
+#include "log/stored/marker.h"
+
+namespace godwit::log {
+namespace {
+
+/// Keeps only the system records.
+struct RecordLoader final : RowLoader {
+  Task<bool> begin(const format::Manifest& /*checkpoint*/) override {
+    records.clear();
+    co_return is_wanted;
+  }
+  Task<void> add(format::Block block) override {
+    for (const format::StoredRow& stored : block.rows()) apply(stored.row());
+    co_return Result<void>();
+  }
+  void apply(const format::Row& row) {
+    if (row.table() != format::RECORD) return;
+    records[row.key()] = row.value();
+    if (row.is_tombstone()) records.erase(row.key());
+  }
+
+  bool is_wanted = false;
+  std::map<std::string, std::string> records;
+};
+
+Task<Tail> read_into(const Context& context, Store& store, RowLoader& loader) {
+  GODWIT_CO_TRY(const std::optional<Marker> marker, co_await read_marker(context, store));
+  if (!marker) co_return fail(Code::not_found, "the store has no log");
+  LogObjects objects(store, marker->fencing);
+  LogReader reader(objects, loader);
+  co_return co_await reader.read(context);
+}
+
+}  // namespace
+
+Task<Tail> read_tail(const Context& context, Store& store) {
+  RecordLoader no_rows;
+  co_return co_await read_into(context, store, no_rows);
+}
+
+Task<std::map<std::string, std::string>> read_records(const Context& context, Store& store) {
+  RecordLoader loader;
+  loader.is_wanted = true;
+  GODWIT_CO_TRY(const Tail tail, co_await read_into(context, store, loader));
+  for (const format::Segment& segment : tail.segments) {
+    for (const format::Entry& entry : segment.entries()) {
+      for (const format::Row& row : entry.rows()) loader.apply(row);
+    }
+  }
+  co_return std::move(loader.records);
+}
+
+}  // namespace godwit::log

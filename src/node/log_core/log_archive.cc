@@ -1,0 +1,292 @@
+#include "node/log_core/log_archive.h"
+
+#include <fmt/format.h>
+
+#include "base/checksum.h"
+#include "log/decide/attributes.h"
+#include "log/group/versions.h"
+#include "objects/encryption.h"
+#include "objects/versions.h"
+#include "replica/format/version_attributes.h"
+#include "replica/format/version_key.h"
+
+namespace godwit::node {
+namespace {
+
+using History = std::vector<ObjectVersion>;
+
+/// The maximum number of keys that one call examines, for each key that it may report.
+constexpr std::size_t kKeysPerResult = 100;
+
+/// Returns the version that was current at `time`, or null.
+const ObjectVersion* current_at(const History& history, WallTime time) {
+  const auto found = std::ranges::find_if(history, [time](const ObjectVersion& version) {
+    return version.written <= time && version.replaced.value_or(WallTime::max()) > time;
+  });
+  return found == history.end() ? nullptr : &*found;
+}
+
+/// Returns the step that gives a key the state that `options` asks for, if it needs one.
+std::optional<RestoreStep> plan_step(const History& history, const RestoreOptions& options) {
+  const auto named = std::ranges::find(history, options.version, &ObjectVersion::id);
+  const ObjectVersion* wanted = named == history.end() ? nullptr : &*named;
+  if (options.at) wanted = current_at(history, *options.at);
+  if (wanted != nullptr && wanted->replaced) return RestoreStep{wanted->key, *wanted};
+  const bool is_newer = wanted == nullptr && !history.empty() && !history.front().replaced;
+  if (is_newer && options.remove_newer) return RestoreStep{history.front().key, std::nullopt};
+  return std::nullopt;
+}
+
+class LogArchive final : public Archive {
+ public:
+  explicit LogArchive(log::PrimaryGroup& group) : group_(group) {}
+
+  Task<ReviewPage> review(const Context& context, const ReviewQuery& query) override {
+    const std::string& store = group_.stores().primary().name();
+    const log::RowKey first{log::format::REVIEW, ""};
+    GODWIT_CO_TRY(const auto rows,
+                  co_await group_.replica().catalog().scan(context, query.prefix, first, SIZE_MAX));
+    std::vector<ReviewItem> items;
+    for (const log::format::Row& row : rows) {
+      const ReviewKind kind = log::is_set_aside(row) ? ReviewKind::set_aside : ReviewKind::conflict;
+      items.push_back({.id = fmt::format("{}/{}/{}", to_string(kind), row.subkey(), row.key()),
+                       .kind = kind,
+                       .key = row.key(),
+                       .store = store,
+                       .reason = log::is_set_aside(row) ? "a failover has voided this write"
+                                                        : "another object has replaced this one",
+                       .size = log::size_of(row),
+                       .written = log::modified_of(row),
+                       .since = HybridTime{row.time()}.wall()});
+    }
+    for (const log::Member* const member : group_.stores().members()) {
+      if (member->replica() == nullptr) continue;
+      for (const auto& [key, refusal] : member->replica()->installer().refusals()) {
+        const bool is_lost = refusal.error.code() == Code::corrupted && member->name() == store;
+        const ReviewKind kind = is_lost ? ReviewKind::removal : ReviewKind::dead_letter;
+        items.push_back({.id = fmt::format("{}/{}/{}", to_string(kind), member->name(), key),
+                         .kind = kind,
+                         .key = key,
+                         .store = member->name(),
+                         .reason = refusal.error.to_string(),
+                         .since = refusal.since});
+      }
+    }
+    std::erase_if(items, [&query](const ReviewItem& item) {
+      return item.kind != query.kind.value_or(item.kind) || item.id <= query.start_after ||
+             !item.key.starts_with(query.prefix);
+    });
+    std::ranges::sort(items, {}, &ReviewItem::id);
+    items.resize(std::min(items.size(), query.most));
+    co_return ReviewPage{std::move(items)};
+  }
+
+  Task<void> resolve(const Context& context, const std::string& id, ReviewAction action,
+                     const objects::FindBucket& find) override {
+    const std::size_t begin = id.find('/') + 1;
+    const std::size_t end = id.find('/', begin);
+    const log::RowKey item{log::format::REVIEW, id.substr(end + 1), id.substr(begin, end - begin)};
+    GODWIT_CO_TRY(const log::OptionalRow row,
+                  co_await group_.replica().catalog().find(context, item));
+    const Result<log::Member*> member = group_.stores().find(item.subkey);
+    log::Replica* const refusing = member ? (*member)->replica() : nullptr;
+    const bool is_refused =
+        refusing != nullptr && refusing->installer().refusals().contains(item.key);
+    if (!row && !is_refused) co_return fail(Code::not_found, "no review item has the ID " + id);
+    if (is_refused && action == ReviewAction::retry) {
+      refusing->installer().schedule(item.key);
+      co_return Result<void>();
+    }
+    if (id.starts_with("removal/") && action == ReviewAction::drop)
+      co_return co_await execute(context, {item.key, std::nullopt}, {}, find);
+    if (!row || action == ReviewAction::retry)
+      co_return fail(Code::invalid_argument, fmt::format("cannot {} {}", to_string(action), id));
+    if (action != ReviewAction::drop) {
+      const log::RowFinder find_item = [&item](const log::Rows& rows) { return rows.find(item); };
+      GODWIT_CO_TRY(const auto object, co_await group_.replica().get(context, find_item));
+      WriteParams options{.metadata = object.content.info.metadata};
+      GODWIT_CO_TRY(options.expected, co_await archive_current(context, item.key));
+      GODWIT_CO_CHECK(co_await put(context, item.key, object.content, options, find));
+    }
+    co_return co_await group_.replica().write(context, [&item](log::Draft& draft) -> Result<void> {
+      draft.erase(item);
+      return {};
+    });
+  }
+
+  Task<RestoreReport> restore(const Context& context, const RestoreOptions& options,
+                              const objects::FindBucket& find) override {
+    if (options.at.has_value() == !options.version.empty() || (options.is_prefix && !options.at))
+      co_return fail(Code::invalid_argument, "specify a time, or the version of one key");
+    const Duration kept = group_.options().keep_versions;
+    if (options.remove_newer && options.at && *options.at < context.world().wall_now() - kept)
+      co_return fail(Code::invalid_argument, "the group has no record of which keys existed then");
+    RestoreReport report;
+    const auto plan = [&](const History& history) {
+      if (auto step = plan_step(history, options)) report.steps.push_back(*std::move(step));
+      return report.steps.size() < options.most;
+    };
+    if (options.is_prefix) {
+      GODWIT_CO_TRY(report.next,
+                    co_await visit(context, options.key, options.start_after, options.most, plan));
+    } else {
+      GODWIT_CO_TRY(const History history,
+                    co_await group_.local_view().versions_of(context, options.key));
+      const bool is_known =
+          options.at ? current_at(history, *options.at) != nullptr
+                     : std::ranges::count(history, options.version, &ObjectVersion::id) > 0;
+      if (!is_known && !options.remove_newer) {
+        co_return fail(Error(Code::not_found, fmt::format("'{}' has no such version", options.key))
+                           .with(Reason::no_such_version));
+      }
+      plan(history);
+    }
+    if (!options.dry_run) co_await execute(context, report, {}, find);
+    co_return report;
+  }
+
+  Task<DeletedPage> list_deleted(const Context& context, const DeletedQuery& query) override {
+    DeletedPage page;
+    const auto add = [&](const History& history) {
+      if (history.empty() || !history.front().replaced) return true;
+      const std::string& key = history.front().key;
+      const std::string folder = key.substr(0, key.find('/', query.prefix.size()) + 1);
+      if (query.depth == Depth::all || folder.empty()) {
+        page.objects.push_back(history.front());
+      } else if (page.folders.empty() || page.folders.back() != folder) {
+        page.folders.push_back(folder);
+      }
+      return page.objects.size() + page.folders.size() < query.limit;
+    };
+    GODWIT_CO_TRY(page.next,
+                  co_await visit(context, query.prefix, query.start_after, query.limit, add));
+    if (!page.folders.empty() && page.next.starts_with(page.folders.back()))
+      page.next = page.folders.back() + "\U0010ffff";
+    co_return page;
+  }
+
+  Task<RestoreReport> undelete(const Context& context, const RestoreOptions& options,
+                               const objects::FindBucket& find) override {
+    const DeletedQuery query{
+        .prefix = options.key, .start_after = options.start_after, .limit = options.most};
+    GODWIT_CO_TRY(const DeletedPage page, co_await list_deleted(context, query));
+    RestoreReport report{.next = page.next};
+    for (const ObjectVersion& version : page.objects) {
+      if (version.replaced >= options.at) report.steps.push_back({version.key, version});
+    }
+    if (!options.dry_run) co_await execute(context, report, Expected(), find);
+    co_return report;
+  }
+
+  Task<PurgeReport> purge(const Context& context, const PurgeOptions& options) override {
+    return log::purge_retained(context, group_.replica(), options, [&options](const auto& version) {
+      return WallTime(Duration(version.replaced())) <= options.before;
+    });
+  }
+
+ private:
+  /// Copies the current version of `key` to a review item. Returns the condition for replacing it.
+  Task<Expected> archive_current(const Context& context, const std::string& key) {
+    const log::RowFinder find = [&key](const log::Rows& rows) { return rows.find({.key = key}); };
+    auto current = co_await group_.replica().get(context, find);
+    if (replica::is_not_found(current)) co_return Expected();
+    if (!current) co_return fail(std::move(current).error());
+    const ObjectInfo& info = current->content.info;
+    const transfer::Incoming incoming{current->content.body.get(), info.size};
+    GODWIT_CO_TRY(auto bytes, co_await transfer::prefetch_body(incoming));
+    std::vector<log::StagedBody> bodies;
+    GODWIT_CO_TRY(const auto leader, co_await group_.stores().leader(context));
+    const Mode mode = group_.stores().policy().mode;
+    GODWIT_CO_TRY(auto staged, co_await leader->stage(context, key, info.metadata, bytes, mode,
+                                                      /*is_current=*/false));
+    log::format::Row item;
+    item.set_table(log::format::REVIEW);
+    item.set_key(key);
+    item.set_subkey(to_hex(as_bytes(staged.body.id())));
+    *item.mutable_body() = staged.body;
+    *item.mutable_attributes() = log::attributes_of(info.metadata);
+    item.mutable_attributes()->set_modified(current->row.attributes().modified());
+    bodies.push_back(std::move(staged));
+    const auto add = [&item](log::Draft& draft) -> Result<void> {
+      draft.put(item);
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await leader->write(context, add, std::move(bodies), mode));
+    co_return Expected{log::version_of(current->row, "")};
+  }
+
+  /// Passes the history of each key to `visitor` while that returns true. Returns the cursor.
+  Task<std::string> visit(const Context& context, const std::string& prefix, std::string after,
+                          std::size_t max_results, std::function<bool(const History&)> visitor) {
+    const auto next = [&](const log::Rows& rows) { return log::next_key(rows, prefix, after); };
+    for (std::size_t keys = 0; keys < kKeysPerResult * max_results; ++keys) {
+      GODWIT_CO_TRY(after, co_await group_.replica().catalog().read(context, next));
+      if (after.empty()) break;
+      GODWIT_CO_TRY(const History history,
+                    co_await group_.local_view().versions_of(context, after));
+      if (!visitor(history)) break;
+    }
+    co_return after;
+  }
+
+  [[nodiscard]] objects::Bucket whole_group(const Context& context) const {
+    return {.group = &group_, .context = context, .has_primary = true};
+  }
+
+  Task<objects::Bucket> bucket_of(const Context& context, const std::string& key,
+                                  const objects::FindBucket& find) {
+    if (!find) co_return whole_group(context);
+    GODWIT_CO_TRY(const std::optional<objects::Bucket> bucket, co_await find(key));
+    co_return bucket.value_or(whole_group(context));
+  }
+
+  /// Writes `content` as a new version of `key`, by the rules of the key's bucket.
+  Task<void> put(const Context& context, const std::string& key, const GetResult& content,
+                 WriteParams options, const objects::FindBucket& find) {
+    GODWIT_CO_TRY(const objects::Bucket bucket, co_await bucket_of(context, key, find));
+    options.attributes = content.info.attributes;
+    const transfer::Incoming body{content.body.get(), content.info.size, /*s3_etag=*/true};
+    if (bucket.encrypts() && objects::envelope_in(options.metadata).empty()) {
+      const objects::Object object{bucket, key};
+      GODWIT_CO_CHECK(objects::to_result(co_await object.put(context, body, options)));
+    } else {
+      GODWIT_CO_CHECK(co_await bucket.put(context, key, body, options));
+    }
+    co_return Result<void>();
+  }
+
+  Task<void> execute(const Context& context, RestoreStep step, std::optional<Expected> expected,
+                     const objects::FindBucket& find) {
+    WriteParams options{.expected = expected};
+    if (!step.version) {
+      GODWIT_CO_TRY(const objects::Bucket bucket, co_await bucket_of(context, step.key, find));
+      GODWIT_CO_CHECK(co_await bucket.apply(context, step.key, replica::Delete(), options));
+      co_return Result<void>();
+    }
+    const objects::Bucket all = whole_group(context);
+    const std::string older = replica::version_key(step.key, step.version->id);
+    GODWIT_CO_TRY(const group::ReadResult got, co_await group_.get(context, older, all.reads));
+    const objects::Object object{all, step.key};
+    const replica::VersionAttributes attributes = attributes_of(object, got.version.time);
+    GODWIT_CO_TRY(options.metadata, co_await attributes.for_copy(got.object.info.metadata));
+    co_return co_await put(context, step.key, got.object, options, find);
+  }
+
+  asio::awaitable<void> execute(const Context& context, RestoreReport& report,
+                                std::optional<Expected> expected, const objects::FindBucket& find) {
+    for (RestoreStep& step : report.steps) {
+      if (auto done = co_await execute(context, step, expected, find); !done)
+        step.error = done.error();
+    }
+  }
+
+  log::PrimaryGroup& group_;
+};
+
+}  // namespace
+
+std::unique_ptr<Archive> archive_of(log::PrimaryGroup& group) {
+  return std::make_unique<LogArchive>(group);
+}
+
+}  // namespace godwit::node

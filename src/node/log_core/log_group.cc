@@ -1,0 +1,265 @@
+#include "node/log_core/log_group.h"
+
+#include "node/log_core/log_archive.h"
+
+namespace godwit::node {
+namespace {
+
+std::unexpected<Error> not_built() {
+  return fail(Code::unsupported, "a group on the log does not have this operation yet");
+}
+
+template <class T = void>
+Task<T> refuse() {
+  co_return not_built();
+}
+
+class LogRoles final : public Targets, public Failover, public OtherNodes {
+ public:
+  using Name = const std::string&;
+
+  explicit LogRoles(log::ReplicaSet& stores) : stores_(stores) {}
+
+  Task<void> pause(const Context&, Name target) override { co_return set_paused(target, true); }
+  Task<void> resume(const Context&, Name target) override { co_return set_paused(target, false); }
+  Result<void> set_workers(Name, std::size_t) override { return not_built(); }
+  Result<void> set_remote(const GroupConfig&) override { return not_built(); }
+  Result<void> set_reads_suspended(Name, bool) override { return not_built(); }
+  Task<void> add(const Context&, const StoreConfig&) override { return refuse(); }
+  Task<void> remove(const Context&, Name) override { return refuse(); }
+  Result<void> retire(Name) override { return not_built(); }
+  Result<void> check_successor(Name, Name) const override { return not_built(); }
+  Task<std::uint64_t> check_replaceable(const Context&, Name) override {
+    return refuse<std::uint64_t>();
+  }
+  Task<std::uint64_t> replace(const Context&, Name) override { return refuse<std::uint64_t>(); }
+  void set_role(const StoreConfig&) override {}
+
+  Task<MoveReport> move_primary(const Context& context, const MoveOptions& options) override {
+    return stores_.move_primary(context, options);
+  }
+  Task<void> pause_failover(const Context&) override {
+    stores_.pause_failover(true);
+    co_return Result<void>();
+  }
+  Task<void> resume_failover(const Context&) override {
+    stores_.pause_failover(false);
+    co_return Result<void>();
+  }
+  void set_configured_primary(Name) override {}
+
+  bool empty() const override { return true; }
+  std::vector<NodeVersion> versions() const override { return {}; }
+  Result<void> renew(const NodeLink&) override { return {}; }
+  std::map<std::string, SecretIds> exchange_secret_ids(const SecretIds&) override { return {}; }
+  void set_handler(Handler) override {}
+  Task<std::string> send(const Context&, Name, const http::Envelope&, const std::string&) override {
+    return refuse<std::string>();
+  }
+
+ private:
+  Result<void> set_paused(Name target, bool is_paused) {
+    GODWIT_TRY(log::Member* const member, stores_.find(target));
+    if (member == &stores_.primary()) return fail(Code::not_found, "the primary is no target");
+    member->set_paused(is_paused);
+    return {};
+  }
+
+  log::ReplicaSet& stores_;
+};
+
+class LogUpkeep final : public Upkeep {
+ public:
+  explicit LogUpkeep(log::PrimaryGroup& group) : group_(group) {}
+
+  Task<ExternalChange> import_change(const Context& context, const std::string& key,
+                                     const ChangeHint& hint) override {
+    return group_.scanner_of(group_.stores().primary()).import_change(context, key, hint);
+  }
+  asio::awaitable<ScanReport> scan(const Context& context) override {
+    return group_.scanner_of(group_.stores().primary()).scan(context);
+  }
+  Task<std::vector<ObjectLocation>> locate(const Context& context,
+                                           const std::string& key) override {
+    const log::RowKey row{.key = key};
+    GODWIT_CO_TRY(const log::OptionalRow current,
+                  co_await group_.replica().catalog().find(context, row));
+    std::vector<ObjectLocation> locations;
+    for (const log::Member* const member : group_.stores().members()) {
+      ObjectLocation& location = locations.emplace_back(
+          member->name(), member->options().replica.region, CopyState::missing);
+      if (!current || member->replica() == nullptr) continue;
+      GODWIT_CO_TRY(const auto body,
+                    co_await member->replica()->catalog().locate(context, current->body().id()));
+      if (body && log::has_place(*body)) location.state = CopyState::current;
+    }
+    std::ranges::sort(locations, {}, &ObjectLocation::store);
+    co_return locations;
+  }
+  Task<SyncAllReport> sync(const Context&, const std::string&, const ProgressSink&) override {
+    if (group_.stores().members().size() > 1) co_return not_built();
+    co_return SyncAllReport();
+  }
+  asio::awaitable<void> expire_copies(const Context&, Duration) override { co_return; }
+
+  Task<RepairReport> verify(const Context&, const std::string&, const VerifyOptions&,
+                            const FindingSink&) override {
+    return refuse<RepairReport>();
+  }
+  Task<RepairReport> repair(const Context&, const std::string&, const RepairOptions&,
+                            const FindingSink&) override {
+    return refuse<RepairReport>();
+  }
+  Task<std::uint64_t> begin_job(const Context&, const std::string&, Priority) override {
+    return refuse<std::uint64_t>();
+  }
+  Result<JobStatus> job_status(std::uint64_t) const override { return not_built(); }
+  Task<JobStatus> await_job(const Context&, std::uint64_t) override { return refuse<JobStatus>(); }
+
+ private:
+  log::PrimaryGroup& group_;
+};
+
+/// Every acknowledged write is in the log, so a stop waits only for the targets and the installs.
+class LogShutdown final : public Shutdown {
+ public:
+  explicit LogShutdown(log::PrimaryGroup& group) : group_(group) {}
+
+  void begin() override {}
+  asio::awaitable<void> hand_over(Duration) override { co_return; }
+  asio::awaitable<void> drain(const Context& context) override {
+    return group_.stores().drain(context);
+  }
+  asio::awaitable<CloseReport> finish() override {
+    CloseReport report{.in_doubt = group_.replica().journal().unapplied()};
+    for (const TargetStatus& target : group_.status().targets) {
+      if (!target.caught_up || target.dead_letters > 0)
+        report.backlogs.push_back(
+            {target.name, target.tasks, target.dead_letters, target.last_error});
+    }
+    report.drained =
+        report.in_doubt + group_.replica().installer().backlog() == 0 && report.backlogs.empty();
+    co_return report;
+  }
+  asio::awaitable<CloseReport> await_callers(const Context& context, Callers callers) override {
+    while (callers.are_running() && co_await context.sleep(std::chrono::milliseconds(5))) {
+    }
+    co_await drain(context);
+    co_return co_await finish();
+  }
+  std::uint64_t count_unanswered_writes(const OwnKeys&) override {
+    return group_.replica().journal().unapplied();
+  }
+
+ private:
+  log::PrimaryGroup& group_;
+};
+
+log::MemberOptions options_of(const GroupConfig& config, const StoreConfig& store,
+                              const LogTuning& tuning) {
+  return {
+      .replica = {.group = config.name,
+                  .store = store.name,
+                  .region = store.region,
+                  .installer = {.late_write_window = config.late_write_window},
+                  .max_inline_size = tuning.max_inline_size,
+                  .segments_per_checkpoint = tuning.segments_per_checkpoint,
+                  .reserve_size = tuning.reserve_size},
+      .is_read_replica = store.is_read_replica,
+      .sync_timeout = store.sync_timeout > Duration() ? store.sync_timeout : std::chrono::days(365),
+      .check_interval = config.health_check_interval,
+      .check_timeout = config.health_check_timeout};
+}
+
+log::GroupOptions options_of(const GroupConfig& config) {
+  const log::Policy policy{.mode = config.mode,
+                           .min_sync_replicas = config.min_sync_replicas,
+                           .degrades = config.on_insufficient_acks == OnInsufficientAcks::degrade,
+                           .fails_over = config.failover.automatic,
+                           .replays = config.diverged_writes == DivergedWrites::replay};
+  return {.stores = {policy, config.failover},
+          .read_preference = config.read_preference,
+          .region = config.region,
+          .detection = config.detection,
+          // Only a daemon sheds overload.
+          .waits_for_installs = !config.sheds_overload || config.detection.others_write,
+          .keep_versions = config.keep_versions,
+          .review_retention = config.conflict_retention};
+}
+
+class LogGroup final : public OpenGroup {
+ public:
+  LogGroup(World& world, LogGroupSetup setup)
+      : world_(world), setup_(std::move(setup)), failures_(world, setup_.log) {}
+
+  Task<void> open(const Context& context, const GroupConfig& config) {
+    std::vector<StoreConfig> ordered = config.stores;
+    std::ranges::stable_sort(ordered, {}, [&config](const StoreConfig& store) {
+      return std::pair(store.name != config.configured_primary, store.priority);
+    });
+    std::vector<log::ReplicaSet::Setup> stores;
+    for (const StoreConfig& store : ordered) {
+      const LogGroupSetup::Member& member = setup_.members.at(store.name);
+      const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
+      GODWIT_CO_TRY(databases_.emplace_back(), co_await run_blocking(world_, open_catalog));
+      stores.push_back(
+          {*member.store, *databases_.back(), options_of(config, store, setup_.tuning)});
+    }
+    const log::GroupOptions options = options_of(config);
+    GODWIT_CO_TRY(group_,
+                  co_await log::PrimaryGroup::open(context, std::move(stores), options, failures_));
+    roles_.emplace(group_->stores());
+    upkeep_.emplace(*group_);
+    archive_ = archive_of(*group_);
+    shutdown_.emplace(*group_);
+    co_return Result<void>();
+  }
+  /// Also closes a group whose `open` has failed.
+  Task<void> close() override {
+    if (group_) GODWIT_CO_CHECK(co_await group_->close());
+    co_await run_blocking(world_, [this] { return std::exchange(databases_, {}).size(); });
+    Result<void> closed;
+    for (const auto& [name, member] : setup_.members) {
+      Result<void> own = co_await member.store->close();
+      if (closed) closed = std::move(own);
+    }
+    co_return closed;
+  }
+
+  group::GroupInterface& objects() override { return *group_; }
+  Targets& targets() override { return *roles_; }
+  Failover& failover() override { return *roles_; }
+  OtherNodes& other_nodes() override { return *roles_; }
+  Upkeep& upkeep() override { return *upkeep_; }
+  Archive& archive() override { return *archive_; }
+  Shutdown& shutdown() override { return *shutdown_; }
+  FailureLog& failures() override { return failures_; }
+  void set_alerts(const AlertLimits&) override {}
+  /// The store always has everything.
+  void expect_loss_of_data_dir() override {}
+
+ private:
+  World& world_;
+  LogGroupSetup setup_;
+  FailureLog failures_;
+  std::vector<std::unique_ptr<kv::Database>> databases_;
+  std::unique_ptr<log::PrimaryGroup> group_;
+  std::optional<LogRoles> roles_;
+  std::optional<LogUpkeep> upkeep_;
+  std::unique_ptr<Archive> archive_;
+  std::optional<LogShutdown> shutdown_;
+};
+
+}  // namespace
+
+Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context, const GroupConfig& config,
+                                                LogGroupSetup setup) {
+  GODWIT_ASSERT(config.stores.size() == setup.members.size());
+  auto group = std::make_unique<LogGroup>(context.world(), std::move(setup));
+  const Result<void> opened = co_await group->open(context, config);
+  if (opened) co_return std::move(group);
+  std::ignore = co_await group->close();  // The failure to open explains more.
+  co_return fail(opened.error());
+}
+
+}  // namespace godwit::node

@@ -1,0 +1,33 @@
+#pragma once
+
+#include "node/interface/open_group.h"
+
+// Opens a group on the log (decision 85), if one process serves all its stores. Only tests select
+// this core so far.
+namespace godwit::node {
+
+/// The constants that a simulation varies.
+struct LogTuning {
+  Bytes max_inline_size = 64 * kKiB;
+  std::optional<std::size_t> segments_per_checkpoint = {};
+  Bytes reserve_size = kMiB;
+};
+
+struct LogGroupSetup {
+  struct Member {
+    std::unique_ptr<Store> store;
+    std::string catalog_directory;
+  };
+  std::map<std::string, Member> members = {};  ///< by name
+  kv::Engine& engine;                          ///< must outlive the group, like `log`
+  LogSink& log;
+  LogTuning tuning = {};
+};
+
+/// Leaves nothing open on failure. REQUIRES: `setup` has all stores of `config`.
+/// Errors: those of log::ReplicaSet::open, and of the catalog.
+[[nodiscard]] Task<std::unique_ptr<OpenGroup>> open_log_group(const Context& context,
+                                                              const GroupConfig& config,
+                                                              LogGroupSetup setup);
+
+}  // namespace godwit::node

@@ -1,0 +1,68 @@
+#include "node/log_core/log_group.h"
+
+#include <utility>
+
+#include "base/assert.h"
+#include "log/group/primary_group.h"
+#include "sim/core.h"
+
+namespace godwit::sim {
+namespace {
+
+/// Gives the product's group the state that the simulation reads.
+class SimLogGroup final : public SimGroup {
+ public:
+  explicit SimLogGroup(std::unique_ptr<node::OpenGroup> group) : group_(std::move(group)) {}
+
+  group::GroupInterface& objects() override { return group_->objects(); }
+  node::Targets& targets() override { return group_->targets(); }
+  node::Failover& failover() override { return group_->failover(); }
+  node::Upkeep& upkeep() override { return group_->upkeep(); }
+  node::Archive& archive() override { return group_->archive(); }
+  node::OtherNodes& other_nodes() override { return group_->other_nodes(); }
+  node::Shutdown& shutdown() override { return group_->shutdown(); }
+  FailureLog& failures() override { return group_->failures(); }
+  void set_alerts(const AlertLimits& alerts) override { group_->set_alerts(alerts); }
+  void expect_loss_of_data_dir() override { group_->expect_loss_of_data_dir(); }
+  /// A killed process calls this function too, but no longer reaches its store or its catalog.
+  Task<void> close() override { return group_->close(); }
+
+  const GroupState* state() const override {
+    log::ReplicaSet& stores = dynamic_cast<log::PrimaryGroup&>(group_->objects()).stores();
+    if (const log::Leader* const leader = stores.current_leader()) {
+      const log::format::EpochRecord& record = leader->record();
+      state_.epoch = record.moves() + 1;
+      state_.primary = record.primary().empty() ? stores.primary().name() : record.primary();
+      state_.failovers.that_day = static_cast<std::uint32_t>(record.last_failover());
+      state_.is_forced =
+          record.last_failover() > 0 && record.last_unproven() >= record.last_failover();
+    }
+    return &state_;
+  }
+  bool is_serving() override { return objects().status().primary_health == Health::healthy; }
+  Task<void> add_target(const Context& /*context*/, std::string /*name*/,
+                        std::unique_ptr<Store> /*store*/) override {
+    co_return fail(Code::unsupported, "a group on the log cannot change its members yet");
+  }
+  std::map<std::string, std::uint64_t> last_write_ids() const override { return {}; }
+
+ private:
+  const std::unique_ptr<node::OpenGroup> group_;
+  mutable GroupState state_;
+};
+
+}  // namespace
+
+Task<std::unique_ptr<SimGroup>> open_log_group(const Context& context, GroupSetup setup,
+                                               LogTuning tuning) {
+  node::LogGroupSetup parts{.engine = setup.engine, .log = setup.log};
+  for (auto& [name, store] : setup.local_stores)
+    parts.members[name] = {std::move(store), setup.config.data_dir + "/catalog-" + name};
+  parts.tuning.max_inline_size = tuning.max_inline_size;
+  parts.tuning.segments_per_checkpoint = tuning.segments_per_checkpoint;
+  parts.tuning.reserve_size = kKiB;
+  GODWIT_CO_TRY(auto group, co_await node::open_log_group(context, setup.config, std::move(parts)));
+  co_return std::make_unique<SimLogGroup>(std::move(group));
+}
+
+}  // namespace godwit::sim
