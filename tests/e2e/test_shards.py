@@ -106,6 +106,22 @@ def test_buckets_copies_and_access_keys_span_the_shards(node):
     assert (node.home / "b" / BUCKETS[3] / "k").read_bytes() == b"1"
 
 
+def test_a_change_of_an_access_key_applies_to_every_shard_at_once(node):
+    secret = json.loads(node.request("POST", "/api/v1/keys", {"name": "tenant"})[1])["secret"]
+    tenant = node.s3("tenant", secret)
+    for bucket in BUCKETS * 3:
+        grant = {"pattern": bucket, "rights": "read"}
+        node.request("POST", "/api/v1/keys/tenant/allow", grant)
+        assert read(tenant, bucket) == b"1"
+        node.request("POST", "/api/v1/keys/tenant/deny", grant)
+        with raises_s3_error(403, "AccessDenied"):
+            read(tenant, bucket)
+    node.request("DELETE", "/api/v1/keys/tenant")
+    for bucket in BUCKETS:
+        with raises_s3_error(403, "InvalidAccessKeyId"):
+            read(tenant, bucket)
+
+
 def test_commands_present_one_group(node):
     assert "shards in this region: 0 1 2 3 on " in node.run("status")
     keys, page = [], {"more": True}

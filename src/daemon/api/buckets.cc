@@ -50,6 +50,17 @@ Task<Reply> on_registry(Call& call) {
   co_return reply;
 }
 
+/// Runs a change of the access keys, and replies once every shard applies the change.
+template <RegistryHandler handler>
+Task<Reply> on_keys(Call& call) {
+  GODWIT_CO_TRY(Reply reply, co_await on_registry<handler>(call));
+  const Dispatcher shards = Dispatcher(call).within(kStatusTimeout);
+  // The change is committed, so a shard that cannot answer must not fail the request. Such a shard
+  // receives the change as another node does.
+  if (shards.count() > 1) std::ignore = co_await shards.run<shard_calls::refresh_keys>();
+  co_return reply;
+}
+
 Task<Reply> list_buckets(Call& call) {
   GODWIT_CO_TRY(const Entries buckets, co_await Dispatcher(call).run<shard_calls::buckets>());
   co_return Reply{.body = {{"buckets", buckets.json()}}};
@@ -358,16 +369,16 @@ std::vector<Route> key_routes() {
            .scope = in_first_shard,
            .summary = "Lists the S3 access keys, without their secrets",
            .response = "AccessKeys"},
-          change_route<in_first_shard>("POST", "/keys", on_registry<create_key>,
+          change_route<in_first_shard>("POST", "/keys", on_keys<create_key>,
                                        "Creates or imports an access key, without rights",
                                        "AccessKey", credentials),
           change_route<in_first_shard>("POST", "/keys/{access_key}/allow",
-                                       on_registry<edit_rights<&AccessKeys::allow>>,
+                                       on_keys<edit_rights<&AccessKeys::allow>>,
                                        "Adds rights to an access key", "AccessKey", grant),
           change_route<in_first_shard>("POST", "/keys/{access_key}/deny",
-                                       on_registry<edit_rights<&AccessKeys::deny>>,
+                                       on_keys<edit_rights<&AccessKeys::deny>>,
                                        "Removes rights from an access key", "AccessKey", grant),
-          change_route<in_first_shard>("DELETE", "/keys/{access_key}", on_registry<revoke_key>,
+          change_route<in_first_shard>("DELETE", "/keys/{access_key}", on_keys<revoke_key>,
                                        "Revokes an access key"),
           change_route<nullptr>(
               "POST", "/reencrypt", reencrypt,

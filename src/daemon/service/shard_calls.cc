@@ -62,6 +62,8 @@ Task<Entries> describe_buckets(objects::Registry& registry, const std::string& r
   co_return buckets;
 }
 
+Task<void> read_keys(objects::Registry& registry) { return registry.keys().refresh(); }
+
 Task<Reencrypted> reencrypt_records(objects::Registry& registry, const Reencryption& request) {
   const auto lost = request.discards_lost ? objects::LostAcls::discard : objects::LostAcls::keep;
   GODWIT_CO_TRY(const std::uint64_t changed, co_await registry.reencrypt(lost, request.request_id));
@@ -243,6 +245,11 @@ Task<void> offer(ShardCall& call, std::vector<Change> changes) {
   std::erase_if(changes,
                 [&](const Change& change) { return !call.shard.shard().holds(change.key); });
   co_return served->detector->offer(std::move(changes));
+}
+
+Task<void> refresh_keys(ShardCall& call) {
+  GODWIT_CO_TRY(S3Endpoint* const s3, call.shard.find_s3());
+  co_return co_await s3->call(read_keys);
 }
 
 Task<Reencrypted> reencrypt(ShardCall& call, const Reencryption& request) {

@@ -97,6 +97,8 @@ namespace shard_calls {
 // Other changes.
 /// Queues those of `changes` that belong to the shard. See `ChangeDetector::offer`.
 [[nodiscard]] Task<void> offer(ShardCall& call, std::vector<Change> changes);
+/// Brings the shard's copy of the access keys up to date.
+[[nodiscard]] Task<void> refresh_keys(ShardCall& call);
 /// See `Registry::reencrypt`. Refuses while another node could not read the result.
 [[nodiscard]] Task<Reencrypted> reencrypt(ShardCall& call, const Reencryption& request);
 
@@ -119,6 +121,7 @@ inline constexpr auto kDaemonCalls = node::calls::kGroupCalls.with(
   Row<jobs,       EveryShard,     EveryNode,   none>{"jobs", repeatable},
   Row<cancel_job, GivenShard,     ThisNode,    none>{"cancel_job", write},
   Row<offer,      EveryShard,     ThisNode,     any>{"offer", write},
+  Row<refresh_keys, EveryShard,   ThisNode,    none>{"refresh_keys", repeatable},
   Row<reencrypt,  GivenShard,     ThisNode,     any>{"reencrypt", write});
 // clang-format on
 

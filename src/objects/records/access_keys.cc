@@ -130,10 +130,14 @@ std::vector<AccessKey> AccessKeys::usable() const {
   return keys;
 }
 
-Task<std::vector<KeyInfo>> AccessKeys::list() {
-  if (config_.cluster_secret.empty()) co_return snapshot();
+Task<void> AccessKeys::refresh() {
+  if (config_.cluster_secret.empty()) co_return Result<void>();
   GODWIT_CO_TRY(RecordFolder* const folder, records());
-  GODWIT_CO_CHECK(co_await folder->refresh());
+  co_return co_await folder->refresh();
+}
+
+Task<std::vector<KeyInfo>> AccessKeys::list() {
+  GODWIT_CO_CHECK(co_await refresh());
   co_return snapshot();
 }
 

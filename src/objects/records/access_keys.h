@@ -72,6 +72,8 @@ class AccessKeys {
   [[nodiscard]] std::uint64_t generation() const;
   /// Returns the keys that may sign requests, configured keys first. Does no I/O.
   [[nodiscard]] std::vector<AccessKey> usable() const;
+  /// Applies the changes that other nodes and shards have made. Errors: those of the group's reads.
+  [[nodiscard]] Task<void> refresh();
   /// Reads all keys from the group, including keys with unreadable records.
   [[nodiscard]] Task<std::vector<KeyInfo>> list();
 
