@@ -7,6 +7,8 @@
 The directory is in $TMPDIR. The bucket is in the memory of bench/fast_s3.cc.
 """
 import argparse
+import collections
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -79,12 +81,24 @@ class Bucket:
         return int(self.get("/?requests"))
 
     def overhead(self):
-        """Returns the MiB below .godwit/."""
-        total, after = 0, ""
+        """Returns the MiB of the segments, of the checkpoints, and of everything below .godwit/."""
+        sizes, after = collections.Counter(), ""
         while entries := re.findall(r"<Key>(.*?)</Key>.*?<Size>(\d+)</Size>", self.get(
                 f"/hosted?list-type=2&prefix=.godwit/&start-after={urllib.parse.quote(after)}")):
-            total, after = total + sum(int(size) for _, size in entries), entries[-1][0]
-        return total / 2**20
+            for key, size in entries:
+                sizes[key.split("/")[1]] += int(size) / 2**20
+            after = entries[-1][0]
+        return sizes["log"], sizes["checkpoints"], sum(sizes.values())
+
+    def peak_overhead_during(self, work):
+        """Returns the result of `work`, and the largest overhead among one sample a second."""
+        samples = []
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            running_work = pool.submit(work)
+            while not samples or not running_work.done():
+                concurrent.futures.wait([running_work], timeout=1)
+                samples.append(self.overhead())
+        return running_work.result(), max(samples, key=lambda sample: sample[-1])
 
 
 @contextlib.contextmanager
@@ -119,10 +133,11 @@ def million():
             for done in range(0, 2 * ARGS.objects, BATCH):
                 is_filling = done < ARGS.objects
                 numbers = range(done, done + BATCH) if is_filling else random.choices(range(ARGS.objects), k=BATCH)
-                rate = put_all(server.port, list(map(key, numbers)), ARGS.size, 64)
-                rows.append([done + BATCH, f"{rate:.0f}", f"{bucket.overhead():.0f}", f"{peak_memory(process.pid):.0f}"])
+                keys = list(map(key, numbers))
+                rate, overhead = bucket.peak_overhead_during(lambda: put_all(server.port, keys, ARGS.size, 64))
+                rows.append([done + BATCH, *(f"{figure:.0f}" for figure in (rate, *overhead, peak_memory(process.pid)))])
         print(f"{ARGS.objects} objects have {ARGS.objects * ARGS.size / 2**20:.0f} MiB.\n")
-        table(["PUTs", "PUT/s", "Overhead, MiB", "Peak memory, MiB"], rows)
+        table(["PUTs", "PUT/s", "Segments", "Checkpoints", "Peak overhead, MiB", "Peak memory, MiB"], rows)
 
         shutil.rmtree(home / "data")
         requests, begun = bucket.requests(), time.monotonic()

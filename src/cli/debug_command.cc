@@ -58,7 +58,8 @@ Task<int> run_debug_log(Session& session, const DebugLogArguments& a) {
   const std::string name = log::name_of(log::from_message(checkpoint.place()));
   const auto& history = checkpoint.history();
   const std::uint64_t index = history.empty() ? 0 : history.rbegin()->index();
-  print_result(session, {{"checkpoint", name}, {"index", index}, {"deltas", checkpoint.depth()}},
+  print_result(session,
+               {{"checkpoint", name}, {"index", index}, {"layers", checkpoint.layers_size()}},
                fmt::format("checkpoint {} has the entries up to {}\n", name, index));
   for (const log::format::Segment& segment : tail->segments) print_segment(session, segment);
   co_return kDone;

@@ -34,8 +34,17 @@ TEST(Decisions, a_run_ends_at_its_seal) {
   EXPECT_FALSE(find_end(0, segments).is_damaged);
 }
 
-TEST(Decisions, a_store_without_a_log_prefers_another_member_to_adoption) {
-  EXPECT_EQ(open_step({.has_other_source = true}), OpenStep::refill);
+TEST(Decisions, a_damaged_log_is_replaced_only_from_the_catalog_or_another_store) {
+  EXPECT_EQ(open_step({.log = LogState::damaged}), OpenStep::refuse);
+  EXPECT_EQ(open_step({LogState::damaged, CatalogState::ahead}), OpenStep::rewrite);
+  EXPECT_EQ(open_step({.log = LogState::damaged, .has_other_source = true}), OpenStep::refill);
+}
+
+TEST(Decisions, in_a_group_an_intact_log_overrules_its_catalog) {
+  OpenFacts restored{LogState::intact, CatalogState::ahead};
+  EXPECT_EQ(open_step(restored), OpenStep::rewrite);
+  restored.is_in_group = true;
+  EXPECT_EQ(open_step(restored), OpenStep::replay);
 }
 
 }  // namespace

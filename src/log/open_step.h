@@ -52,22 +52,25 @@ enum class OpenStep : std::uint8_t {
   replay,   ///< Bring the catalog to the end of the log. A diverged catalog jumps there.
   rewrite,  ///< Rewrite the log from the catalog, and compare the store's listing.
   refill,   ///< Take the rows from another store, as an incomplete store.
-  adopt,    ///< Import the store's objects.
+  adopt,    ///< Begin a log. A primary imports the objects, and a target compares them.
   refuse    ///< Leave the store to an operator, because its versions and locks are unknown.
 };
 
 struct OpenFacts {
   LogState log = LogState::absent;
   CatalogState catalog = CatalogState::absent;
+  bool is_in_group = false;       ///< of several stores
   bool has_other_source = false;  ///< another member of the group has a log
 };
 
 /// Returns how to open a store.
 [[nodiscard]] constexpr OpenStep open_step(const OpenFacts& store) {
-  if (store.catalog == CatalogState::ahead) return OpenStep::rewrite;
-  if (store.log == LogState::intact) return OpenStep::replay;
-  if (store.has_other_source) return OpenStep::refill;
-  return store.log == LogState::absent ? OpenStep::adopt : OpenStep::refuse;
+  const bool is_ahead = store.catalog == CatalogState::ahead;
+  // A restored store must not claim the writes whose bodies only the other stores still have.
+  if (store.log == LogState::intact && (store.is_in_group || !is_ahead)) return OpenStep::replay;
+  if (is_ahead) return OpenStep::rewrite;
+  if (store.log == LogState::absent) return OpenStep::adopt;
+  return store.has_other_source ? OpenStep::refill : OpenStep::refuse;
 }
 
 }  // namespace godwit::log

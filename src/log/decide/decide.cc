@@ -242,7 +242,7 @@ Row review_item(Row version) {
   version.set_table(format::REVIEW);
   version.set_subkey(to_hex(as_bytes(version.body().id())));
   version.set_is_body_optional(true);
-  version.mutable_body()->clear_parts();
+  if (version.has_body()) version.mutable_body()->clear_parts();
   version.clear_time();
   version.clear_changed_at();
   return version;

@@ -9,7 +9,8 @@ namespace godwit::log {
 struct Draft {
   const Rows& rows;  ///< after all earlier entries, committed or not
   WallTime now;
-  bool keeps_versions = false;  ///< the group has `keep_versions`
+  bool keeps_versions = false;    ///< the group has `keep_versions`
+  bool keeps_tombstones = false;  ///< Another store's log can diverge.
   /// Arrives with its position and its time. An entry without rows is not appended.
   format::Entry entry = {};
 

@@ -33,6 +33,9 @@ Result<KeyHistory> KeyHistory::load(Draft& draft, const std::string& key) {
   KeyHistory history(draft, key);
   GODWIT_TRY(history.policy_, policy_of(draft.rows, key));
   GODWIT_TRY(history.current_, draft.rows.find({.key = key}));
+  if (draft.keeps_tombstones && !history.current_) {
+    GODWIT_TRY(history.tombstone_, draft.rows.find({format::DELETED, key}));
+  }
   return history;
 }
 
@@ -48,15 +51,22 @@ Result<OptionalRow> KeyHistory::put(Row version, ObjectLock lock) {
   set_lock(*version.mutable_attributes(), lock);
   GODWIT_CHECK(succeed_current(version));
   version.set_table(format::OBJECT);
-  draft_.put(version);
+  make_current(version);
   return version;
 }
 
-Result<OptionalRow> KeyHistory::remove() {
+Result<OptionalRow> KeyHistory::remove(std::uint64_t original_time) {
   Row marker;
   marker.mutable_attributes()->set_is_delete_marker(true);
   GODWIT_CHECK(succeed_current(marker));
   if (current_) draft_.erase({.key = key_});
+  if (draft_.keeps_tombstones) {
+    Row tombstone;
+    tombstone.set_table(format::DELETED);
+    tombstone.set_key(key_);
+    tombstone.set_original_time(original_time);
+    draft_.put(std::move(tombstone));
+  }
   if (policy_.state == Versioning::off) return current_;
   add_older(marker);
   return marker;
@@ -81,7 +91,7 @@ Result<OptionalRow> KeyHistory::remove_version(const replica::DeleteVersion& req
     newest->set_table(format::OBJECT);
     newest->clear_subkey();
     newest->mutable_attributes()->clear_replaced();
-    draft_.put(*std::move(newest));
+    make_current(*std::move(newest));
   } else if (is_current) {
     draft_.erase({.key = key_});
   }
@@ -146,6 +156,11 @@ Result<void> KeyHistory::succeed_current(Row& next) {
 Result<void> KeyHistory::check_lock_enabled() const {
   if (policy_.has_lock) return {};
   return fail(Code::invalid_argument, "object lock is not enabled for the bucket");
+}
+
+void KeyHistory::make_current(Row version) {
+  draft_.put(std::move(version));
+  if (tombstone_) draft_.erase(RowKey::of(*tombstone_));
 }
 
 void KeyHistory::add_older(Row version) {

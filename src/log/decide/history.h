@@ -27,6 +27,8 @@ class KeyHistory {
   [[nodiscard]] static Result<KeyHistory> load(Draft& draft, const std::string& key);
 
   [[nodiscard]] const OptionalRow& current() const { return current_; }
+  /// Returns the key's row in DELETED.
+  [[nodiscard]] const OptionalRow& tombstone() const { return tombstone_; }
 
   /// Makes the following `put` or `remove` keep no version of the current object, unless that
   /// object has a lock.
@@ -34,8 +36,9 @@ class KeyHistory {
   /// Makes `version`, which has attributes and a body, the current version.
   /// Errors: invalid_argument for a lock in a bucket without object lock.
   [[nodiscard]] Result<OptionalRow> put(format::Row version, ObjectLock lock = {});
-  /// Deletes the key, which in a versioned bucket adds a delete marker.
-  [[nodiscard]] Result<OptionalRow> remove();
+  /// Deletes the key, which in a versioned bucket adds a delete marker. A replay passes the time
+  /// of the original delete.
+  [[nodiscard]] Result<OptionalRow> remove(std::uint64_t original_time = 0);
   /// Errors of both calls: those of the operation.
   [[nodiscard]] Result<OptionalRow> remove_version(const replica::DeleteVersion& request);
   [[nodiscard]] Result<OptionalRow> change_lock(const replica::SetLock& request);
@@ -48,6 +51,7 @@ class KeyHistory {
   [[nodiscard]] Result<OptionalRow> next_older(const std::string& after = {}) const;
   [[nodiscard]] Result<void> succeed_current(format::Row& next);
   [[nodiscard]] Result<void> check_lock_enabled() const;
+  void make_current(format::Row version);
   void add_older(format::Row version);
   void erase_older(const format::Row& version);
   void retain(format::Row version);
@@ -56,6 +60,7 @@ class KeyHistory {
   const std::string& key_;
   replica::VersioningPolicy policy_;
   OptionalRow current_;
+  OptionalRow tombstone_;
 };
 
 }  // namespace godwit::log

@@ -357,7 +357,10 @@ asio::awaitable<void> PrimaryGroup::maintain() {
     for (const Member* const member : stores_->members()) {
       if (!member->is_available()) continue;
       if (member->replica()->take_scan_request()) unscanned.insert(member);
-      if (!unscanned.contains(member)) continue;
+      // Without all rows, a target would take its objects for another program's.
+      if (!unscanned.contains(member) || member->is_filling() ||
+          member->replica()->journal().applied().empty())
+        continue;
       const ScanReport report = co_await scanner_of(*member).scan(background_);
       if (!report.error && report.failed == 0) unscanned.erase(member);
     }
@@ -380,7 +383,7 @@ Task<void> PrimaryGroup::count_review_items() {
   co_return Result<void>();
 }
 
-/// Deletes the retained versions and the review items that have expired.
+/// Deletes the retained versions, the tombstones and the review items that have expired.
 Task<void> PrimaryGroup::expire() {
   const WallTime now = world_.wall_now();
   const auto has_expired = [&](const format::Attributes& version) {
@@ -393,6 +396,9 @@ Task<void> PrimaryGroup::expire() {
     page.start_after = report.next;
     if (report.next.empty()) break;
   }
+  GODWIT_CO_TRY(const std::shared_ptr<Leader> leader, co_await stores_->leader(background_));
+  GODWIT_CO_CHECK(co_await drop_tombstones(
+      background_, replica(), std::bind_front(&Leader::is_known_everywhere, leader.get())));
   const std::string all_keys;
   for (RowKey after{format::REVIEW, ""}; options_.review_retention > Duration();) {
     GODWIT_CO_TRY(const auto items,

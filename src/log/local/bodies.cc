@@ -195,6 +195,7 @@ Task<void> Bodies::delete_discarded(const Context& context) {
 }
 
 void Bodies::mark_applied(StagedBody body) {
+  if (body.object) body.object->keep();
   mark_recorded(body.location.spare_object());
   if (!body.inline_bytes.empty()) inline_.keep(body.body.id(), std::move(body.inline_bytes));
 }

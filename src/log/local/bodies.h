@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 
@@ -28,13 +29,33 @@ inline constexpr std::size_t kSpareStemSize = kSpareKeys.size() + 51;
 /// Returns true if `object`, which has the key's own name, holds `body`.
 [[nodiscard]] bool holds(const ObjectInfo& object, const format::Location& body);
 
-/// A body that is ready for an entry.
+/// Owns the object of a staged body, and has that object deleted unless the catalog takes over.
+class StagedObject {
+ public:
+  /// `name` is the exclusive use of the key's name, if the object has that name.
+  StagedObject(std::function<void()> abandon, std::optional<KeyLocks::Held> name)
+      : abandon_(std::move(abandon)), name_(std::move(name)) {}
+  StagedObject(StagedObject&&) = delete;
+  ~StagedObject() {
+    if (abandon_) abandon_();
+  }
+
+  void keep() { abandon_ = nullptr; }
+
+ private:
+  std::function<void()> abandon_;
+  std::optional<KeyLocks::Held> name_;
+};
+
+/// A body that is ready for an entry. Must not outlive its replica.
 struct StagedBody {
   format::Body body;
   std::string etag;  ///< for clients
   format::Location location;
   std::string inline_bytes = {};
-  std::optional<KeyLocks::Held> name = {};  ///< if the body already has its key's name
+  std::unique_ptr<StagedObject> object = {};  ///< null for an inline body
+  const Store* store = nullptr;
+  std::vector<StagedBody> copies = {};  ///< in the targets, until the entry is shipped
 
   [[nodiscard]] bool is_inline() const { return location.has_spare_segment(); }
 };

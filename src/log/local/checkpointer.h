@@ -1,13 +1,19 @@
 #pragma once
 
+#include <map>
+
 #include "log/local/journal.h"
 #include "world/failure_log.h"
 
-// Decides when to write a checkpoint, and of which kind.
+// Decides when to write a checkpoint, and on which layers.
 //
-// A delta follows every few segments, so that opening a store reads few objects. A new delta
-// absorbs the last ones unless those are much larger, so their number grows only logarithmically. A
-// full checkpoint follows once the log has outgrown the last one, and lets old segments go.
+// A checkpoint follows every few segments, so that opening a store reads few objects. Each one adds
+// a delta to the layers of the fallback. The previous checkpoint thereby becomes the fallback, and
+// older segments can go. A delta absorbs the deltas below unless those are much larger, so their
+// number grows only logarithmically. A full layer follows once a quarter of the rows has changed.
+//
+// A new process does not know what has changed since the fallback. Such a process builds on the
+// newest checkpoint instead, until the segments since the fallback outweigh a full layer.
 namespace godwit::log {
 
 /// Thread safety: engine executor only; calls may run concurrently.
@@ -35,8 +41,8 @@ class Checkpointer {
   // Errors of these calls: those of Run::checkpoint, and the catalog's.
 
   [[nodiscard]] Task<void> write_if_due(const Context& context);
-  /// Writes a full checkpoint, so that even a quiet log forgets deleted data, and has no object
-  /// that is old enough for a bucket's lifecycle rules.
+  /// Replaces all layers, so that even a quiet log forgets deleted data, and has no object that is
+  /// old enough for a bucket's lifecycle rules.
   [[nodiscard]] Task<void> renew(const Context& context);
   /// Writes a full checkpoint that depends on no earlier segment.
   [[nodiscard]] Task<void> rewrite_log(const Context& context);
@@ -44,25 +50,28 @@ class Checkpointer {
   [[nodiscard]] bool has_lost_base() const { return has_lost_base_; }
 
  private:
-  enum class Kind : std::uint8_t { delta, full, rewrite };
-  /// A checkpoint that later ones build on.
-  struct Base {
-    format::Manifest manifest;
-    std::optional<ChangedKeys> keys = {};  ///< only for a delta of this process
-  };
+  enum class Kind : std::uint8_t { any, full, rewrite };
+  using Layers = google::protobuf::RepeatedPtrField<format::Layer>;
 
   [[nodiscard]] Journal::Growth growth() const;
   [[nodiscard]] bool is_due() const;
-  [[nodiscard]] Kind next_kind() const;
+  [[nodiscard]] bool knows_changes_since(const format::Place& checkpoint) const;
+  [[nodiscard]] std::size_t count_changes_since(const format::Place& checkpoint) const;
+  [[nodiscard]] std::vector<std::string> changes_since(const format::Place& checkpoint) const;
+  void forget_old_changes();
+  [[nodiscard]] bool can_extend_fallback() const;
+  [[nodiscard]] Layers choose_bases() const;
   [[nodiscard]] Task<format::Manifest> begin_manifest(const Context& context);
   [[nodiscard]] Task<void> write(const Context& context, Kind kind);
 
   const Parts parts_;
   const std::size_t interval_;
-  std::vector<Base> chain_;               ///< ends with the newest checkpoint
-  std::optional<ChangedKeys> unwritten_;  ///< changed since then; absent: unknown
-  Journal::Growth inherited_;             ///< by earlier processes since their last checkpoint
-  Journal::Growth covered_;               ///< by this process's checkpoints
+  format::Manifest newest_;
+  std::optional<format::Manifest> fallback_;  ///< according to the last collection
+  /// What has changed after each recent checkpoint, and before the next. Ends with `newest_`.
+  std::map<Place, ChangedKeys> changes_;
+  Journal::Growth inherited_;  ///< by earlier processes since their last checkpoint
+  Journal::Growth covered_;    ///< by this process's checkpoints
   bool has_lost_base_ = false;
   KeyLocks writer_;
   ConditionVariable became_due_;

@@ -110,12 +110,11 @@ format::Row Importer::version_of(const ListEntry& object) const {
 }
 
 Task<void> Importer::write(const Context& context, Decision decision) {
-  std::vector<StagedBody> no_bodies;
   const auto import = [&decision](Draft& draft) {
     draft.entry.set_kind(format::Entry::IMPORT);
     return decision(draft);
   };
-  co_return co_await parts_.sequencer.write(context, import, no_bodies);
+  co_return co_await parts_.sequencer.write(context, import);
 }
 
 Task<ExternalChange> Importer::review_at_target(const Context& context, const Finding& finding) {
@@ -136,8 +135,10 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
   bool is_archived = false;
   if (finding.object) {
     version = version_of(row_of(*finding.object));
-    // A dead process may have staged such an object, for a write that has never happened.
-    const bool is_stray = !finding.row && !options_.has_other_writers && finding.key <= cursor_ &&
+    // A dead process may have staged such an object, for a write that has never happened. If the
+    // key has a row, the store has been restored, and other stores have the later write.
+    const bool is_stray = (!finding.row || parts_.others != nullptr) &&
+                          !options_.has_other_writers && finding.key <= cursor_ &&
                           is_body_id_of(body_id_of(*finding.object), options_.group, finding.key);
     is_archived = finding.is_uninstalled || is_stray;
   }

@@ -95,9 +95,32 @@ class Installer::Pass {
   }
 
  private:
+  Task<void> record_abandoned_body() {
+    const auto work = installer_.work_.find(key_);
+    if (work == installer_.work_.end() || !work->second.abandoned) co_return Result<void>();
+    const Location& staged = *work->second.abandoned;
+    // A target may have applied the entry without waiting for this copy.
+    GODWIT_CO_TRY(const auto known, co_await parts_.catalog.locate(context_, staged.id()));
+    Location body = known.value_or(staged);
+    body.set_has_name(staged.has_name());
+    body.set_store_etag(staged.store_etag());
+    GODWIT_CO_CHECK(co_await parts_.catalog.relocate(context_, {&body, 1}));
+    work->second.abandoned.reset();
+    co_return Result<void>();
+  }
+
   /// A pinned body counts as kept.
   Task<void> read_state() {
+    GODWIT_CO_CHECK(co_await record_abandoned_body());
     GODWIT_CO_TRY(state_, co_await parts_.catalog.state_of(context_, key_));
+    const auto work = installer_.work_.find(key_);
+    if (work != installer_.work_.end()) {
+      for (const std::string& id : std::set(work->second.suspects)) {
+        GODWIT_CO_TRY(auto body, co_await parts_.catalog.locate(context_, id));
+        const bool is_new = std::ranges::count(state_.bodies, id, &Location::id) == 0;
+        if (body && is_new && !body->is_pending()) state_.bodies.push_back(*std::move(body));
+      }
+    }
     for (Location& body : state_.bodies) {
       const auto pin = installer_.pins_.find(body.id());
       if (body.role() != Location::OBSOLETE || pin == installer_.pins_.end()) continue;
@@ -603,6 +626,12 @@ void Installer::schedule(const std::string& key) {
   work_.at(key).written = changes_;
 }
 
+void Installer::suspect(const Location& body) {
+  doubt(body.key(), world_.mono_now());
+  revisit(body.key());
+  work_.at(body.key()).suspects.insert(body.id());
+}
+
 void Installer::inherit(const std::string& key) {
   doubt(key);
   // A store with other writers acknowledges a write only after the install.
@@ -699,6 +728,12 @@ asio::awaitable<void> Installer::watch_tenure(Context context) {
         !co_await parts_.run.check_tenure(context.with_timeout(kInstallCheckLifetime)))
       std::exchange(tenure_, {}).cancel();
   }
+}
+
+void Installer::abandon(const Location& body) {
+  if (body.has_spare_object()) return discard(body.spare_object());
+  schedule(body.key());
+  work_.at(body.key()).abandoned = body;
 }
 
 void Installer::discard(std::string spare, MonoTime earliest) {

@@ -69,6 +69,8 @@ class Installer {
   /// Schedules a key whose locations in the catalog may be outdated, also by a request that can
   /// arrive until `late_until`.
   void doubt(const std::string& key, MonoTime late_until = {});
+  /// Schedules the key of a body whose copies may be gone.
+  void suspect(const format::Location& body);
   /// Schedules a key that an earlier process may have installed, wholly or in part.
   void inherit(const std::string& key);
   /// Records that a request has just failed. Returns the time until which it can take effect.
@@ -88,6 +90,8 @@ class Installer {
   /// Tries the refused keys again now.
   void retry_refusals();
 
+  /// Deletes the object of a staged body that no entry has taken.
+  void abandon(const format::Location& body);
   /// Deletes a spare, but not before `earliest`.
   void discard(std::string spare, MonoTime earliest = {});
 
@@ -141,6 +145,9 @@ class Installer {
     int failures = 0;  ///< of passes, since the last complete one
     std::optional<WallTime> refused_since;
     bool is_awaited = false;
+    std::set<std::string> suspects;  ///< the IDs of further bodies to examine
+    /// A body that may have the key's name, although the catalog does not know that yet.
+    std::optional<format::Location> abandoned;
   };
 
   struct Pin {

@@ -143,9 +143,6 @@ void Journal::keep(StagedBody body, const Place& segment) {
   if (named != named_.end() && named->second.state == Named::State::staged &&
       !named->second.staged) {
     named->second.staged.emplace(std::move(body));
-  } else {
-    needless_.push_back(std::move(body));
-    has_work_.notify_all();
   }
 }
 
@@ -286,19 +283,13 @@ std::size_t Journal::count_applicable() const {
 
 asio::awaitable<void> Journal::run(Context context) {
   constexpr Duration kApplyPause = std::chrono::milliseconds(100);
-  const auto has_work = [this] {
-    return count_applicable() > 0 || !needless_.empty() || apply_error_;
-  };
+  const auto has_work = [this] { return count_applicable() > 0 || apply_error_; };
   while (co_await has_work_.wait_until(context, has_work)) {
     Result<void> applied;
     if (const std::size_t count = count_applicable(); count > 0)
       applied = co_await apply(context, count);
     apply_error_ = applied ? std::nullopt : std::optional(std::move(applied).error());
     notify();
-    for (StagedBody& body : std::exchange(needless_, {})) {
-      parts_.failures.report({"delete unused data", ""},
-                             co_await parts_.stager.discard(std::move(body)));
-    }
     // Stuck entries may be in the log, so their bodies stay, and their names stay reserved.
     if (apply_error_ && (parts_.run.error() || !co_await context.sleep(kApplyPause))) co_return;
   }
@@ -359,9 +350,8 @@ Task<void> Journal::apply(const Context& context, std::size_t count) {
     for (const Committed& piece : applied.pieces) {
       visit_ids(piece.entry, [this](const std::string& id) {
         const auto named = named_.find(id);
-        if (named == named_.end() || named->second.last_sequence > applied_sequence_) return;
-        if (named->second.staged) needless_.push_back(*std::move(named->second.staged));
-        named_.erase(named);
+        if (named != named_.end() && named->second.last_sequence <= applied_sequence_)
+          named_.erase(named);
       });
     }
     if (pending_.empty() || pending_.front().place != applied.place) ++growth_.segments;

@@ -36,9 +36,7 @@ class Journal {
     Run& run;
     Catalog& catalog;
     Bodies& bodies;
-    Stager& stager;
     Installer& installer;
-    FailureLog& failures;
     std::function<void()> on_applied;
   };
   /// The amount of log that has been applied.
@@ -66,7 +64,7 @@ class Journal {
 
   /// Returns the rows of the received state whose bodies the store awaits, in the log's order.
   [[nodiscard]] std::vector<format::Row> awaited_rows() const;
-  /// Adds an awaited body, or has a needless body deleted. Call `advance` after some bodies.
+  /// Adds an awaited body, and drops any other. Call `advance` after some bodies.
   void add_body(StagedBody body);
   /// Lets the entries be applied without the body `id`, which is then missing. Call `advance` too.
   void excuse(const std::string& id);
@@ -154,7 +152,6 @@ class Journal {
   std::size_t secured_ = 0;    ///< the same, as far as that is durable
   std::uint64_t committed_ = 0;
   std::map<std::string, Named> named_;  ///< by ID
-  std::vector<StagedBody> needless_;
 
   EpochEnds received_;
   Position complete_position_;

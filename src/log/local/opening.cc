@@ -78,11 +78,8 @@ class Loader final : public RowLoader {
 /// One call of `open_log`.
 class Opening {
  public:
-  Opening(const Context& context, LogObjects& objects, Catalog& catalog, bool has_other_stores)
-      : context_(context),
-        objects_(objects),
-        catalog_(catalog),
-        has_other_stores_(has_other_stores) {}
+  Opening(const Context& context, LogObjects& objects, Catalog& catalog, OtherStores* others)
+      : context_(context), objects_(objects), catalog_(catalog), others_(others) {}
 
   Task<OpenedLog> run(bool has_marker) {
     GODWIT_CO_TRY(known_, co_await catalog_.progress(context_));
@@ -91,7 +88,9 @@ class Opening {
     auto opened = co_await Run::open(context_, background_, objects_, loader);
     if (!opened && !is_unusable(opened.error())) co_return fail(std::move(opened).error());
 
-    OpenFacts facts{.log = opened ? LogState::intact : LogState::damaged};
+    OpenFacts facts{.log = opened ? LogState::intact : LogState::damaged,
+                    .is_in_group = others_ != nullptr,
+                    .has_other_source = others_ != nullptr && others_->has_log()};
     if (opened && has_catalog) facts.catalog = compare(history_of(opened->tail));
     if (!opened) GODWIT_CO_CHECK(co_await examine_remains(facts, has_marker, has_catalog));
     switch (open_step(facts)) {
@@ -100,7 +99,7 @@ class Opening {
         GODWIT_CO_CHECK(co_await create_log(context_, objects_));
         co_return co_await run(/*has_marker=*/true);
       case OpenStep::replay: co_return co_await catch_up(*std::move(opened), facts.catalog);
-      case OpenStep::refill:
+      case OpenStep::refill: co_return co_await begin_empty();
       case OpenStep::refuse: break;
     }
     co_return fail(Error(Code::corrupted, opened.error().message())
@@ -113,9 +112,7 @@ class Opening {
 
   [[nodiscard]] CatalogState compare(const EpochEnds& log) const {
     if (log.reaches(known_.history)) return CatalogState::contained;
-    // A restored store must not claim the writes whose bodies only the other stores still have.
-    const bool is_ahead = !has_other_stores_ && known_.history.reaches(log);
-    return is_ahead ? CatalogState::ahead : CatalogState::diverged;
+    return known_.history.reaches(log) ? CatalogState::ahead : CatalogState::diverged;
   }
 
   /// Returns the history as far as the newest segment with an entry, or else the newest checkpoint,
@@ -178,6 +175,14 @@ class Opening {
     co_return log;
   }
 
+  /// The store then joins like a new target that already has objects.
+  Task<OpenedLog> begin_empty() {
+    context_.world().mark("a store with a damaged log is refilled");
+    const format::Manifest no_rows;
+    GODWIT_CO_CHECK(co_await catalog_.begin_load(context_, no_rows));
+    co_return co_await begin_anew();
+  }
+
   Task<OpenedLog> catch_up(Run::Opened opened, CatalogState state) {
     OpenedLog log{std::move(opened.run), CatalogOrigin::loaded, std::move(opened.tail)};
     // Another process may have relied on a spare that this catalog has released.
@@ -220,15 +225,15 @@ class Opening {
   const Context background_{context_.world()};
   LogObjects& objects_;
   Catalog& catalog_;
-  const bool has_other_stores_;
+  OtherStores* const others_;
   Catalog::Progress known_;
 };
 
 }  // namespace
 
 Task<OpenedLog> open_log(const Context& context, LogObjects& objects, Catalog& catalog,
-                         bool has_marker, bool has_other_stores) {
-  Opening opening(context, objects, catalog, has_other_stores);
+                         bool has_marker, OtherStores* others) {
+  Opening opening(context, objects, catalog, others);
   co_return co_await opening.run(has_marker);
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "log/local/catalog.h"
+#include "log/local/other_stores.h"
 #include "log/stored/marker.h"
 #include "log/stored/run.h"
 
@@ -35,9 +36,10 @@ struct OpenedLog {
 };
 
 /// Displaces any other process. Creates a log in a store that has never had one. `has_marker` shows
-/// that it has had one. Errors: those of Run::open, and of the catalog; corrupted if the log is
-/// damaged or gone, and the catalog cannot replace it; unavailable if the store has been emptied.
+/// that it has had one. `others` is null in a group of one store. Errors: those of Run::open, and
+/// of the catalog; corrupted if the log is damaged or gone, and neither the catalog nor another
+/// store can replace it; unavailable if the store has been emptied.
 [[nodiscard]] Task<OpenedLog> open_log(const Context& context, LogObjects& objects,
-                                       Catalog& catalog, bool has_marker, bool has_other_stores);
+                                       Catalog& catalog, bool has_marker, OtherStores* others);
 
 }  // namespace godwit::log

@@ -10,6 +10,8 @@ class OtherStores {
  public:
   virtual ~OtherStores() = default;
 
+  /// Returns true if another store is open, and its log has an entry.
+  [[nodiscard]] virtual bool has_log() = 0;
   /// Opens a body at any other store, and verifies it with the checksums in `body`.
   /// Errors: not_found if no store has the body; the error of a possible holder.
   [[nodiscard]] virtual Task<GetResult> open(const Context& context, const format::Body& body,

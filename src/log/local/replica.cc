@@ -60,7 +60,7 @@ Task<std::unique_ptr<Replica>> Replica::open(const Context& context, Resources r
 
   std::unique_ptr<Replica> replica(new Replica(context.world(), resources, options, marker));
   GODWIT_CO_TRY(OpenedLog log, co_await open_log(context, replica->objects_, replica->catalog_,
-                                                 found.has_value(), resources.others != nullptr));
+                                                 found.has_value(), resources.others));
   replica->run_ = std::move(log.run);
   GODWIT_CO_CHECK(co_await replica->assemble(context, log));
   const Result<void> started = co_await replica->start(context, log, found.has_value());
@@ -95,10 +95,11 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
   if (!is_rewritten)
     GODWIT_CO_CHECK(co_await catalog_.set_checkpoint(context, log.tail.checkpoint));
 
-  journal_.emplace(Journal::Parts{*run_, catalog_, *bodies_, *stager_, *installer_,
-                                  resources_.failures, [this] { checkpointer_->notify(); }});
+  journal_.emplace(
+      Journal::Parts{*run_, catalog_, *bodies_, *installer_, [this] { checkpointer_->notify(); }});
   GODWIT_CO_CHECK(co_await journal_->start(context, log.remainder));
-  sequencer_.emplace(world_, Sequencer::Parts{*run_, catalog_, *journal_}, options_.keeps_versions);
+  sequencer_.emplace(world_, Sequencer::Parts{*run_, catalog_, *journal_},
+                     Sequencer::Options{options_.keeps_versions, resources_.others != nullptr});
   importer_.emplace(world_,
                     Importer::Parts{store, catalog_, *sequencer_, *installer_, resources_.others},
                     Importer::Options{options_.group, options_.store,
@@ -165,9 +166,21 @@ asio::awaitable<void> Replica::finish_adoption(Context context) {
 Task<void> Replica::rewrite_log(const Context& context) {
   GODWIT_CO_CHECK(co_await checkpointer_->rewrite_log(context));
   GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
+  if (resources_.others != nullptr) GODWIT_CO_CHECK(co_await suspect_spares(context));
   has_lost_log_ = false;
   needs_scan_ = true;
   co_return Result<void>();
+}
+
+/// Has the installer check that each spare still exists, and fetch the others from another store.
+Task<void> Replica::suspect_spares(const Context& context) {
+  for (std::string cursor;;) {
+    GODWIT_CO_TRY(const format::Block block, co_await catalog_.dump(context, cursor));
+    if (block.rows().empty() && block.locations().empty()) co_return Result<void>();
+    for (const Location& body : block.locations()) {
+      if (body.spare_case() != Location::SPARE_NOT_SET) installer_->suspect(body);
+    }
+  }
 }
 
 Task<void> Replica::check_store(const Context& context, Duration timeout) {
@@ -255,14 +268,7 @@ Task<StagedBody> Replica::stage(const Context& context, const Destination& to,
 
 Task<void> Replica::write(const Context& context, Decision decision,
                           std::vector<StagedBody> bodies) {
-  Result<void> written = co_await sequencer_->write(context, std::move(decision), bodies);
-  for (StagedBody& body : bodies) co_await discard(std::move(body));
-  co_return written;
-}
-
-asio::awaitable<void> Replica::discard(StagedBody body) {
-  resources_.failures.report({"delete unused data", resources_.store.identity().url},
-                             co_await stager_->discard(std::move(body)));
+  return sequencer_->write(context, std::move(decision), std::move(bodies));
 }
 
 Result<void> Replica::check_readable() const {
@@ -361,6 +367,7 @@ Task<Replica::Object> Replica::read(const Context& context, RowFinder find, Acce
     if (std::exchange(missing_at, state) != state) {
       has_inspected = false;
     } else if (!std::exchange(has_inspected, true)) {
+      if (body && resources_.others != nullptr) installer_->suspect(*body);
       GODWIT_CO_CHECK(co_await installer_->wait_until_installed(context, owner_of(*row)));
       GODWIT_CO_CHECK(co_await installer_->inspect(context, owner_of(*row)));
     } else {

@@ -71,9 +71,7 @@ class Replica {
   /// Calls Stager::stage, once the installer has caught up.
   [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
                                        transfer::PrefetchedBody& bytes);
-  /// Deletes a staged body that no entry will name.
-  [[nodiscard]] asio::awaitable<void> discard(StagedBody body);
-  /// Calls Sequencer::write, and deletes `bodies` unless the entry takes them.
+  /// Calls Sequencer::write.
   [[nodiscard]] Task<void> write(const Context& context, Decision decision,
                                  std::vector<StagedBody> bodies = {});
 
@@ -128,6 +126,7 @@ class Replica {
   [[nodiscard]] Task<void> start(const Context& context, const OpenedLog& log, bool has_marker);
   [[nodiscard]] Task<void> assemble(const Context& context, const OpenedLog& log);
   [[nodiscard]] Task<void> rewrite_log(const Context& context);
+  [[nodiscard]] Task<void> suspect_spares(const Context& context);
   [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
   [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);
   [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);

@@ -128,6 +128,8 @@ class Machine {
 
   Node& add_node() { return nodes_.emplace_back(world, *store, late_); }
 
+  Node& last_node() { return nodes_.back(); }
+
   Task<void> start(Node& node) {
     GODWIT_CO_TRY(node.database, engine.open(std::to_string(disk), {}));
     auto replica = co_await Replica::open(context, {node.store, *node.database, failures}, options);
@@ -387,21 +389,68 @@ TEST_F(ReplicaTest, adoption_imports_every_object_and_undoes_no_delete) {
   EXPECT_EQ(finish(node.read({.key = "k1999"})), "");
 }
 
-TEST_F(ReplicaTest, deltas_merge_so_that_few_checkpoints_exist) {
-  for (int i = 0; i < 5000; ++i) overwrite(fmt::format("k{:04}", i), "theirs");
-  options.segments_per_checkpoint = 1;
-  Node& first = start();
-  ASSERT_TRUE(finish(first.replica->importer().wait_until_adopted(context)));
-  for (int i = 0; i < 100; ++i) write(first, fmt::format("k{:04}", i), Verb::put, "ours");
-  ASSERT_TRUE(finish(close(first)));
-  LogObjects log(*store, Fencing::seals);
-  const std::vector<Place> checkpoints = finish(list_checkpoints(context, log)).value();
-  EXPECT_TRUE(finish(read_manifest(context, log, checkpoints.front()))->has_base());
-  EXPECT_LE(checkpoints.size(), 8);
-  ++disk;
-  Node& second = start();
-  for (int i = 0; i < 101; ++i)
-    EXPECT_EQ(finish(second.read({.key = fmt::format("k{:04}", i)})), i < 100 ? "ours" : "theirs");
+/// A store with many rows, whose full layers are large and therefore rare.
+class ManyRows : public ReplicaTest {
+ protected:
+  ManyRows() {
+    for (int i = 0; i < 5000; ++i) overwrite(key(i), "theirs");
+    options.segments_per_checkpoint = 1;
+  }
+
+  static std::string key(int number) { return fmt::format("k{:04}", number); }
+
+  void overwrite_in_one_process(int first, int end) {
+    Node& node = start();
+    for (int i = first; i < end; ++i) write(node, key(i), Verb::put, "ours");
+    finish(close(node)).value();
+    ++disk;
+  }
+
+  /// Returns the number of keys that a process with an empty disk finds overwritten.
+  int count_overwritten() {
+    Node& node = start();
+    int count = 0;
+    while (finish(node.read({.key = key(count)})) == "ours") ++count;
+    EXPECT_EQ(finish(node.read({.key = key(count)})), "theirs");
+    return count;
+  }
+
+  format::Manifest newest_checkpoint() {
+    LogObjects log(*store, Fencing::seals);
+    const std::vector<Place> checkpoints = finish(list_checkpoints(context, log)).value();
+    EXPECT_EQ(checkpoints.size(), 2);
+    return finish(read_manifest(context, log, checkpoints.front())).value();
+  }
+};
+
+TEST_F(ManyRows, deltas_merge_and_let_the_segments_go) {
+  overwrite_in_one_process(0, 100);
+  EXPECT_LE(objects(kCheckpointKeys).size(), 12);
+  EXPECT_LE(objects(kSegmentKeys).size(), 20);
+  EXPECT_EQ(count_overwritten(), 100);
+}
+
+TEST_F(ManyRows, any_object_of_a_checkpoint_may_be_damaged) {
+  overwrite_in_one_process(0, 100);
+  overwrite_in_one_process(100, 110);
+  const Objects log = objects(".godwit/");
+  for (const auto& [damaged, bytes] : objects(kCheckpointKeys)) {
+    overwrite(damaged, "damaged");
+    EXPECT_EQ(count_overwritten(), 110) << damaged;
+    std::ignore = finish(kill(last_node()));
+    ++disk;
+    for (const auto& [name, content] : objects(".godwit/"))
+      finish(remove_one(context, *store, name)).value();
+    for (const auto& [name, content] : log) overwrite(name, content);
+  }
+}
+
+TEST_F(ManyRows, a_short_job_writes_no_full_layer) {
+  overwrite_in_one_process(0, 10);
+  const Place full = from_message(newest_checkpoint().layers(0).place());
+  overwrite_in_one_process(10, 20);
+  EXPECT_EQ(from_message(newest_checkpoint().layers(0).place()), full);
+  EXPECT_EQ(count_overwritten(), 20);
 }
 
 class SlowInstalls : public ReplicaTest {
@@ -446,14 +495,14 @@ TEST_F(SlowInstalls, keep_no_checkpoint_from_following_16_mib) {
   EXPECT_EQ(objects(kCheckpointKeys).size(), 3);  // the first manifest, and another with one part
 }
 
-TEST_F(ReplicaTest, a_quiet_log_forgets_deleted_data_within_two_days) {
+TEST_F(ReplicaTest, a_quiet_log_forgets_deleted_data_within_a_day) {
   options.segments_per_checkpoint = 100;
   Node& node = start();
   write(node, "k", Verb::put, "secret");
   write(node, "k", Verb::erase);
   const auto has_secret = testing::Contains(Pair(testing::_, testing::HasSubstr("secret")));
   EXPECT_THAT(objects(kSegmentKeys), has_secret);
-  ASSERT_TRUE(finish(context.sleep(49h)));
+  ASSERT_TRUE(finish(context.sleep(25h)));
   EXPECT_THAT(objects(kSegmentKeys), testing::Not(has_secret));
 }
 

@@ -8,7 +8,7 @@ namespace godwit::log {
 struct Sequencer::Write {
   const Context& context;
   const Decision& decision;
-  std::vector<StagedBody>& bodies;
+  std::vector<StagedBody> bodies = {};
   HybridTime time = {};
   WallTime now = {};
   Result<format::Entry> entry = {};
@@ -84,9 +84,10 @@ asio::awaitable<void> Sequencer::enqueue(Write& write) {
 }
 
 Task<void> Sequencer::write(const Context& context, Decision decision,
-                            std::vector<StagedBody>& bodies) {
-  Write write{context, decision, bodies};
+                            std::vector<StagedBody> bodies) {
+  Write write{context, decision, std::move(bodies)};
   co_await enqueue(write);
+  write.bodies.clear();
   const bool is_appended = write.entry && write.entry->has_position();
   if (auto waited = co_await wait(context, *write.awaited); !waited)
     co_return fail(
@@ -96,8 +97,7 @@ Task<void> Sequencer::write(const Context& context, Decision decision,
 }
 
 Task<void> Sequencer::submit(const Context& context, Decision decision) {
-  std::vector<StagedBody> no_bodies;
-  Write write{context, decision, no_bodies};
+  Write write{context, decision};
   co_await enqueue(write);
   co_return write.entry ? Result<void>() : fail(std::move(write.entry).error());
 }
@@ -143,7 +143,7 @@ void Sequencer::decide(const CatalogRows& stored, std::span<Write* const>& write
   const RowsWithTail rows(stored, tail_);
   for (; !writes.empty(); writes = writes.subspan(1)) {
     Write& write = *writes.front();
-    Draft draft{rows, write.now, keeps_versions_};
+    Draft draft{rows, write.now, options_.keeps_versions, options_.keeps_tombstones};
     *draft.entry.mutable_position() = to_message({last.epoch, last.index + 1});
     draft.entry.set_time(write.time.value);
     Result<void> decided = write.decision(draft);

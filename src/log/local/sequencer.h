@@ -27,22 +27,30 @@ class Sequencer {
     Journal& journal;
   };
   /// Learns of each entry just before its append, with the bodies that were staged for it.
-  using Listener = std::function<void(const format::Entry&, std::span<const StagedBody>)>;
+  using Listener = std::function<void(const format::Entry&, std::span<StagedBody>)>;
 
-  Sequencer(World& world, Parts parts, bool keeps_versions)
-      : world_(world), parts_(parts), keeps_versions_(keeps_versions), decided_(world.executor()) {}
+  /// See Draft.
+  struct Options {
+    bool keeps_versions = false;
+    bool keeps_tombstones = false;
+  };
+
+  Sequencer(World& world, Parts parts, Options options)
+      : world_(world), parts_(parts), options_(options), decided_(world.executor()) {}
 
   /// Makes this store the primary. REQUIRES: the journal has no unapplied entry.
   void begin_epoch(const Epoch& epoch, Listener listener);
   /// Makes all writes fail, those that await their commit with an unknown outcome.
   void end_epoch();
   [[nodiscard]] bool is_leading() const { return epoch_.has_value(); }
+  /// Gives all further entries of the epoch a time after `time`. REQUIRES: an epoch has begun.
+  void raise_clock(HybridTime time) { clock_->raise(time); }
 
   /// Runs `decision`, appends its entry, and waits until the catalog shows the entry. A refusal
-  /// also waits for the entries that it may have read. Empties `bodies` if the entry takes them.
+  /// also waits for the entries that it may have read.
   /// Errors: the decision's; limit_exceeded for a large entry; those of `admit` and Run::wait.
   [[nodiscard]] Task<void> write(const Context& context, Decision decision,
-                                 std::vector<StagedBody>& bodies);
+                                 std::vector<StagedBody> bodies = {});
   /// Like `write`, but returns right after the append.
   [[nodiscard]] Task<void> submit(const Context& context, Decision decision);
   /// Returns the error with which `write` would now refuse any write: that of Run::admit or of the
@@ -68,7 +76,7 @@ class Sequencer {
 
   World& world_;
   const Parts parts_;
-  const bool keeps_versions_;
+  const Options options_;
   std::optional<Epoch> epoch_;
   Position last_commit_;  ///< of the previous epoch
   std::optional<HybridClock> clock_;

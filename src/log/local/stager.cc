@@ -31,6 +31,7 @@ Task<StagedBody> Stager::stage(const Context& context, const Destination& to,
                                transfer::PrefetchedBody& bytes) {
   const bool is_inline = stays_inline(to.key, bytes);
   StagedBody staged;
+  staged.store = &parts_.store;
   staged.body.set_id(to.id);
   staged.location.set_id(to.id);
   staged.location.set_key(to.key);
@@ -42,6 +43,7 @@ Task<StagedBody> Stager::stage(const Context& context, const Destination& to,
     co_await run_on_io_thread(world_, bytes.begun.size(), hash);
   }
 
+  std::optional<KeyLocks::Held> name;
   if (is_inline) {
     GODWIT_CO_TRY(staged.etag, inline_etag(bytes));
     staged.inline_bytes = bytes.begun;
@@ -50,7 +52,7 @@ Task<StagedBody> Stager::stage(const Context& context, const Destination& to,
     std::optional<transfer::BlockHashingBody> hashed;
     Body* const rest = bytes.rest.body;
     if (!bytes.is_whole) bytes.rest.body = &hashed.emplace(*rest, checksums);
-    auto written = co_await upload(context, to, bytes, staged);
+    auto written = co_await upload(context, to, bytes, staged.location, name);
     bytes.rest.body = rest;
     if (!written) co_return fail(std::move(written).error().with(Outcome::not_applied));
     staged.etag = bytes.rest.etag.empty() ? written->etag : bytes.rest.etag;
@@ -58,12 +60,16 @@ Task<StagedBody> Stager::stage(const Context& context, const Destination& to,
   staged.body.set_size(checksums.size());
   staged.location.set_size(checksums.size());
   staged.body.set_block_checksums(checksums.encode());
+  if (is_inline) co_return staged;
+  auto abandon = std::bind_front(&Installer::abandon, &parts_.installer, staged.location);
+  staged.object = std::make_unique<StagedObject>(std::move(abandon), std::move(name));
   co_return staged;
 }
 
+/// Sets `held` if the body gets the name of its key.
 Task<PutResult> Stager::upload(const Context& context, const Destination& to,
-                               transfer::PrefetchedBody& bytes, StagedBody& staged) {
-  format::Location& location = staged.location;
+                               transfer::PrefetchedBody& bytes, format::Location& location,
+                               std::optional<KeyLocks::Held>& held) {
   Installer& installer = parts_.installer;
   const Metadata metadata = with_body_id(to.metadata, to.id);
   GODWIT_CO_TRY(auto name, co_await installer.reserve_name(context, location.key()));
@@ -81,18 +87,16 @@ Task<PutResult> Stager::upload(const Context& context, const Destination& to,
                                 {metadata, condition});
     };
     auto written = co_await installer.change_name(context, location.key(), request);
+    location.set_size(bytes.is_whole ? bytes.begun.size() : bytes.rest.size.value_or(0));
     if (written) {
-      staged.name.emplace(*std::move(name));
       location.set_has_name(true);
       location.set_store_etag(written->etag);
+      held.emplace(*std::move(name));
       co_return written;
     }
     const bool is_rejected = written.error().outcome() == Outcome::not_applied;
-    if (!is_rejected) {
-      // The installer will recognize the body after a late arrival, and delete the body.
-      location.set_size(bytes.is_whole ? bytes.begun.size() : bytes.rest.size.value_or(0));
-      GODWIT_CO_CHECK(co_await parts_.catalog.relocate(Context(world_), {&location, 1}));
-    }
+    // The installer will recognize the body after a late arrival, and delete the body.
+    if (!is_rejected) installer.abandon(location);
     // The name is taken or refused, which need not concern the client.
     const bool tries_spare =
         is_rejected && bytes.is_whole && !parts_.run.error() && context.check();
@@ -103,14 +107,6 @@ Task<PutResult> Stager::upload(const Context& context, const Destination& to,
   auto written = co_await transfer::put_body(context, parts_.store, spare, bytes, {metadata});
   if (!written) installer.discard(spare, installer.record_failure(written.error()));
   co_return written;
-}
-
-Task<void> Stager::discard(StagedBody body) {
-  if (body.location.has_spare_object()) parts_.installer.discard(body.location.spare_object());
-  if (!body.name) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await parts_.catalog.relocate(Context(world_), {&body.location, 1}));
-  parts_.installer.schedule(body.location.key());
-  co_return Result<void>();
 }
 
 }  // namespace godwit::log

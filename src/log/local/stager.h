@@ -36,12 +36,11 @@ class Stager {
   /// Returns true if `stage` would make no request.
   [[nodiscard]] bool stays_inline(const std::string& key,
                                   const transfer::PrefetchedBody& bytes) const;
-  /// Deletes a body that no entry will name. Errors: the catalog's.
-  [[nodiscard]] Task<void> discard(StagedBody body);
 
  private:
   [[nodiscard]] Task<PutResult> upload(const Context& context, const Destination& to,
-                                       transfer::PrefetchedBody& bytes, StagedBody& staged);
+                                       transfer::PrefetchedBody& bytes, format::Location& location,
+                                       std::optional<KeyLocks::Held>& held);
 
   World& world_;
   const Parts parts_;

@@ -25,17 +25,16 @@ Bytes memory_of(const Delivery& delivery) {
 
 }  // namespace
 
-Feed::Feed(World& world, Parts parts, const Epoch& epoch, std::uint64_t first_index,
-           std::uint64_t last_unproven)
+Feed::Feed(World& world, Parts parts, const Term& term)
     : world_(world),
       parts_(std::move(parts)),
-      epoch_(epoch),
-      last_unproven_(last_unproven),
-      last_index_(first_index),
-      samples_{{first_index, world.mono_now()}},
+      term_(term),
+      epoch_(term.first.epoch),
+      last_index_(term.first.index),
+      samples_{{last_index_, world.mono_now()}},
       last_progress_(world.mono_now()) {}
 
-void Feed::ship(const format::Entry& entry, std::span<const StagedBody> bodies) {
+void Feed::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   const MonoTime now = world_.mono_now();
   last_index_ = entry.position().index();
   if (samples_.empty()) last_progress_ = now;
@@ -45,9 +44,10 @@ void Feed::ship(const format::Entry& entry, std::span<const StagedBody> bodies) 
 
   Delivery& delivery = unsent_.emplace_back(Delivery{entry});
   delivery.entry.set_is_received(true);
-  for (const StagedBody& body : bodies) {
-    if (auto own = staged_.extract(body.body.id())) {
-      delivery.bodies.push_back(std::move(own.mapped()));
+  for (StagedBody& body : bodies) {
+    const auto own = std::ranges::find(body.copies, &parts_.target.store(), &StagedBody::store);
+    if (own != body.copies.end()) {
+      delivery.bodies.push_back(std::move(*own));
     } else if (body.is_inline()) {
       delivery.bodies.push_back({body.body, body.etag, body.location, body.inline_bytes});
     }
@@ -57,23 +57,10 @@ void Feed::ship(const format::Entry& entry, std::span<const StagedBody> bodies) 
   changed_.notify_all();
 }
 
-void Feed::drop(std::vector<StagedBody>& bodies) {
-  for (StagedBody& body : bodies) {
-    if (!body.is_inline()) unused_.push_back(std::move(body));
-  }
-  bodies.clear();
-}
-
 void Feed::drop_unsent() {
-  for (Delivery& delivery : unsent_) drop(delivery.bodies);
   unsent_.clear();
   unsent_bytes_ = 0;
   expected_.reset();
-}
-
-asio::awaitable<void> Feed::discard_unused() {
-  for (StagedBody& body : std::exchange(unused_, {}))
-    co_await parts_.target.replica()->discard(std::move(body));
 }
 
 void Feed::update(std::uint64_t commit, bool is_awaited) {
@@ -130,21 +117,13 @@ void Feed::distrust() {
   parts_.on_change();
 }
 
-Task<void> Feed::stage(const Context& context, const Destination& to,
-                       transfer::PrefetchedBody& bytes) {
+Task<StagedBody> Feed::stage(const Context& context, const Destination& to,
+                             transfer::PrefetchedBody& bytes) {
   const CancelScope while_following(context, session_.token());
   GODWIT_CO_TRY(StagedBody body,
                 co_await parts_.target.replica()->stage(while_following.context(), to, bytes));
   counts_.bytes += body.body.size();
-  staged_.emplace(to.id, std::move(body));
-  co_return Result<void>();
-}
-
-void Feed::unstage(const std::string& id) {
-  if (auto body = staged_.extract(id)) {
-    unused_.push_back(std::move(body.mapped()));
-    changed_.notify_all();
-  }
+  co_return body;
 }
 
 asio::awaitable<void> Feed::run(Context context) {
@@ -152,6 +131,7 @@ asio::awaitable<void> Feed::run(Context context) {
   while (co_await changed_.wait_until(context, is_available) && context.check()) {
     session_ = CancelSource(context.cancel());
     phase_ = Phase::joining;
+    has_joined_ = true;
     last_progress_ = world_.mono_now();
     const Result<void> followed = co_await follow(context.with_cancel(session_.token()));
     phase_ = Phase::away;
@@ -162,7 +142,6 @@ asio::awaitable<void> Feed::run(Context context) {
   }
   parts_.failures.forget(parts_.target.name());
   drop_unsent();
-  co_await discard_unused();
 }
 
 /// Returns success if the target has to jump.
@@ -197,7 +176,6 @@ Task<void> Feed::follow(const Context& context) {
 Task<void> Feed::jump(const Context& context) {
   GODWIT_CO_CHECK(co_await journal().flush(context));
   drop_unsent();
-  co_await discard_unused();
   expected_.emplace();
   RowMap later = primary().journal().unapplied_rows();
   auto differences = co_await compare_rows(context, primary(), *parts_.target.replica());
@@ -238,9 +216,14 @@ Task<void> Feed::hand_over(const Context& context, std::span<const format::Row> 
                        .with_hint("empty the store whose data is not wanted, and its catalog"));
   }
   const std::uint64_t last_unproven =
-      std::max(last_unproven_, theirs ? theirs->last_unproven() : 0);
-  const bool is_proven = !common.empty() && last_unproven <= common.end().epoch.number;
-  const std::vector<format::Row> rows = set_aside(replaced, history, common, is_proven);
+      std::max(term_.last_unproven, theirs ? theirs->last_unproven() : 0);
+  const Divergence divergence{common, !common.empty() && last_unproven <= common.end().epoch.number,
+                              term_.replays};
+  std::vector<format::Row> rows;
+  for (const format::Row& row : replaced) {
+    if (history.contains(from_message(row.changed_at()))) continue;
+    if (OptionalRow kept = set_aside(row, divergence)) rows.push_back(*std::move(kept));
+  }
   if (!rows.empty()) world_.mark("a target's diverged writes are set aside");
   const auto add = [&](std::size_t i) -> Task<void> {
     GODWIT_CO_TRY(const auto body,
@@ -259,10 +242,9 @@ bool Feed::is_committed(const format::Row& row) const {
 
 Task<void> Feed::send_entries(const Context& context) {
   constexpr Bytes kBatchSize = 4 * kMiB;
-  const auto has_work = [this] { return !unsent_.empty() || !unused_.empty() || !expected_; };
+  const auto has_work = [this] { return !unsent_.empty() || !expected_; };
   while (true) {
     GODWIT_CO_CHECK(co_await changed_.wait_until(context, has_work));
-    co_await discard_unused();
     while (!parts_.target.replica()->run().admit()) GODWIT_CO_CHECK(co_await context.sleep(50ms));
     GODWIT_CO_CHECK(context.check());
     if (!expected_) co_return Result<void>();
@@ -274,9 +256,7 @@ Task<void> Feed::send_entries(const Context& context) {
       expected_ = from_message(batch.back().entry.position());
     }
     if (batch.empty()) continue;
-    const Result<void> received = co_await journal().receive(context, batch);
-    for (Delivery& delivery : batch) drop(delivery.bodies);
-    GODWIT_CO_CHECK(received);
+    GODWIT_CO_CHECK(co_await journal().receive(context, batch));
     has_new_entries_ = true;
     received_.notify_all();
   }

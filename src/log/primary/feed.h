@@ -25,26 +25,29 @@ class Feed {
     Bytes bytes = 0;
   };
 
-  /// The epoch's first entry has the index `first_index`. `last_unproven` is from that entry.
-  Feed(World& world, Parts parts, const Epoch& epoch, std::uint64_t first_index,
-       std::uint64_t last_unproven);
+  /// The facts of the feed's epoch.
+  struct Term {
+    Position first;
+    std::uint64_t last_unproven = 0;  ///< from the first entry
+    bool replays = false;             ///< see Divergence
+  };
+
+  Feed(World& world, Parts parts, const Term& term);
 
   /// Follows until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
   /// Lets a target whose log ends at `position` continue without a jump. Call before any `ship`.
   void begin_at(const Position& position) { expected_ = position; }
-  /// Queues an entry of the primary, with the primary's staged bodies.
-  void ship(const format::Entry& entry, std::span<const StagedBody> bodies);
+  /// Queues an entry of the primary, and takes the target's copies out of the primary's `bodies`.
+  void ship(const format::Entry& entry, std::span<StagedBody> bodies);
   /// Takes notice of the commit index and of the target's state. `is_awaited` says whether anybody
   /// waits for this target, which otherwise writes fewer segments.
   void update(std::uint64_t commit, bool is_awaited);
 
   /// Writes a body at the target before the entry exists. Errors: those of Replica::stage.
-  [[nodiscard]] Task<void> stage(const Context& context, const Destination& to,
-                                 transfer::PrefetchedBody& bytes);
-  /// Deletes the staged body `id`, unless an entry names that body.
-  void unstage(const std::string& id);
+  [[nodiscard]] Task<StagedBody> stage(const Context& context, const Destination& to,
+                                       transfer::PrefetchedBody& bytes);
   /// Ends `is_in_sync` for a moment, because the target has refused a body.
   void distrust();
   [[nodiscard]] bool is_distrusted() const { return world_.mono_now() < distrusted_until_; }
@@ -60,6 +63,11 @@ class Feed {
   [[nodiscard]] bool is_in_sync() const;
   /// Returns true if the target has had work, and has made no progress, for `time`.
   [[nodiscard]] bool is_stuck_for(Duration time) const;
+  /// Returns true if the target may be about to hand over diverged writes.
+  [[nodiscard]] bool is_joining() const {
+    return phase_ == Phase::joining ||
+           (phase_ == Phase::away && !has_joined_ && target().is_available());
+  }
   /// Returns true if the target may be in sync soon.
   [[nodiscard]] bool is_promising() const;
   /// Returns the bodies that a filling target still misses.
@@ -86,23 +94,20 @@ class Feed {
   [[nodiscard]] bool gives_up(const format::Row& row, const Error& error);
   [[nodiscard]] asio::awaitable<void> watch_filling(Context context);
   [[nodiscard]] bool is_committed(const format::Row& row) const;
-  void drop(std::vector<StagedBody>& bodies);
   void drop_unsent();
-  [[nodiscard]] asio::awaitable<void> discard_unused();
 
   World& world_;
   const Parts parts_;
+  const Term term_;
   const Epoch epoch_;
-  const std::uint64_t last_unproven_;
   Phase phase_ = Phase::away;
   CancelSource session_;
 
   std::optional<Position> expected_;  ///< precedes `unsent_`; absent: the target has to jump
   std::deque<Delivery> unsent_;
   Bytes unsent_bytes_ = 0;
-  std::map<std::string, StagedBody> staged_;  ///< by ID, until their entries exist
-  std::vector<StagedBody> unused_;
   std::map<std::string, int> failed_copies_;  ///< by ID
+  bool has_joined_ = false;                   ///< or has failed to join
   bool has_new_entries_ = false;
 
   std::uint64_t last_index_;

@@ -40,8 +40,8 @@ Task<void> Leader::start(const Context& context, const std::optional<Start>& sta
   for (Member* const target : parts_.targets) {
     const Feed::Parts parts{parts_.primary, *target, parts_.failures, [this] { update(); },
                             parts_.on_superseded};
-    Feed& feed =
-        feeds_.emplace_back(world_, parts, first_.epoch, first_.index, record_.last_unproven());
+    const Feed::Term term{first_, record_.last_unproven(), policy_.replays_writes()};
+    Feed& feed = feeds_.emplace_back(world_, parts, term);
     if (!start) continue;
     feed.begin_at(start->previous);
     feed.ship(start->entry, {});
@@ -51,6 +51,7 @@ Task<void> Leader::start(const Context& context, const std::optional<Start>& sta
   const Context background = Context(world_).with_cancel(stop_.token());
   for (Feed& feed : feeds_) loops_.spawn(feed.run(background));
   loops_.spawn(supervise(background));
+  if (policy_.replays_writes()) loops_.spawn(replay(background));
   update();
   co_return Result<void>();
 }
@@ -62,13 +63,14 @@ asio::awaitable<void> Leader::stop() {
   co_await loops_.join();
 }
 
-void Leader::ship(const format::Entry& entry, std::span<const StagedBody> bodies) {
+void Leader::ship(const format::Entry& entry, std::span<StagedBody> bodies) {
   if (const format::Row& row = entry.rows(0); row.key() == kEpochKey) {
     const bool is_valid = record_.ParseFromString(row.value());
     GODWIT_ASSERT(is_valid);
     memberships_.push_back(
         {entry.position().index(), {record_.members().begin(), record_.members().end()}});
   }
+  if (std::ranges::any_of(entry.rows(), &format::Row::awaits_replay)) replay_ = Replay::due;
   last_shipped_ = world_.mono_now();
   for (Feed& feed : feeds_) feed.ship(entry, bodies);
   changed_.notify_all();
@@ -198,7 +200,7 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   struct Copy {
     Feed* feed = nullptr;  ///< null for the primary
     std::unique_ptr<Body> stream = {};
-    Result<void> result = {};
+    Result<StagedBody> result = {};
   };
   std::vector<Copy> copies(1);
   for (Feed* const feed : need.feeds) {
@@ -208,21 +210,15 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   if (!bytes.is_whole) tee.emplace(world_.executor(), *bytes.rest.body);
   for (Copy& copy : copies) copy.stream = tee ? tee->add_reader() : nullptr;
 
-  std::optional<StagedBody> own;
   CancelSource has_failed(context.cancel());
   const Context together = context.with_cancel(has_failed.token());
   const auto write = [&](Copy& copy) -> asio::awaitable<void> {
     std::optional<transfer::PrefetchedBody> streamed;
     if (copy.stream) streamed.emplace(bytes).rest.body = copy.stream.get();
     transfer::PrefetchedBody& source = streamed ? *streamed : bytes;
-    if (copy.feed != nullptr) {
-      copy.result = co_await copy.feed->stage(together, to, source);
-    } else if (Result<StagedBody> staged = co_await replica().stage(together, to, source); staged) {
-      own.emplace(*std::move(staged));
-    } else {
-      copy.result = fail(std::move(staged).error());
-      has_failed.cancel();
-    }
+    copy.result = co_await (copy.feed != nullptr ? copy.feed->stage(together, to, source)
+                                                 : replica().stage(together, to, source));
+    if (!copy.result && copy.feed == nullptr) has_failed.cancel();
     copy.stream.reset();
   };
   TaskGroup writers(world_.executor());
@@ -230,8 +226,9 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
   changed_.notify_all();  // `supervise` watches the targets meanwhile.
   co_await writers.join();
 
-  Result<void> result = copies.front().result;
-  for (const Copy& copy : std::span(copies).subspan(1)) {
+  Result<StagedBody> result = std::move(copies.front().result);
+  for (Copy& copy : std::span(copies).subspan(1)) {
+    if (copy.result && result) result->copies.push_back(*std::move(copy.result));
     if (copy.result || !result) continue;
     if (context.check()) copy.feed->distrust();
     // Any other target gets the body from its feed.
@@ -242,21 +239,17 @@ Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination
                         .at(cause.where()));
     }
   }
-  if (result) co_return *std::move(own);
-  for (Feed& feed : feeds_) feed.unstage(to.id);
-  if (own) co_await replica().discard(*std::move(own));
+  if (result) co_return result;
   co_return fail(std::move(result).error().with(Outcome::not_applied));
 }
 
 Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
                                   std::vector<StagedBody> bodies, Mode mode) {
-  std::vector<std::string> ids;
-  for (const StagedBody& body : bodies) ids.push_back(body.body.id());
   const Result<void> admitted = co_await wait_for_targets(context, mode);
   std::uint64_t index = 0;
   bool is_protection = false;
   const auto decide = [&](Draft& draft) -> Result<void> {
-    // The feeds of a later epoch lack the staged bodies, even if the primary is the same.
+    // This leader cannot tell whether a later epoch has committed, even at the same primary.
     if (!feeds_.empty() && from_message(draft.entry.position()).epoch != first_.epoch)
       return fail(primary_has_moved());
     GODWIT_CHECK(decision(draft));
@@ -268,10 +261,6 @@ Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
   const Context limited = counted.count == 0 ? context : context.with_timeout(timeout_of(counted));
   Result<void> written = admitted;
   if (admitted) written = co_await replica().write(limited, decide, std::exchange(bodies, {}));
-  for (StagedBody& body : bodies) co_await replica().discard(std::move(body));
-  for (Feed& feed : feeds_) {
-    for (const std::string& id : ids) feed.unstage(id);
-  }
   if (!written && context.check() && !limited.check()) {
     co_return fail(Error(Code::timed_out, "too few targets have acknowledged the log in time")
                        .with(written.error().outcome()));
@@ -350,6 +339,37 @@ Task<void> Leader::wait_for(const Context& context, const Member& target,
   --waiters_;
   if (is_near() || !waited) co_return is_near() ? Result<void>() : waited;
   co_return fail(Code::unavailable, fmt::format("'{}' does not catch up", target.name()));
+}
+
+bool Leader::is_known_everywhere(const Position& change) const {
+  return std::ranges::all_of(feeds_, [&](const Feed& feed) {
+    return feed.complete_index() >= (change.epoch == first_.epoch ? change.index : first_.index);
+  });
+}
+
+Task<void> Leader::wait_for_replay(const Context& context) {
+  if (feeds_.empty() || !policy_.replays_writes()) co_return Result<void>();
+  co_return co_await wait_until(context, [this] {
+    return replay_ == Replay::done && std::ranges::none_of(feeds_, &Feed::is_joining);
+  });
+}
+
+asio::awaitable<void> Leader::replay(Context context) {
+  constexpr Duration kMinPause = 20ms;
+  const auto has_work = [this] {
+    return replay_ != Replay::done && std::ranges::none_of(feeds_, &Feed::is_joining);
+  };
+  for (Duration pause = kMinPause; co_await changed_.wait_until(context, has_work);) {
+    replay_ = Replay::running;
+    const Result<void> drained = co_await replica().sequencer().drain(context);
+    const Result<bool> has_ended =
+        drained ? co_await replay_set_aside(context, replica()) : fail(drained.error());
+    parts_.failures.record({"replay set-aside writes", ""}, has_ended);
+    if (replay_ == Replay::running && has_ended == true) replay_ = Replay::done;
+    changed_.notify_all();
+    pause = replay_ == Replay::running ? std::min<Duration>(2 * pause, 10s) : kMinPause;
+    if (replay_ != Replay::done && !co_await context.sleep(pause)) break;
+  }
 }
 
 /// Returns the members that commits should wait for.

@@ -56,6 +56,11 @@ class Leader {
   [[nodiscard]] Task<void> wait_for(const Context& context, const Member& target,
                                     std::uint64_t max_backlog = 0);
 
+  /// Waits until the reachable targets' diverged writes have been replayed, if that is automatic.
+  [[nodiscard]] Task<void> wait_for_replay(const Context& context);
+
+  /// Returns true if all targets have `change`, and have handed over their diverged writes.
+  [[nodiscard]] bool is_known_everywhere(const Position& change) const;
   [[nodiscard]] Member& primary() const { return parts_.primary; }
   [[nodiscard]] const std::list<Feed>& feeds() const { return feeds_; }
   [[nodiscard]] std::uint64_t commit() const { return commit_; }
@@ -72,6 +77,7 @@ class Leader {
   [[nodiscard]] std::uint64_t degraded_writes() const { return degraded_writes_; }
 
  private:
+  enum class Replay : std::uint8_t { due, running, done };
   /// A write needs `count` of the `feeds`.
   struct Need {
     std::vector<Feed*> feeds;
@@ -82,7 +88,7 @@ class Leader {
   [[nodiscard]] Need need_of(Mode mode) const;
   [[nodiscard]] Duration timeout_of(const Need& need) const;
   [[nodiscard]] std::uint64_t find_commit() const;
-  void ship(const format::Entry& entry, std::span<const StagedBody> bodies);
+  void ship(const format::Entry& entry, std::span<StagedBody> bodies);
 
   [[nodiscard]] Task<void> wait_for_targets(const Context& context, Mode mode);
   [[nodiscard]] Task<void> wait_for_copies(const Context& context, const Need& need,
@@ -92,6 +98,7 @@ class Leader {
                                                transfer::PrefetchedBody& bytes, const Need& need);
 
   [[nodiscard]] asio::awaitable<void> supervise(Context context);
+  [[nodiscard]] asio::awaitable<void> replay(Context context);
   [[nodiscard]] Names wanted_members() const;
 
   World& world_;
@@ -106,6 +113,7 @@ class Leader {
   std::uint64_t commit_ = 0;
   std::size_t waiters_ = 0;  ///< for targets that no commit waits for
   std::uint64_t degraded_writes_ = 0;
+  Replay replay_ = Replay::due;
   bool is_updating_ = false;
   CancelSource stop_;
   ConditionVariable changed_;

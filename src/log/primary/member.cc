@@ -127,6 +127,12 @@ Task<void> Member::save_last_epoch(const LastEpoch& last) {
       world_, [&] { return resources_.database.write(batch, kv::Durability::now); });
 }
 
+bool Member::has_log() {
+  return std::ranges::any_of(group_.members(), [](const Member* other) {
+    return other->replica_ && !other->replica_->journal().received().empty();
+  });
+}
+
 Task<GetResult> Member::open(const Context& context, const format::Body& body,
                              const std::optional<ByteRange>& range) {
   Result<GetResult> result = no_such_object();

@@ -30,6 +30,8 @@ struct Policy {
   bool fails_over = true;  ///< automatically
   bool replays = false;    ///< The user accepts that stores diverge.
 
+  /// A write that has waited for a target may have failed for its client, so is never replayed.
+  [[nodiscard]] bool replays_writes() const { return replays && mode == Mode::async; }
   [[nodiscard]] bool has_quorum() const { return mode == Mode::semi_sync && !degrades; }
   [[nodiscard]] bool has_members() const { return mode != Mode::async && !has_quorum(); }
 };

@@ -13,6 +13,7 @@ using namespace std::chrono_literals;
 /// How long a start waits for the other stores, once one has opened. Outlasts a claim's wait.
 constexpr Duration kOpeningPatience = kHandoverTime + 2s;
 constexpr Duration kFailoverPatience = 20s;
+constexpr Duration kReplayPatience = 10s;
 constexpr Duration kActionPause = 500ms;
 
 Error displaced_group() {
@@ -67,6 +68,9 @@ Task<void> ReplicaSet::start(const Context& context) {
 
   if (Result<void> acted = co_await act(context); !acted) obstacle_ = std::move(acted).error();
   loops_.spawn(supervise(background));
+  // A short job should see the writes of the earlier jobs, whichever stores those have reached.
+  if (const std::shared_ptr<Leader> leader = leader_)
+    std::ignore = co_await leader->wait_for_replay(context.with_timeout(kReplayPatience));
   co_return context.check();
 }
 
@@ -392,8 +396,9 @@ Task<void> ReplicaSet::begin_epoch(const Context& context, const Succession& pla
   // A store that was behind has not seen all moves.
   record.set_moves(std::max(record.moves(), moves_) + (reason >= Reason::switchover ? 1 : 0));
 
+  const Divergence undone{.is_proven = plan.is_proven, .replays = policy().replays_writes()};
   GODWIT_CO_TRY(std::vector<Delivery> first,
-                co_await first_entry(limited, replica, epoch, record, plan.is_proven));
+                co_await first_entry(limited, replica, epoch, record, undone));
   std::optional<Leader::Start> start;
   if (is_restoring(first.back().entry))
     world_.mark("the first entry of an epoch undoes entries");
@@ -440,6 +445,7 @@ Task<void> ReplicaSet::lead(const Context& context, Member& primary, format::Epo
 asio::awaitable<void> ReplicaSet::drain(const Context& context) {
   const std::shared_ptr<Leader> leader = leader_;
   if (!leader) co_return;
+  std::ignore = co_await leader->wait_for_replay(context);
   if (leader->check_targets(policy().mode))
     std::ignore = co_await replica().sequencer().drain(context);
   for (Member* const member : members()) {

@@ -84,6 +84,22 @@ class Group : public testing::Test {
     co_return Result<void>();
   }
 
+  Task<void> remove(std::string key) {
+    GODWIT_CO_TRY(const auto leader, co_await set->leader(context));
+    const auto decision = [&key](Draft& draft) -> Result<void> {
+      GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key));
+      GODWIT_CHECK(history.remove());
+      return {};
+    };
+    GODWIT_CO_CHECK(co_await leader->write(context, decision, {}, policy.mode));
+    co_return Result<void>();
+  }
+
+  void erase_all(const std::string& name, std::string_view prefix) {
+    for (const auto& [key, content] : objects(name, prefix))
+      finish(remove_one(context, store(name), key)).value();
+  }
+
   Result<std::string> read(RowKey key) {
     GODWIT_TRY(
         const auto object,
@@ -226,14 +242,67 @@ TEST_F(Group, an_async_failover_sets_the_lost_writes_aside_in_all_stores) {
   set_away("a", true);
   sleep(1s);
   kill();
-  policy.replays = true;
   start({"a", "b"}, /*away=*/"a");
+  ASSERT_TRUE(finish(set->move_primary(context, {.kind = MoveKind::failover})));
   EXPECT_EQ(read({.key = "k1"}), "old");
   set_away("a", false);
   sleep(3min);
   EXPECT_THAT(objects("a"), ElementsAre(Pair("k1", "old")));
   set_away("a", true);
   EXPECT_THAT(review(), ElementsAre(Pair("k1", "lost"), Pair("k2", kLarge + "lost")));
+}
+
+/// Short programs with empty disks, which replay diverged writes.
+class Jobs : public Group {
+ protected:
+  Jobs() {
+    policy = {.mode = Mode::async, .replays = true};
+    run("", {{"k1", "old"}, {"k2", "old"}});
+  }
+
+  /// Runs a job that cannot reach the store `away`. An empty content deletes the key.
+  void run(const std::string& away, const Objects& writes) {
+    if (set) kill();
+    ++disk;
+    start({"a", "b"}, away);
+    for (const auto& [key, content] : writes)
+      finish(content.empty() ? remove(key) : put(key, content)).value();
+    sleep(5s);
+  }
+};
+
+TEST_F(Jobs, that_have_reached_different_stores_keep_all_puts_and_deletes) {
+  run("b", {{"k1", ""}, {"k3", kLarge + "at a"}});
+  run("a", {{"k2", ""}, {"k4", "at b"}});
+  run("", {});
+  for (const char* const name : {"a", "b"})
+    EXPECT_THAT(objects(name), ElementsAre(Pair("k3", kLarge + "at a"), Pair("k4", "at b")));
+  EXPECT_THAT(review(), IsEmpty());
+}
+
+TEST_F(Jobs, that_have_written_the_same_key_leave_the_earlier_put_for_review) {
+  run("b", {{"k1", "first"}});
+  run("a", {{"k1", "second"}, {"k2", "first"}});
+  run("b", {{"k2", ""}});
+  run("", {});
+  EXPECT_THAT(objects("b"), ElementsAre(Pair("k1", "second")));
+  EXPECT_THAT(review(), ElementsAre(Pair("k1", "first"), Pair("k2", "first")));
+}
+
+TEST_F(Group, a_target_without_a_usable_log_or_a_catalog_is_refilled) {
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k1", kLarge + "both")));
+  sleep(5s);
+  kill();
+  erase_all("b", kCheckpointKeys);
+  ++disk;
+  start({"a", "b"});
+  sleep(10s);
+  ASSERT_TRUE(finish(put("k2", "later")));
+  sleep(3min);
+  EXPECT_FALSE(set->find("b").value()->is_filling());
+  EXPECT_EQ(objects("a"), objects("b"));
+  EXPECT_THAT(review(), IsEmpty());
 }
 
 TEST_F(Group, the_recovery_point_advances_although_a_key_changes_faster_than_it_is_copied) {

@@ -5,8 +5,6 @@
 namespace godwit::log {
 namespace {
 
-constexpr std::string_view kSetAside = "set_aside";
-
 /// Walks all rows of a catalog.
 class RowCursor {
  public:
@@ -80,21 +78,7 @@ std::vector<Delivery> in_pieces(const format::Entry& header, RowMap rows) {
   return pieces;
 }
 
-/// Adds the row that keeps `row` to `kept`, if `row` has been written after the time `since`.
-void keep(const format::Row& row, std::uint64_t since, bool is_proven,
-          std::vector<format::Row>& kept) {
-  if (row.is_tombstone()) return;
-  if (row.table() == format::RECORD && catalog::is_add_only(row.key()))
-    kept.push_back(record_row(row.key(), row.value()));
-  // A moved row keeps the body's time, so an older body predates the diverged log.
-  if (is_proven || !row.has_body() || row.table() == format::PART || row.time() <= since) return;
-  kept.push_back(review_item(row));
-  if (row.table() != format::REVIEW) kept.back().set_value(std::string(kSetAside));
-}
-
 }  // namespace
-
-bool is_set_aside(const format::Row& item) { return item.value() == kSetAside; }
 
 Task<Differences> compare_rows(const Context& context, Replica& primary, Replica& target) {
   Differences found;
@@ -132,25 +116,17 @@ std::vector<Delivery> jump_to(const EpochEnds& history, RowMap changes) {
   return pieces;
 }
 
-std::vector<format::Row> set_aside(std::span<const format::Row> replaced, const EpochEnds& history,
-                                   const EpochEnds& common, bool is_proven) {
-  std::vector<format::Row> kept;
-  for (const format::Row& row : replaced) {
-    if (!history.contains(from_message(row.changed_at())))
-      keep(row, common.time(), is_proven, kept);
-  }
-  return kept;
-}
-
 Task<std::vector<Delivery>> first_entry(const Context& context, Replica& successor,
                                         const Epoch& epoch, const format::EpochRecord& record,
-                                        bool is_proven) {
+                                        Divergence divergence) {
   const Journal& journal = successor.journal();
   const RowMap unapplied = journal.unapplied_rows();
   GODWIT_CO_TRY(RowMap rows, co_await applied_values(context, successor.catalog(), unapplied));
-  const std::uint64_t since = journal.applied().common_with(journal.received()).time();
+  divergence.common = journal.applied().common_with(journal.received());
   std::vector<format::Row> added;
-  for (const auto& [id, row] : unapplied) keep(row, since, is_proven, added);
+  for (const auto& [id, row] : unapplied) {
+    if (OptionalRow kept = set_aside(row, divergence)) added.push_back(*std::move(kept));
+  }
   added.push_back(record_row(std::string(kEpochKey), record.SerializeAsString()));
   for (format::Row& row : added) {
     GODWIT_CO_TRY(const auto body, co_await successor.catalog().locate(context, row.body().id()));

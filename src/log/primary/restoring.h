@@ -1,6 +1,7 @@
 #pragma once
 
 #include "log/primary/member.h"
+#include "log/primary/replay.h"
 
 // The two restoring entries (journal.h), which set a store's rows to another state.
 namespace godwit::log {
@@ -22,22 +23,12 @@ struct Differences {
 /// Returns the pieces of the jump that makes `changes`, and ends at the end of `history`.
 [[nodiscard]] std::vector<Delivery> jump_to(const EpochEnds& history, RowMap changes);
 
-/// Returns the rows that keep the target's `replaced` rows that only a diverged log has: review
-/// items, unless `is_proven`, and the records that are never undone. The primary's history is
-/// `history`, and `common` is the part that the target shares.
-[[nodiscard]] std::vector<format::Row> set_aside(std::span<const format::Row> replaced,
-                                                 const EpochEnds& history, const EpochEnds& common,
-                                                 bool is_proven);
-
-/// Returns the pieces of the first entry of `epoch`. That entry writes `record`, and undoes the
-/// unapplied entries of `successor`, whose writes become review items unless `is_proven`.
-/// REQUIRES: the journal has been flushed. Errors: the catalog's.
+/// Returns the pieces of the first entry of `epoch`. That entry writes `record`, undoes the
+/// unapplied entries of `successor`, and sets their writes aside as `divergence` says, apart from
+/// the common point. REQUIRES: the journal has been flushed. Errors: the catalog's.
 [[nodiscard]] Task<std::vector<Delivery>> first_entry(const Context& context, Replica& successor,
                                                       const Epoch& epoch,
                                                       const format::EpochRecord& record,
-                                                      bool is_proven);
-
-/// Returns true if `item`, a row of REVIEW, is a write that a failover has voided.
-[[nodiscard]] bool is_set_aside(const format::Row& item);
+                                                      Divergence divergence);
 
 }  // namespace godwit::log

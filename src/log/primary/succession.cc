@@ -100,7 +100,9 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
       has_primary ? former : first_complete(stores, [](const Candidate&) { return true; });
   if (wanted == nullptr) return too_few_stores("no complete store is reachable");
 
-  plan.is_proven = std::ranges::all_of(stores, &Candidate::is_reached);
+  // A primary that has lost its log may have had later writes, like an unreachable store.
+  const bool has_lost_log = !is_new && former != nullptr && !former->has_log();
+  plan.is_proven = !has_lost_log && std::ranges::all_of(stores, &Candidate::is_reached);
   const auto may_continue = [&] {
     if (!can_commit(policy, stores, roles.members)) return false;
     if (is_new) return !last;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 #include <set>
+#include <utility>
 
 #include "log/stored/frame.h"
 #include "log/stored/run.h"
@@ -27,26 +28,38 @@ Task<void> write_verified(const Context& context, LogObjects& objects, const std
   co_return Result<void>();
 }
 
-/// Returns `manifest` and its bases, ending with a full checkpoint.
-Task<std::vector<format::Manifest>> chain_of(const Context& context, LogObjects& objects,
-                                             const format::Manifest& manifest) {
-  std::vector<format::Manifest> chain{manifest};
-  while (chain.back().has_base()) {
-    GODWIT_CO_TRY(format::Manifest base,
-                  co_await read_manifest(context, objects, from_message(chain.back().base())));
-    chain.push_back(std::move(base));
+using Keys = std::set<std::string>;
+
+Keys parts_of(const format::Manifest& manifest) {
+  Keys parts;
+  for (const format::Layer& layer : manifest.layers()) {
+    for (std::size_t part = 0; std::cmp_less(part, layer.part_sizes_size()); ++part)
+      parts.insert(part_key(from_message(layer.place()), part));
   }
-  co_return chain;
+  return parts;
 }
 
-/// Returns the newest full checkpoint before `later` whose manifest is readable.
-Task<std::optional<format::Manifest>> previous_full(const Context& context, LogObjects& objects,
+bool has_parts(std::span<const ListedObject> listed, const format::Manifest& manifest) {
+  Keys absent = parts_of(manifest);
+  for (const ListedObject& object : listed) absent.erase(object.key);
+  return absent.empty();
+}
+
+/// Two checkpoints that share any layer also share their first.
+bool shares_layers(const format::Manifest& one, const format::Manifest& other) {
+  return !one.layers().empty() && !other.layers().empty() &&
+         from_message(one.layers(0).place()) == from_message(other.layers(0).place());
+}
+
+/// Returns the last checkpoint before `newest` that can replace `newest`.
+Task<std::optional<format::Manifest>> find_fallback(const Context& context, LogObjects& objects,
                                                     std::span<const ListedObject> listed,
-                                                    const Place& later) {
+                                                    const format::Manifest& newest) {
   for (const ListedObject& object : std::views::reverse(listed)) {
-    if (object.place >= later || !is_manifest(object)) continue;
+    if (object.place >= from_message(newest.place()) || !is_manifest(object)) continue;
     auto manifest = co_await read_manifest(context, objects, object.place);
-    if (manifest && !manifest->has_base()) co_return *std::move(manifest);
+    if (manifest && !shares_layers(*manifest, newest) && has_parts(listed, *manifest))
+      co_return *std::move(manifest);
     if (!manifest && !is_unusable(manifest.error())) co_return fail(std::move(manifest).error());
   }
   co_return std::nullopt;
@@ -78,11 +91,10 @@ Task<format::Manifest> read_manifest(const Context& context, LogObjects& objects
 
 Task<void> read_rows(const Context& context, LogObjects& objects, const format::Manifest& manifest,
                      const BlockSink& sink) {
-  GODWIT_CO_TRY(const auto chain, co_await chain_of(context, objects, manifest));
-  for (const format::Manifest& checkpoint : std::views::reverse(chain)) {
-    const Place place = from_message(checkpoint.place());
+  for (const format::Layer& layer : manifest.layers()) {
+    const Place place = from_message(layer.place());
     std::size_t part = 0;
-    for (const Bytes size : checkpoint.part_sizes()) {
+    for (const Bytes size : layer.part_sizes()) {
       GODWIT_CO_TRY(const std::string bytes,
                     co_await objects.read(context, part_key(place, part++), kMaxPartSize));
       if (bytes.size() != size)
@@ -98,22 +110,24 @@ Task<void> read_rows(const Context& context, LogObjects& objects, const format::
   co_return Result<void>();
 }
 
-Task<void> write_parts(const Context& context, LogObjects& objects, format::Manifest& manifest,
+Task<void> write_layer(const Context& context, LogObjects& objects, format::Manifest& manifest,
                        const BlockSource& source) {
   const Place place = from_message(manifest.place());
+  format::Layer& layer = *manifest.add_layers();
+  *layer.mutable_place() = manifest.place();
   std::string part;
   for (bool has_more = true; has_more;) {
     GODWIT_CO_TRY(const format::Block block, co_await source());
-    const Bytes size = block.ByteSizeLong();
-    has_more = size > 0;
-    if (!manifest.has_base()) manifest.set_full_size(manifest.full_size() + size);
+    const int records = block.rows_size() + block.locations_size() + block.forgotten_size();
+    has_more = records > 0;
+    layer.set_records(layer.records() + static_cast<std::uint64_t>(records));
     if (has_more)
       part +=
           co_await run_blocking(context.world(), [&] { return encode_block(block, place.run); });
     if (has_more ? part.size() < kPartSize : part.empty()) continue;
-    const std::string key = part_key(place, static_cast<std::size_t>(manifest.part_sizes_size()));
+    const std::string key = part_key(place, static_cast<std::size_t>(layer.part_sizes_size()));
     GODWIT_CO_CHECK(co_await write_verified(context, objects, key, part));
-    manifest.add_part_sizes(std::exchange(part, {}).size());
+    layer.add_part_sizes(std::exchange(part, {}).size());
   }
   co_return Result<void>();
 }
@@ -124,20 +138,23 @@ Task<void> write_manifest(const Context& context, LogObjects& objects,
                                     encode_manifest(manifest));
 }
 
-Task<void> collect(const Context& context, LogObjects& objects, const format::Manifest& newest) {
+Task<std::optional<format::Manifest>> collect(const Context& context, LogObjects& objects,
+                                              const format::Manifest& newest) {
   const Place own = from_message(newest.place());
-  GODWIT_CO_TRY(std::vector<format::Manifest> kept, co_await chain_of(context, objects, newest));
   GODWIT_CO_TRY(const auto checkpoints, co_await objects.list(context, kCheckpointKeys));
-  GODWIT_CO_TRY(auto fallback, co_await previous_full(context, objects, checkpoints,
-                                                      from_message(kept.back().place())));
   const auto written = std::ranges::find(checkpoints, manifest_key(own), &ListedObject::key);
-  if (written == checkpoints.end()) co_return Result<void>();
-  if (fallback) kept.push_back(*std::move(fallback));
+  if (written == checkpoints.end()) co_return std::nullopt;
+  if (!has_parts(checkpoints, newest))
+    co_return fail(Code::not_found, "the store has lost a part of a checkpoint");
+  std::vector<format::Manifest> kept{newest};
+  GODWIT_CO_TRY(auto fallback, co_await find_fallback(context, objects, checkpoints, newest));
+  if (fallback) kept.push_back(*fallback);
 
-  std::set<Place> kept_places;
+  Keys kept_keys;
   Place first_kept = own;
   for (const format::Manifest& manifest : kept) {
-    kept_places.insert(from_message(manifest.place()));
+    kept_keys.insert(manifest_key(from_message(manifest.place())));
+    kept_keys.merge(parts_of(manifest));
     first_kept = std::min(first_kept, from_message(manifest.replay_from()));
     if (manifest.has_keep_from())
       first_kept = std::min(first_kept, from_message(manifest.keep_from()));
@@ -145,14 +162,11 @@ Task<void> collect(const Context& context, LogObjects& objects, const format::Ma
   std::vector<std::string> manifests;
   std::vector<std::string> others;
   for (const ListedObject& object : checkpoints) {
-    if (object.place < own && !kept_places.contains(object.place))
+    if (object.place < own && !kept_keys.contains(object.key))
       (is_manifest(object) ? manifests : others).push_back(object.key);
   }
-  std::vector<ListedObject> segments;
-  if (!newest.has_base()) {
-    GODWIT_CO_TRY(first_kept, co_await objects.find_holder(context, first_kept));
-    GODWIT_CO_TRY(segments, co_await objects.list(context, kSegmentKeys));
-  }
+  GODWIT_CO_TRY(first_kept, co_await objects.find_holder(context, first_kept));
+  GODWIT_CO_TRY(const auto segments, co_await objects.list(context, kSegmentKeys));
   for (const ListedObject& object : segments) {
     const bool may_be_recent_seal =
         object.place.run != own.run && object.modified + kSealLifetime > written->modified;
@@ -162,7 +176,8 @@ Task<void> collect(const Context& context, LogObjects& objects, const format::Ma
   }
   // A process that finds its checkpoint relies on all later segments and seals.
   GODWIT_CO_CHECK(co_await objects.remove(context, manifests));
-  co_return co_await objects.remove(context, others);
+  GODWIT_CO_CHECK(co_await objects.remove(context, others));
+  co_return fallback;
 }
 
 }  // namespace godwit::log

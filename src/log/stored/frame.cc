@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 #include <zstd.h>
 
+#include <algorithm>
+
 #include "base/assert.h"
 #include "base/crc.h"
 
@@ -188,8 +190,10 @@ Result<format::Manifest> decode_manifest(std::string_view bytes, const Place& pl
   GODWIT_TRY(const Frame frame, take_frame(bytes, FrameKind::manifest, place.run));
   GODWIT_TRY(format::Manifest manifest, parse<format::Manifest>(frame.message));
   if (from_message(manifest.place()) != place) return damaged("a checkpoint has another's name");
-  if (manifest.replay_from().number() == 0 ||
-      (manifest.has_base() && from_message(manifest.base()) >= place))
+  const auto is_later = [&place](const format::Layer& layer) {
+    return from_message(layer.place()) > place;
+  };
+  if (manifest.replay_from().number() == 0 || std::ranges::any_of(manifest.layers(), is_later))
     return damaged("a checkpoint refers to an impossible place");
   return manifest;
 }

@@ -400,7 +400,7 @@ Task<format::Manifest> Run::checkpoint(const Context& context, format::Manifest 
   GODWIT_ASSERT(manifest.replay_from().number() > 0);
   if (from_message(manifest.replay_from()) > place.next())
     *manifest.mutable_replay_from() = to_message(place.next());
-  GODWIT_CO_CHECK(co_await write_parts(context, objects_, manifest, rows));
+  GODWIT_CO_CHECK(co_await write_layer(context, objects_, manifest, rows));
   *manifest.mutable_log_end() = to_message(durable());
   GODWIT_CO_CHECK(co_await write_manifest(context, objects_, manifest));
   // The new checkpoint proves nothing about the tenure, so the check is for the previous one.

@@ -86,11 +86,10 @@ class Run {
   /// slow link needs for the segments' bytes.
   [[nodiscard]] bool is_hung(Duration patience) const;
 
-  /// Writes a checkpoint. The caller sets
-  /// every field of `manifest` except `place`, `log_end` and the parts. Appends may continue
-  /// meanwhile. Returns the complete manifest, for `collect`. REQUIRES: no
-  /// other checkpoint is being written; the rows are from acknowledged entries. Errors: those of
-  /// `wait`, and of `write_parts`.
+  /// Writes a checkpoint. The caller sets every field of `manifest` except `place`, `log_end` and
+  /// the last layer. Appends may continue meanwhile. Returns the complete manifest, for `collect`.
+  /// REQUIRES: no other checkpoint is being written; the rows are from acknowledged entries.
+  /// Errors: those of `wait`, and of `write_layer`.
   [[nodiscard]] Task<format::Manifest> checkpoint(const Context& context, format::Manifest manifest,
                                                   const BlockSource& rows);
 

@@ -67,10 +67,10 @@ class Process final : RowLoader {
     format::Manifest manifest;
     const Place replay_from = unapplied_.empty() ? run->durable().next() : *unapplied_.begin();
     *manifest.mutable_replay_from() = to_message(replay_from);
-    const std::optional<Place> base = std::exchange(last_checkpoint_, {});
+    const std::optional<format::Manifest> base = std::exchange(last_checkpoint_, {});
     Keys rest = std::exchange(changed_, {});
     if (extent == Extent::delta && base) {
-      *manifest.mutable_base() = to_message(*base);
+      *manifest.mutable_layers() = base->layers();
     } else {
       rest = keys;
     }
@@ -81,8 +81,9 @@ class Process final : RowLoader {
       co_return block;
     };
     GODWIT_CO_TRY(manifest, co_await run->checkpoint(context_, manifest, rows));
-    last_checkpoint_ = from_message(manifest.place());
-    co_return co_await collect(context_, objects, manifest);
+    last_checkpoint_ = manifest;
+    GODWIT_CO_CHECK(co_await collect(context_, objects, manifest));
+    co_return Result<void>();
   }
 
  private:
@@ -103,7 +104,7 @@ class Process final : RowLoader {
   Context context_;
   std::multiset<Place> unapplied_;
   Keys changed_;
-  std::optional<Place> last_checkpoint_;
+  std::optional<format::Manifest> last_checkpoint_;
 };
 
 std::unique_ptr<Store> open_store(World& world, Fencing fencing) {
@@ -239,7 +240,7 @@ TEST_P(StoredLog, concurrent_entries_share_a_segment_up_to_its_size) {
   write(process, {"small"});
 }
 
-TEST_P(StoredLog, keeps_two_full_checkpoints_and_survives_damage_to_any_object_of_them) {
+TEST_P(StoredLog, keeps_a_fallback_and_survives_damage_to_any_object_of_them) {
   Process& process = site_.open();
   for (const char* const key : {"a", "b", "c"}) {
     write(process, {key});
@@ -250,7 +251,7 @@ TEST_P(StoredLog, keeps_two_full_checkpoints_and_survives_damage_to_any_object_o
   write(process, {"e"});
 
   const auto objects = site_.list(kCheckpointKeys);
-  EXPECT_EQ(objects.size(), 6);  // two full checkpoints and a delta, each with one part
+  EXPECT_EQ(objects.size(), 5);  // two manifests, two full layers and a delta
   for (const ListedObject& object : objects) {
     site_.flip_a_bit(object.key);
     EXPECT_THAT(site_.read().value(), ElementsAre("a", "b", "c", "d", "e")) << object.key;

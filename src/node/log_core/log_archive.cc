@@ -58,6 +58,9 @@ class LogArchive final : public Archive {
                        .size = log::size_of(row),
                        .written = log::modified_of(row),
                        .since = HybridTime{row.time()}.wall()});
+      if (!log::is_set_aside(row)) continue;
+      items.back().operation = row.has_body() ? "put" : "delete";
+      items.back().written = HybridTime{row.original_time()}.wall();
     }
     for (const log::Member* const member : group_.stores().members()) {
       if (member->replica() == nullptr) continue;
@@ -101,7 +104,10 @@ class LogArchive final : public Archive {
       co_return co_await execute(context, {item.key, std::nullopt}, {}, find);
     if (!row || action == ReviewAction::retry)
       co_return fail(Code::invalid_argument, fmt::format("cannot {} {}", to_string(action), id));
-    if (action != ReviewAction::drop) {
+    if (action != ReviewAction::drop && !row->has_body()) {
+      GODWIT_CO_TRY(const Expected current, co_await archive_current(context, item.key));
+      GODWIT_CO_CHECK(co_await execute(context, {item.key, std::nullopt}, current, find));
+    } else if (action != ReviewAction::drop) {
       const log::RowFinder find_item = [&item](const log::Rows& rows) { return rows.find(item); };
       GODWIT_CO_TRY(const auto object, co_await group_.replica().get(context, find_item));
       WriteParams options{.metadata = object.content.info.metadata};

@@ -46,16 +46,16 @@ asio::awaitable<std::vector<std::string>> needless_spares(Context context,
   co_return needless;
 }
 
-asio::awaitable<std::multimap<std::string, std::string>> review_items_of(sim::Cluster::Node& node) {
-  const Context context(*node.world);
-  log::Replica& primary = dynamic_cast<log::PrimaryGroup&>(node.replicas()).replica();
+asio::awaitable<std::multimap<std::string, std::string>> review_items_of(
+    Context context, group::GroupInterface& group) {
+  log::Replica& primary = dynamic_cast<log::PrimaryGroup&>(group).replica();
   const std::string all_keys;
   const log::RowKey first{log::format::REVIEW, ""};
   const auto rows = (co_await primary.catalog().scan(context, all_keys, first, SIZE_MAX)).value();
   std::multimap<std::string, std::string> items;
   for (const log::format::Row& row : rows) {
     const auto item = co_await primary.get(context, [&row](const log::Rows&) { return row; });
-    if (!item) continue;  // No store has its body.
+    if (!item || !row.has_body()) continue;  // No store has the body, or the write is a delete.
     const std::string bytes = (co_await read_all(*item->content.body, kGiB)).value();
     items.emplace(row.key(), to_hex(md5(as_bytes(bytes))));
   }

@@ -66,8 +66,8 @@ enum class MemberSet : std::uint8_t { fixed, changing };
 /// review item in the catalog of `node`, nor the object of a key that the store may refuse.
 [[nodiscard]] asio::awaitable<std::vector<std::string>> needless_spares(
     Context context, const sim::Cluster::Node& node, Store& store);
-/// Returns the key and the MD5 of each review item of the running `node`.
+/// Returns the key and the MD5 of each review item with a body.
 [[nodiscard]] asio::awaitable<std::multimap<std::string, std::string>> review_items_of(
-    sim::Cluster::Node& node);
+    Context context, group::GroupInterface& group);
 
 }  // namespace godwit::swarm

@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/checksum.h"
 #include "sim/linearizability.h"
 #include "sim/swarm/dice.h"
 #include "sim/swarm/inspection.h"
+#include "sim/swarm/one_store.h"
 #include "sim/swarm/programs.h"
 
 namespace godwit::swarm {
@@ -26,6 +28,7 @@ struct Job {
   std::size_t kill_at = 0;  ///< the number of a request; 0: never
   Duration drain_for = 2min;
   bool dies_before_close = false;
+  bool is_last = false;
 
   /// Draws every choice, so that leaving an ingredient out changes no other choice.
   static Job draw(const Plan& plan, std::size_t number, const std::vector<std::string>& stores) {
@@ -57,8 +60,11 @@ Programs::Options programs_of(const Plan& plan, Story& story) {
   if (plan.has(Ingredient::late_writes)) options.late = 0.02;
   if (plan.has(Ingredient::distance)) options.round_trip = 100ms;
   if (plan.has(Ingredient::clock_skew)) options.clock_skew = 20s;
+  if (plan.is_on_log()) options.log_core = draw_tuning(plan);
   return options;
 }
+
+std::string digest_of(const std::string& value) { return to_hex(md5(as_bytes(value))); }
 
 class JobSeries {
  public:
@@ -87,7 +93,7 @@ class JobSeries {
       co_await run_job(Job::draw(plan_, number, programs_.options().stores));
     programs_.options().late = 0;
     co_await programs_.finish();
-    const Job last{.number = jobs};
+    const Job last{.number = jobs, .is_last = true};
     co_await run_job(last);
     co_await judge_stores();
   }
@@ -104,6 +110,7 @@ class JobSeries {
     require("start", started, must_read());
     if (started) {
       co_await work();
+      if (job_.is_last && plan_.is_on_log()) co_await read_review_items();
       if (job_.dies_before_close) programs_.kill();
       require("close", co_await programs_.close(job_.drain_for), must_read());
     }
@@ -290,13 +297,17 @@ class JobSeries {
     }
   }
 
-  void judge_key(const std::string& key, const std::string& value,
-                 const std::set<std::string>& archived) {
+  asio::awaitable<void> read_review_items() {
+    const auto items = co_await review_items_of(context_, programs_.group().objects());
+    for (const auto& [key, digest] : items) archived_.insert(digest);
+  }
+
+  void judge_key(const std::string& key, const std::string& value) {
     sim::KeyHistory calls = history_[key];
     const auto last = std::find_if(calls.rbegin(), calls.rend(), std::mem_fn(&Call::is_write));
     const bool must_exist =
         last != calls.rend() && last->is_acknowledged_write() && !last->value.empty();
-    if (must_exist && last->value != value && !archived.contains(last->value))
+    if (must_exist && last->value != value && !archived_.contains(digest_of(last->value)))
       violate("an acknowledged put is neither current nor archived",
               key + ": " + last->to_string());
     calls.push_back({.value = value, .start = now(), .end = now(), .status = Call::Status::ok});
@@ -312,18 +323,17 @@ class JobSeries {
 
   asio::awaitable<void> judge_stores() {
     Contents objects = (co_await programs_.contents("a")).value();
-    std::set<std::string> archived;
     for (const std::string& store : programs_.options().stores) {
       const Contents other = (co_await programs_.contents(store)).value();
       if (other != objects)
         violate("the stores differ", fmt::format("a has {}; {} has {}", objects, store, other));
       const Contents archive = (co_await programs_.contents(store, archive_folder())).value();
-      for (const auto& [name, value] : archive) archived.insert(value);
+      for (const auto& [name, value] : archive) archived_.insert(digest_of(value));
     }
     std::set<std::string> keys;
     for (const auto& [key, value] : objects) keys.insert(key);
     judge_backups(keys, "the final state");
-    for (const auto& [key, calls] : history_) judge_key(key, objects[key], archived);
+    for (const auto& [key, calls] : history_) judge_key(key, objects[key]);
   }
 
   const Plan& plan_;
@@ -338,6 +348,7 @@ class JobSeries {
   Contents job_writes_;  ///< the last write of each key in the current job, if acknowledged
   std::set<std::string> job_deletes_;       ///< the backups that the current job has deleted
   std::set<std::string> finished_deletes_;  ///< the same for all finished jobs
+  std::set<std::string> archived_;          ///< digests
   bool were_in_sync_ = false;               ///< the previous job finished its copies to all stores
   bool is_founded_ = false;                 ///< any job did
   bool was_forced_ = false;

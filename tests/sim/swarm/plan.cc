@@ -456,11 +456,11 @@ Result<Ingredients> parse_ingredients(std::string_view text) {
 }
 
 Plan Plan::draw(std::uint64_t seed, const Ingredients& required) {
+  if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
+  if (required.contains(Ingredient::second_writer)) return draw_writers(seed, required);
   if (required.contains(Ingredient::local_targets)) return draw_local_targets(seed, required);
   if (required.lower_bound(Ingredient::one_store) != required.lower_bound(Ingredient::strict))
     return draw_one_store(seed, required);
-  if (required.contains(Ingredient::lost_disks)) return draw_jobs(seed, required);
-  if (required.contains(Ingredient::second_writer)) return draw_writers(seed, required);
   if (required.contains(Ingredient::directories) && !required.contains(Ingredient::power_loss)) {
     Ingredients more = required;
     more.insert(Ingredient::power_loss);

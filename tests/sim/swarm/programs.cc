@@ -151,7 +151,10 @@ Task<void> Programs::open() {
     setup.config.stores.push_back({.name = name, .region = name});
     setup.local_stores[name] = reach(name);
   }
-  GODWIT_CO_TRY(process.group, co_await sim::open_group(context, std::move(setup)));
+  auto opening = options_.log_core
+                     ? sim::open_log_group(context, std::move(setup), *options_.log_core)
+                     : sim::open_group(context, std::move(setup));
+  GODWIT_CO_TRY(process.group, co_await std::move(opening));
   group().expect_loss_of_data_dir();  // as the library's Owner does
   process.first_counters = group().last_write_ids();
   co_return Result<void>();

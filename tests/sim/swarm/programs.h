@@ -29,6 +29,7 @@ class Programs {
     Duration clock_skew{};  ///< maximum difference between the clocks of two programs
     LogSink* log = &null_log();
     std::optional<Code> put_error = {};  ///< if set, every store fails every PUT with this code
+    std::optional<sim::LogTuning> log_core = {};  ///< if set, the programs use the log
   };
   enum class Disk : std::uint8_t { empty, kept };
 

@@ -276,7 +276,8 @@ class Run {
   /// Reads the entries that await review in all stores, including those that have left.
   asio::awaitable<void> read_archives() {
     if (plan_.is_on_log()) {
-      const auto items = co_await review_items_of(cluster_.nodes().front());
+      Cluster::Node& node = cluster_.nodes().front();
+      const auto items = co_await review_items_of(Context(*node.world), node.replicas());
       for (const auto& [key, digest] : items) archived_.emplace(key, client_.content_of(digest));
       co_return;
     }

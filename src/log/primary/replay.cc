@@ -1,0 +1,163 @@
+#include "log/primary/replay.h"
+
+#include <fmt/core.h>
+
+#include "base/described.h"
+#include "log/decide/attributes.h"
+#include "log/decide/decide.h"
+#include "log/decide/history.h"
+#include "log/jump.h"
+
+namespace godwit::log {
+namespace {
+
+using format::Row;
+
+constexpr Duration kMaxTombstoneAge = std::chrono::days(30);
+constexpr std::size_t kPageSize = 1000;
+const RowKey kHorizon{format::RECORD, ".godwit/system/horizon"};
+
+Write write_in(const Row& row) {
+  return {row.original_time() > 0 ? row.original_time() : row.time(), !row.has_body()};
+}
+
+Result<Horizon> read_horizon(const Rows& rows) {
+  GODWIT_TRY(const OptionalRow record, rows.find(kHorizon));
+  Horizon horizon;
+  if (!record || unpack(record->value(), horizon.time)) return horizon;
+  return fail(Code::corrupted, "the record of the dropped tombstones is unreadable");
+}
+
+/// Makes the write of `item` current. A put that the writer had not seen becomes a review item.
+Result<void> apply_write(Draft& draft, KeyHistory& history, Row item) {
+  const OptionalRow replaced = history.current();
+  const bool was_seen =
+      !replaced || from_message(replaced->changed_at()) <= from_message(item.diverged_at());
+  if (item.has_body()) {
+    Row version;
+    version.set_original_time(item.original_time());
+    *version.mutable_body() = item.body();
+    *version.mutable_attributes() = item.attributes();
+    GODWIT_CHECK(history.put(std::move(version), lock_of(item.attributes())));
+  } else {
+    GODWIT_CHECK(history.remove(item.original_time()));
+  }
+  const auto keeps_replaced = [&](const Row& row) {
+    return row.body().id() == replaced->body().id();
+  };
+  if (!was_seen && std::ranges::none_of(draft.entry.rows(), keeps_replaced))
+    draft.put(review_item(*replaced));
+  return {};
+}
+
+enum class Arrival : std::uint8_t { arrived, awaited, lost };
+
+Task<Arrival> arrival_of(const Context& context, Replica& primary, const Row& item) {
+  if (!item.has_body()) co_return Arrival::arrived;
+  GODWIT_CO_TRY(const auto body, co_await primary.catalog().locate(context, item.body().id()));
+  if (!body || has_place(*body)) co_return Arrival::arrived;
+  const auto& refusals = primary.installer().refusals();
+  const auto refusal = refusals.find(item.key());
+  const bool is_lost = refusal != refusals.end() && refusal->second.error.code() == Code::corrupted;
+  co_return is_lost ? Arrival::lost : Arrival::awaited;
+}
+
+}  // namespace
+
+OptionalRow set_aside(const Row& row, const Divergence& divergence) {
+  if (row.is_tombstone()) return std::nullopt;
+  const format::Table table = row.table();
+  if (table == format::RECORD && catalog::is_add_only(row.key()))
+    return record_row(row.key(), row.value());
+  const bool is_write = table == format::DELETED || table == format::REVIEW ||
+                        (row.has_body() && table != format::PART);
+  // A moved row keeps the body's time, so an older body predates the diverged log.
+  if (divergence.is_proven || !is_write || row.time() <= divergence.common.time())
+    return std::nullopt;
+  Row item = review_item(row);
+  if (table == format::REVIEW) {
+    item.set_subkey(row.subkey());
+    return item;
+  }
+  item.set_original_time(write_in(row).time);
+  item.set_subkey(fmt::format("{:016x}", item.original_time()));
+  *item.mutable_diverged_at() = to_message(divergence.common.end());
+  item.set_awaits_replay(divergence.replays &&
+                         (table == format::OBJECT || table == format::DELETED));
+  return item;
+}
+
+Result<void> decide_replay(Draft& draft, const RowKey& key) {
+  GODWIT_TRY(OptionalRow item, draft.rows.find(key));
+  if (!item || !item->awaits_replay()) return {};
+  GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key.key));
+  GODWIT_TRY(const Horizon horizon, read_horizon(draft.rows));
+  const OptionalRow& last = history.current() ? history.current() : history.tombstone();
+  const Handover handover =
+      handover_of(write_in(*item), last ? std::optional(write_in(*last)) : std::nullopt, horizon);
+  // A bucket can refuse a write, for example one with a lock.
+  const bool is_replayed = handover == Handover::replay && apply_write(draft, history, *item);
+  if (is_replayed || handover == Handover::drop) {
+    draft.erase(key);
+    return {};
+  }
+  draft.entry.clear_rows();
+  item->set_awaits_replay(false);
+  draft.put(*std::move(item));
+  return {};
+}
+
+Task<bool> replay_set_aside(const Context& context, Replica& primary) {
+  const std::string all_keys;
+  std::vector<Row> items;
+  for (RowKey after{format::REVIEW, ""};;) {
+    GODWIT_CO_TRY(const auto page,
+                  co_await primary.catalog().scan(context, all_keys, after, kPageSize));
+    if (page.empty()) break;
+    std::ranges::copy_if(page, std::back_inserter(items), &Row::awaits_replay);
+    after = RowKey::of(page.back());
+  }
+  std::ranges::sort(items, {}, &Row::original_time);
+  bool has_all_bodies = true;
+  for (const Row& item : items) {
+    GODWIT_CO_TRY(const Arrival arrival, co_await arrival_of(context, primary, item));
+    has_all_bodies &= arrival != Arrival::awaited;
+    // A backup tool deletes an old backup only because it has written a new one.
+    if (arrival != Arrival::arrived || (!item.has_body() && !has_all_bodies)) continue;
+    context.world().mark(item.has_body() ? "a put is replayed" : "a delete is replayed");
+    // The key's later writes must have later times, whatever the clock of the diverged writer.
+    primary.sequencer().raise_clock({item.original_time()});
+    const RowKey key = RowKey::of(item);
+    GODWIT_CO_CHECK(co_await primary.sequencer().submit(
+        context, [&key](Draft& draft) { return decide_replay(draft, key); }));
+  }
+  if (!items.empty()) GODWIT_CO_CHECK(co_await primary.sequencer().drain(context));
+  co_return has_all_bodies;
+}
+
+Task<void> drop_tombstones(const Context& context, Replica& primary,
+                           std::function<bool(const Position&)> is_known) {
+  const std::string all_keys;
+  const WallTime oldest = context.world().wall_now() - kMaxTombstoneAge;
+  for (RowKey after{format::DELETED, ""};;) {
+    GODWIT_CO_TRY(auto page, co_await primary.catalog().scan(context, all_keys, after, kPageSize));
+    if (page.empty()) co_return Result<void>();
+    after = RowKey::of(page.back());
+    std::erase_if(page, [&](const Row& row) {
+      return !is_known(from_message(row.changed_at())) && HybridTime{row.time()}.wall() > oldest;
+    });
+    GODWIT_CO_CHECK(co_await primary.write(context, [&page](Draft& draft) -> Result<void> {
+      GODWIT_TRY(Horizon horizon, read_horizon(draft.rows));
+      for (const Row& listed : page) {
+        GODWIT_TRY(const OptionalRow row, draft.rows.find(RowKey::of(listed)));
+        if (!row || row->time() != listed.time()) continue;
+        draft.erase(RowKey::of(listed));
+        horizon.time = std::max(horizon.time, write_in(listed).time);
+      }
+      if (!draft.entry.rows().empty()) draft.put(record_row(kHorizon.key, pack(horizon.time)));
+      return {};
+    }));
+  }
+}
+
+}  // namespace godwit::log

@@ -1,0 +1,40 @@
+#pragma once
+
+#include "log/local/replica.h"
+
+// What becomes of the writes that a diverged log has, and the tombstones that decide it.
+//
+// Such a write becomes a review item. With automatic replay, the primary then acts as a client: it
+// fetches the item's body, and makes the write current unless the key has a later write. A delete
+// leaves a *tombstone* with its time, so that a delete can be set aside, and can be that later
+// write. The *horizon* is the time of the last tombstone that has been dropped (jump.h).
+namespace godwit::log {
+
+/// How two logs have diverged.
+struct Divergence {
+  EpochEnds common;
+  bool is_proven = false;  ///< No acknowledged write has diverged.
+  bool replays = false;    ///< The diverged puts and deletes take effect without an operator.
+};
+
+/// Returns the row that keeps the diverged `row`, if any: a review item, or a record that is never
+/// undone.
+[[nodiscard]] OptionalRow set_aside(const format::Row& row, const Divergence& divergence);
+
+/// Returns true if `item`, a row of REVIEW, is a write that a failover has voided. Such an item
+/// without a body is a delete.
+[[nodiscard]] inline bool is_set_aside(const format::Row& item) { return item.has_diverged_at(); }
+
+/// Replays or drops the review item `key`, or leaves it to an operator. Errors: the catalog's.
+[[nodiscard]] Result<void> decide_replay(Draft& draft, const RowKey& key);
+
+/// Replays the items that await their replay, in the order of their writes. Returns false if an
+/// item still waits for a body. REQUIRES: no target is handing over. Errors: those of a write.
+[[nodiscard]] Task<bool> replay_set_aside(const Context& context, Replica& primary);
+
+/// Drops the tombstones that no target can need. `is_known` says whether all targets have a change.
+/// Errors: those of a write.
+[[nodiscard]] Task<void> drop_tombstones(const Context& context, Replica& primary,
+                                         std::function<bool(const Position&)> is_known);
+
+}  // namespace godwit::log
