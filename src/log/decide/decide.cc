@@ -219,7 +219,9 @@ Result<Receipt> change_object(Draft& draft, const ClientWrite& write) {
 Result<Receipt> decide(Draft& draft, const ClientWrite& write) {
   GODWIT_CHECK(check_bucket(draft.rows, write.options));
   draft.entry.set_bucket(write.options.bucket);
-  if (catalog::is_protection(write.key) || is_any<replica::SetLock>(write.operation))
+  if (catalog::is_protection(write.key) ||
+      is_any<replica::SetLock, replica::DeleteVersion, replica::CreateBucket,
+             replica::DeleteBucket>(write.operation))
     draft.entry.set_kind(format::Entry::PROTECTION);
   const catalog::KeyKind& kind = catalog::kind_of(write.key);
   if (kind.has_value_in_catalog) return change_internal(draft, write, format::RECORD);

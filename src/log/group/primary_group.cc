@@ -23,6 +23,7 @@ constexpr Duration kRecheckInterval = std::chrono::seconds(2);
 constexpr Duration kExpiryInterval = std::chrono::hours(1);
 /// A later process finishes the installs that take longer.
 constexpr Duration kCloseTimeout = std::chrono::seconds(30);
+constexpr Duration kLastScanTimeout = std::chrono::seconds(5);
 
 Result<void> check_addressable(const std::string& key) {
   const catalog::KeyKind& kind = catalog::kind_of(key);
@@ -348,22 +349,26 @@ asio::awaitable<std::vector<StoreProbe>> PrimaryGroup::probe(const Context& cont
   co_return probes;
 }
 
+asio::awaitable<void> PrimaryGroup::scan_where_due(const Context& context) {
+  for (const Member* const member : stores_->members()) {
+    if (!member->is_available() || member->is_filling() || !member->replica()->is_scan_due())
+      continue;
+    // Without all rows, a store would take its objects for another program's.
+    if (!co_await stores_->wait_until_current(context.with_timeout(kRecheckInterval), *member))
+      continue;
+    const MonoTime begun = world_.mono_now();
+    const ScanReport report = co_await scanner_of(*member).scan(context);
+    if (!report.error && report.failed == 0)
+      failures_.report({"end a scan", member->name()}, member->replica()->finish_scan(begun));
+  }
+}
+
 asio::awaitable<void> PrimaryGroup::maintain() {
   MonoTime next_expiry = world_.mono_now() + stores_->primary().options().check_interval;
-  std::set<const Member*> unscanned;
   do {
     while (!std::exchange(are_reviews_counted_, true))
       failures_.report({"count the review items", ""}, co_await count_review_items());
-    for (const Member* const member : stores_->members()) {
-      if (!member->is_available()) continue;
-      if (member->replica()->take_scan_request()) unscanned.insert(member);
-      // Without all rows, a target would take its objects for another program's.
-      if (!unscanned.contains(member) || member->is_filling() ||
-          member->replica()->journal().applied().empty())
-        continue;
-      const ScanReport report = co_await scanner_of(*member).scan(background_);
-      if (!report.error && report.failed == 0) unscanned.erase(member);
-    }
+    co_await scan_where_due(background_);
     if (world_.mono_now() < next_expiry || stores_->current_leader() == nullptr) continue;
     failures_.record({"delete expired data", ""}, co_await expire());
     const Duration kept =
@@ -421,6 +426,7 @@ Task<void> PrimaryGroup::close() {
   stop_.cancel();
   co_await loops_.join();
   const Context limited = Context(world_).with_timeout(kCloseTimeout);
+  co_await scan_where_due(limited.with_timeout(kLastScanTimeout));
   co_await stores_->close(limited);
   co_return Result<void>();
 }

@@ -75,6 +75,7 @@ class PrimaryGroup final : public group::GroupInterface {
   [[nodiscard]] Task<group::ReadResult> read(const Context& context, const RowFinder& find,
                                              const ReadOptions& options);
   [[nodiscard]] Result<RowFinder> finder_of(const std::string& key) const;
+  [[nodiscard]] asio::awaitable<void> scan_where_due(const Context& context);
   [[nodiscard]] asio::awaitable<void> maintain();
   [[nodiscard]] Task<void> count_review_items();
   [[nodiscard]] Task<void> expire();

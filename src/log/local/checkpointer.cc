@@ -186,7 +186,9 @@ Task<void> Checkpointer::write(const Context& context, Kind kind) {
   Result<std::optional<format::Manifest>> collected;
   if (kind != Kind::rewrite) collected = co_await collect(context, parts_.objects, manifest);
   if (collected) fallback_ = *collected;
-  has_lost_base_ = !collected && is_unusable(collected.error());
+  // Unless the old fallback stays, the previous checkpoint should have become the fallback.
+  const bool has_lost = collected ? !*collected && !keeps_fallback : is_unusable(collected.error());
+  has_lost_objects_ = kind != Kind::rewrite && (has_lost_objects_ || has_lost);
   parts_.failures.record({"delete old parts of the log", parts_.objects.store().identity().url},
                          collected);
   co_return Result<void>();

@@ -46,8 +46,8 @@ class Checkpointer {
   [[nodiscard]] Task<void> renew(const Context& context);
   /// Writes a full checkpoint that depends on no earlier segment.
   [[nodiscard]] Task<void> rewrite_log(const Context& context);
-  /// Returns true if the last checkpoint builds on one that the store no longer has.
-  [[nodiscard]] bool has_lost_base() const { return has_lost_base_; }
+  /// Returns true if the store has lost an object of a checkpoint since the last `rewrite_log`.
+  [[nodiscard]] bool has_lost_objects() const { return has_lost_objects_; }
 
  private:
   enum class Kind : std::uint8_t { any, full, rewrite };
@@ -72,7 +72,7 @@ class Checkpointer {
   std::map<Place, ChangedKeys> changes_;
   Journal::Growth inherited_;  ///< by earlier processes since their last checkpoint
   Journal::Growth covered_;    ///< by this process's checkpoints
-  bool has_lost_base_ = false;
+  bool has_lost_objects_ = false;
   KeyLocks writer_;
   ConditionVariable became_due_;
 };

@@ -336,9 +336,6 @@ class Installer::Pass {
     const Finding finding{key_, stranger_, state_.row, is_uninstalled, has_spare};
     GODWIT_CO_TRY(const ExternalChange change, co_await parts_.review(context_, finding));
     GODWIT_CO_CHECK(co_await read_state());
-    // An imported delete needs no install, so it must not outrank the program's next write.
-    if (change == ExternalChange::removed && !state_.row && installer_.work_.contains(key_))
-      installer_.work_.at(key_).written = 0;
     co_return change;
   }
 
@@ -603,6 +600,7 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
     doubt(key);
     set_due(key, work, world_.mono_now() + kRetryPause);
   } else if (work.changed != change) {
+    refused_.erase(key);  // Any refusal concerns the previous state.
     set_due(key, work, next_burst(world_));
   } else if (*next != kNoDeadline) {
     set_due(key, work, *next);

@@ -64,8 +64,10 @@ class Installer {
   /// Installs the scheduled keys until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
-  /// Reports that the bodies of `key` have changed.
+  /// Reports a write of `key`, which outranks any object that appears before its install.
   void schedule(const std::string& key);
+  /// Reports any other change of the bodies of `key`.
+  void revisit(const std::string& key);
   /// Schedules a key whose locations in the catalog may be outdated, also by a request that can
   /// arrive until `late_until`.
   void doubt(const std::string& key, MonoTime late_until = {});
@@ -128,6 +130,7 @@ class Installer {
   [[nodiscard]] bool is_store_full() const { return is_store_full_; }
   /// Returns true if reads of `key` may come from a spare, and so not notice another object.
   [[nodiscard]] bool has_work_for(const std::string& key) const { return work_.contains(key); }
+  [[nodiscard]] bool is_in_doubt(const std::string& key) const { return doubts_.contains(key); }
   /// Returns the number of keys whose plain objects a late request can still change, apart from
   /// the refused keys.
   [[nodiscard]] std::size_t doubts() const;
@@ -158,7 +161,6 @@ class Installer {
   [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
   [[nodiscard]] Task<void> delete_spares(const Context& context);
   [[nodiscard]] asio::awaitable<void> watch_tenure(Context context);
-  void revisit(const std::string& key);
   void mark_installed(const std::string& key, std::uint64_t change);
   void set_due(const std::string& key, Work& work, MonoTime due);
   /// Takes the name of `key`, and waits for the end of a pause.

@@ -16,6 +16,23 @@ void visit_ids(const format::Entry& entry, auto visit) {
   }
 }
 
+/// Returns the keys that `pieces` change only in order to describe this store's objects.
+std::set<std::string> only_imported_keys(std::span<const Committed* const> pieces) {
+  std::set<std::string> keys;
+  const auto is_import = [](const Committed* piece) {
+    return piece->entry.kind() == format::Entry::IMPORT && !piece->entry.is_received();
+  };
+  for (const Committed* const piece : pieces) {
+    if (!is_import(piece)) continue;
+    for (const format::Row& row : piece->entry.rows()) keys.insert(row.key());
+  }
+  for (const Committed* const piece : pieces) {
+    if (keys.empty() || is_import(piece)) continue;
+    for (const format::Row& row : piece->entry.rows()) keys.erase(row.key());
+  }
+  return keys;
+}
+
 }  // namespace
 
 Journal::Journal(Parts parts) : parts_(std::move(parts)) {
@@ -343,6 +360,7 @@ Task<void> Journal::apply(const Context& context, std::size_t count) {
   }
   const bool is_inherited = pending_.front().is_inherited;
   GODWIT_CO_TRY(const auto keys, co_await parts_.catalog.apply(context, pieces));
+  const std::set<std::string> imported = only_imported_keys(pieces);
   for (; count > 0; --count, --secured_, --completed_) {
     const Pending applied = std::move(pending_.front());
     pending_.pop_front();
@@ -357,7 +375,7 @@ Task<void> Journal::apply(const Context& context, std::size_t count) {
     if (pending_.empty() || pending_.front().place != applied.place) ++growth_.segments;
   }
   for (const std::string& key : keys) {
-    parts_.installer.schedule(key);
+    imported.contains(key) ? parts_.installer.revisit(key) : parts_.installer.schedule(key);
     if (is_inherited) parts_.installer.doubt(key);
   }
   parts_.on_applied();

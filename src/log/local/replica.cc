@@ -115,6 +115,9 @@ Task<void> Replica::start(const Context& context, const OpenedLog& log, bool has
   GODWIT_CO_TRY(const std::vector<Location> pending, co_await catalog_.pending(context));
   for (const Location& body : pending) installer_->inherit(body.key());
   loops_.spawn(discard_late_spares(log.tail.checkpoint.first_unlisted_spare()));
+  // Only a listing finds the bodies that were staged under their names, and never got an entry.
+  if (installer_->late_until() > world_.mono_now() || journal_->notes().needs_scan())
+    GODWIT_CO_CHECK(request_scan());
   if (log.origin == CatalogOrigin::ahead) {
     GODWIT_CO_CHECK(co_await rewrite_log(context));
   } else if (!has_marker) {
@@ -164,12 +167,35 @@ asio::awaitable<void> Replica::finish_adoption(Context context) {
 }
 
 Task<void> Replica::rewrite_log(const Context& context) {
+  GODWIT_CO_CHECK(request_scan());
   GODWIT_CO_CHECK(co_await checkpointer_->rewrite_log(context));
   GODWIT_CO_CHECK(co_await write_marker(context, resources_.store, marker_));
   if (resources_.others != nullptr) GODWIT_CO_CHECK(co_await suspect_spares(context));
   has_lost_log_ = false;
-  needs_scan_ = true;
   co_return Result<void>();
+}
+
+Result<void> Replica::request_scan() {
+  strays_until_ = std::max(world_.mono_now(), installer_->late_until());
+  last_scan_.reset();
+  format::Notes change;
+  change.set_needs_scan(true);
+  if (!journal_->notes().needs_scan()) GODWIT_CHECK(journal_->note(change));
+  return {};
+}
+
+// A short process must not leave the scan to its successors, so one scan precedes the late
+// requests.
+bool Replica::is_scan_due() const {
+  return journal_->notes().needs_scan() && (!last_scan_ || world_.mono_now() >= strays_until_);
+}
+
+Result<void> Replica::finish_scan(MonoTime begun) {
+  last_scan_ = begun;
+  format::Notes change;
+  change.set_needs_scan(false);
+  if (begun >= strays_until_) GODWIT_CHECK(journal_->note(change));
+  return {};
 }
 
 /// Has the installer check that each spare still exists, and fetch the others from another store.
@@ -194,7 +220,7 @@ Task<void> Replica::check_store(const Context& context, Duration timeout) {
   }
   const Context limited = context.with_timeout(timeout);
   GODWIT_CO_TRY(const bool is_intact, co_await run_->is_intact(limited));
-  has_lost_log_ |= !is_intact || checkpointer_->has_lost_base();
+  has_lost_log_ |= !is_intact || checkpointer_->has_lost_objects();
   if (has_lost_log_) GODWIT_CO_CHECK(co_await rewrite_log(context));
   if (const Error* const fault = journal_->fault())
     co_return fail(Error(*fault).with(Outcome::not_applied));
@@ -233,8 +259,6 @@ asio::awaitable<void> Replica::discard_late_spares(std::string first) {
   const Result<void> discarded = co_await sweep_spares(background_, first);
   resources_.failures.report({"delete replaced data", resources_.store.identity().url}, discarded);
   if (discarded) bodies_->mark_recorded(mark);
-  // Only a listing finds the bodies that were staged under their names, and never got an entry.
-  needs_scan_ = true;
 }
 
 Task<void> Replica::sweep_spares(const Context& context, const std::string& first) {
@@ -276,6 +300,11 @@ Result<void> Replica::check_readable() const {
   return fail(Error(Code::unavailable, run_->error()->message()).caused_by(*run_->error()));
 }
 
+/// A replay cannot know which bodies an earlier process has put under their names.
+bool Replica::may_have(const Location& body) const {
+  return !body.is_missing() || installer_->is_in_doubt(body.key());
+}
+
 Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
                                    std::optional<ByteRange> range, BodyReader preferred) {
   const Access open = [&](const format::Row& row, const Location& body) -> Task<GetResult> {
@@ -284,7 +313,7 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
       if (auto object = co_await preferred(row.body())) co_return object;
     }
     Result<GetResult> own = no_such_object();
-    if (!body.is_missing()) own = co_await bodies_->open(context, row.body(), body, range);
+    if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
     co_return co_await or_elsewhere(context, std::move(own), row, body, range);
   };
   GODWIT_CO_TRY(Object object, co_await read(context, std::move(find), open));
@@ -329,7 +358,7 @@ Task<GetResult> Replica::open_body(const Context& context, const format::Body& b
       location.emplace().set_size(body.size());
       *location->mutable_spare_parts()->mutable_parts() = body.parts();
     }
-    if (!location || location->is_missing()) co_return no_such_object();
+    if (!location || !may_have(*location)) co_return no_such_object();
     const std::string state = location->SerializeAsString();
     if (std::exchange(missing_at, state) == state) co_return no_such_object();
     Result<GetResult> object = co_await bodies_->open(context, body, *location, range);

@@ -96,9 +96,10 @@ class Replica {
 
   /// Checks that the store responds within `timeout`. Rewrites a log that has lost a part.
   [[nodiscard]] Task<void> check_store(const Context& context, Duration timeout);
-  /// Returns true once after each new log or unclean start, when the plain objects may differ from
-  /// the catalog.
-  [[nodiscard]] bool take_scan_request() { return std::exchange(needs_scan_, false); }
+  /// Returns true if the plain objects may differ from the catalog, after a new log or a crash.
+  [[nodiscard]] bool is_scan_due() const;
+  /// Records a complete scan that has begun at `begun`. Errors: those of Journal::note.
+  [[nodiscard]] Result<void> finish_scan(MonoTime begun);
   /// Deletes the earlier processes' spares that the catalog does not know, from the name `first`
   /// on. A crash between a release and its delete leaves such a spare.
   [[nodiscard]] Task<void> sweep_spares(const Context& context, const std::string& first = {});
@@ -126,10 +127,12 @@ class Replica {
   [[nodiscard]] Task<void> start(const Context& context, const OpenedLog& log, bool has_marker);
   [[nodiscard]] Task<void> assemble(const Context& context, const OpenedLog& log);
   [[nodiscard]] Task<void> rewrite_log(const Context& context);
+  [[nodiscard]] Result<void> request_scan();
   [[nodiscard]] Task<void> suspect_spares(const Context& context);
   [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
   [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);
   [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);
+  [[nodiscard]] bool may_have(const format::Location& body) const;
   [[nodiscard]] Task<GetResult> or_elsewhere(const Context& context, Result<GetResult> own,
                                              const format::Row& row, const format::Location& body,
                                              std::optional<ByteRange> range);
@@ -154,7 +157,8 @@ class Replica {
   std::size_t uploads_ = 0;  ///< running calls of `stage`
   MonoTime next_probe_{};
   bool has_lost_log_ = false;
-  bool needs_scan_ = false;
+  MonoTime strays_until_{};  ///< A scan that begins earlier can miss an object.
+  std::optional<MonoTime> last_scan_;
   CancelSource resignation_;
   TaskGroup adoption_;
   TaskGroup loops_;

@@ -351,7 +351,7 @@ TEST_F(ReplicaTest, a_deleted_log_is_written_anew_from_the_catalog_and_else_fail
   write(first, "k", Verb::put_version, "b");
   delete_log();
   ASSERT_TRUE(finish(first.replica->check_store(context, 5s)));
-  EXPECT_TRUE(first.replica->take_scan_request());
+  EXPECT_TRUE(first.replica->is_scan_due());
   ASSERT_TRUE(finish(close(first)));
   for (const int next_disk : {1, 1, 2}) {
     if (std::exchange(disk, next_disk) == next_disk) delete_log();

@@ -315,16 +315,16 @@ Task<void> Feed::copy_body(const Context& context, const format::Row& row) {
   co_return Result<void>();
 }
 
-/// Returns true if the body of `row` becomes a hole, because no store has the body or the working
-/// target keeps refusing it. The target's installer keeps trying.
+/// Returns true if the body of `row` becomes a hole, because its copies keep failing while both
+/// stores work. The target's installer keeps trying.
 bool Feed::gives_up(const format::Row& row, const Error& error) {
   constexpr int kMaxAttempts = 8;
   const Code code = error.code();
-  const bool is_refused = error.where().store == parts_.target.store().identity().url &&
-                          code != Code::no_space && code != Code::throttled &&
-                          code != Code::cancelled;
-  if (code != Code::not_found && code != Code::corrupted && !is_refused) return false;
-  if (is_refused) parts_.target.check_soon();
+  if (code == Code::no_space || code == Code::throttled || code == Code::cancelled) return false;
+  for (Member* const member : {&parts_.primary, &parts_.target}) {
+    if (!member->is_available()) return false;
+    if (code != Code::not_found) member->check_soon();
+  }
   return ++failed_copies_[row.body().id()] >= kMaxAttempts && is_committed(row);
 }
 

@@ -111,7 +111,8 @@ bool Leader::counts_on(const Feed& feed) const {
 
 bool Leader::is_recent(const Member& target, Duration max_lag) const {
   return std::ranges::any_of(feeds_, [&](const Feed& feed) {
-    return &feed.target() == &target && feed.complete_index() > 0 &&
+    return &feed.target() == &target &&
+           feed.complete_index() >= std::max(first_.index, last_protection_) &&
            feed.lag() - (world_.mono_now() - last_shipped_) <= max_lag;
   });
 }
@@ -190,9 +191,13 @@ Task<StagedBody> Leader::stage(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await wait_for_targets(context, mode));
   const Destination to{key, metadata, replica().new_id(key), is_current};
   const Need need = need_of(mode);
-  if (need.count == 0 || replica().stager().stays_inline(key, bytes))
-    co_return co_await replica().stage(context, to, bytes);
-  co_return co_await stage_at_once(context, to, bytes, need);
+  // No entry can follow once the epoch has ended, perhaps because this upload hangs.
+  const CancelScope in_epoch(context, stop_.token());
+  const bool is_alone = need.count == 0 || replica().stager().stays_inline(key, bytes);
+  Result<StagedBody> staged =
+      co_await (is_alone ? replica().stage(in_epoch.context(), to, bytes)
+                         : stage_at_once(in_epoch.context(), to, bytes, need));
+  co_return !staged && stop_.token().cancelled() ? fail(primary_has_moved()) : std::move(staged);
 }
 
 Task<StagedBody> Leader::stage_at_once(const Context& context, const Destination& to,
@@ -278,7 +283,10 @@ Task<std::uint64_t> Leader::write(const Context& context, Decision decision,
     Need targets = need_of(Mode::sync);
     std::erase_if(targets.feeds, [](const Feed* feed) { return !feed->is_in_sync(); });
     targets.count = targets.feeds.size();
-    std::ignore = co_await wait_for_copies(context, targets, index);
+    const Result<void> copied = co_await wait_for_copies(context, targets, index);
+    if (!copied && stop_.token().cancelled())
+      co_return fail(primary_has_moved().with(Outcome::unknown));
+    last_protection_ = std::max(last_protection_, index);
   }
   co_return index;
 }

@@ -68,7 +68,8 @@ class Leader {
   [[nodiscard]] const format::EpochRecord& record() const { return record_; }
   /// Returns the facts for a failover away from this primary.
   [[nodiscard]] LostPrimary as_lost() const;
-  /// Returns true if `target` lacks no entry that is more than `max_lag` older than the last one.
+  /// Returns true if `target` lacks no acknowledged protection, and no entry that is more than
+  /// `max_lag` older than the last one.
   [[nodiscard]] bool is_recent(const Member& target, Duration max_lag) const;
   /// Returns true if commits wait for `feed`'s target, or may do so.
   [[nodiscard]] bool counts_on(const Feed& feed) const;
@@ -111,7 +112,8 @@ class Leader {
   mutable std::list<Feed> feeds_;
   std::vector<Membership> memberships_;  ///< begins with the last committed one, if any
   std::uint64_t commit_ = 0;
-  std::size_t waiters_ = 0;  ///< for targets that no commit waits for
+  std::uint64_t last_protection_ = 0;  ///< the last acknowledged one, in `async` mode
+  std::size_t waiters_ = 0;            ///< for targets that no commit waits for
   std::uint64_t degraded_writes_ = 0;
   Replay replay_ = Replay::due;
   bool is_updating_ = false;

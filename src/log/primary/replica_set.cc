@@ -140,6 +140,18 @@ Task<void> ReplicaSet::await_readable(const Context& context) {
   co_return leader ? co_await leader->wait_for_first_commit(context) : Result<void>();
 }
 
+Task<void> ReplicaSet::wait_until_current(const Context& context, const Member& member) {
+  const std::shared_ptr<Leader> leader = leader_;
+  if (!leader) co_return fail(primary_has_moved());
+  if (&member == &leader->primary()) co_return Result<void>();
+  constexpr std::uint64_t kAnyBacklog = std::numeric_limits<std::uint64_t>::max();
+  GODWIT_CO_CHECK(co_await leader->wait_for(context, member, kAnyBacklog));
+  Journal& journal = member.replica()->journal();
+  const Position complete = journal.complete();
+  co_return co_await journal.wait_until(context,
+                                        [&] { return journal.applied().contains(complete); });
+}
+
 asio::awaitable<void> ReplicaSet::supervise(Context context) {
   while (context.check()) {
     const Result<void> acted = co_await act(context);

@@ -44,6 +44,9 @@ class ReplicaSet final : private Member::Group {
   /// Waits until a read of `primary` shows no write that a failover could undo, if that is
   /// possible.
   [[nodiscard]] Task<void> await_readable(const Context& context);
+  /// Waits until `member` is filled, and has applied the first entry of the present epoch.
+  /// Errors: unavailable without a leader; those of Leader::wait_for.
+  [[nodiscard]] Task<void> wait_until_current(const Context& context, const Member& member);
   /// Returns null between two epochs.
   [[nodiscard]] const Leader* current_leader() const { return leader_.get(); }
   /// Returns why there is no leader, or why no failover happens.

@@ -269,6 +269,10 @@ class Run {
     return lossy.empty() ? Duration::max() : lossy.front().time;
   }
 
+  [[nodiscard]] bool has_restored_store() const {
+    return amnesia_.has_struck() && !plan_.has(Ingredient::folder_deleted);
+  }
+
   [[nodiscard]] bool may_have_lost_writes() {
     return !failovers().empty() || !failovers(Cluster::kHomeGroup).empty();
   }
@@ -396,7 +400,9 @@ class Run {
     // Only a scan finds a body that a dead process has staged under its key's name.
     co_await outsider_.scan();
     co_await one_store_.until_settled();
-    if (auto violation = co_await one_store_.check_spares(nemesis_.crashes()))
+    // A snapshot is the state after a crash.
+    const std::size_t crashes = nemesis_.crashes() + (has_restored_store() ? 1 : 0);
+    if (auto violation = co_await one_store_.check_spares(crashes))
       violations_.push_back(*std::move(violation));
     if (dice.chance(60) && loses_data_dir) co_await nemesis_.replace_process();
     co_return co_await until_all_is_well();
@@ -510,7 +516,8 @@ class Run {
   /// Checks that nothing awaits review, unless an acknowledged write may have lost a conflict.
   asio::awaitable<void> check_reviews() {
     if (plan_.is_on_log()) {
-      if (may_have_lost_writes()) co_return;
+      // A restored store has objects that its log no longer explains.
+      if (may_have_lost_writes() || has_restored_store()) co_return;
       if (auto violation = co_await one_store_.check_reviews())
         violations_.push_back(*std::move(violation));
       co_return;
@@ -602,6 +609,9 @@ class Run {
     co_await outsider_.read_everything();
     co_await workload_.read_everything();
     if (plan_.is_on_log()) {
+      // A late request can change a plain object, as long as the status reports that doubt.
+      if (cluster_.nodes().front().replicas().status().in_doubt > 0)
+        co_await one_store_.until_settled();
       if (auto violation = co_await one_store_.check_plain_objects(disaster_.victims()))
         violations_.push_back(*std::move(violation));
     }
