@@ -52,6 +52,8 @@ class EpochEnds {
   /// Both functions return zeros for an empty log.
   [[nodiscard]] Position end() const { return empty() ? Position() : ends_.back(); }
   [[nodiscard]] std::uint64_t time() const { return empty() ? 0 : times_.back(); }
+  /// Returns the time at which the first epoch has ended, or has had its last entry so far.
+  [[nodiscard]] std::uint64_t first_time() const { return empty() ? 0 : times_.front(); }
   [[nodiscard]] bool contains(const Position& position) const {
     return log::contains(ends_, position);
   }

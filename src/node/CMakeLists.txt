@@ -7,7 +7,7 @@ godwit_add_library(node
           interface/callers.cc
           session/admin.cc session/objects.cc session/session.cc
           calls/call_codec.cc calls/call_server.cc calls/calls.cc calls/combine.cc
-          log_core/log_archive.cc log_core/log_group.cc
+          log_core/log_archive.cc log_core/log_group.cc log_core/log_upkeep.cc
           core/catalog_home.cc core/drain.cc core/failover_commands.cc core/inventory.cc
           core/membership.cc core/offline.cc core/open_group.cc core/parts.cc
           core/read_only_store.cc core/read_sources.cc core/settings.cc core/targets.cc

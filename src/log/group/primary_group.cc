@@ -9,6 +9,7 @@
 #include "log/decide/history.h"
 #include "log/group/listings.h"
 #include "log/group/status.h"
+#include "log/group/verifier.h"
 #include "log/group/versions.h"
 #include "replica/format/upload_state.h"
 #include "replica/format/version_key.h"
@@ -73,6 +74,7 @@ Task<std::unique_ptr<PrimaryGroup>> PrimaryGroup::open(const Context& context,
                std::bind_front(&PrimaryGroup::on_epoch, group.get()),
                std::bind_front(&PrimaryGroup::on_move, group.get())});
   group->loops_.spawn(group->maintain());
+  group->loops_.spawn(group->scrub_when_due());
   co_return group;
 }
 
@@ -375,6 +377,36 @@ asio::awaitable<void> PrimaryGroup::maintain() {
         options_.keep_versions > Duration() ? options_.keep_versions : kExpiryInterval;
     next_expiry = world_.mono_now() + std::min(kExpiryInterval, kept);
   } while (co_await has_work_.wait(background_, world_.mono_now() + kRecheckInterval));
+}
+
+asio::awaitable<void> PrimaryGroup::scrub_when_due() {
+  constexpr Duration kCheckInterval = std::chrono::seconds(30);
+  const WallTime opened = world_.wall_now();
+  while (co_await background_.sleep(kCheckInterval)) {
+    for (Member* const member : stores_->members()) {
+      const Duration interval = member->options().scrub_interval;
+      if (interval == Duration() || !member->is_available() || member->is_filling()) continue;
+      const Journal& journal = member->replica()->journal();
+      const WallTime last =
+          journal.notes().has_last_scrub()
+              ? WallTime(Duration(journal.notes().last_scrub().finished()))
+              : std::min(opened, HybridTime{journal.applied().first_time()}.wall());
+      if (world_.wall_now() >= last + interval)
+        failures_.record({"scrub", member->name()}, co_await scrub_now(*member));
+    }
+  }
+}
+
+Task<void> PrimaryGroup::scrub_now(Member& member) {
+  const RepairReport report = co_await scrub(background_, *stores_, member);
+  if (report.error) co_return fail(*report.error);
+  format::Notes change;
+  format::Scrub& done = *change.mutable_last_scrub();
+  done.set_finished(world_.wall_now().time_since_epoch().count());
+  done.set_objects(report.found.total);
+  done.set_bytes(report.found.bytes_read);
+  GODWIT_CO_CHECK(member.replica()->journal().note(change));
+  co_return Result<void>();
 }
 
 Task<void> PrimaryGroup::count_review_items() {

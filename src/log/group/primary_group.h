@@ -47,6 +47,7 @@ class PrimaryGroup final : public group::GroupInterface {
   asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
   Task<void> close() override;
 
+  [[nodiscard]] World& world() const { return world_; }
   [[nodiscard]] ReplicaSet& stores() { return *stores_; }
   /// Returns the replica of the present primary.
   [[nodiscard]] Replica& replica() const { return stores_->replica(); }
@@ -77,6 +78,8 @@ class PrimaryGroup final : public group::GroupInterface {
   [[nodiscard]] Result<RowFinder> finder_of(const std::string& key) const;
   [[nodiscard]] asio::awaitable<void> scan_where_due(const Context& context);
   [[nodiscard]] asio::awaitable<void> maintain();
+  [[nodiscard]] asio::awaitable<void> scrub_when_due();
+  [[nodiscard]] Task<void> scrub_now(Member& member);
   [[nodiscard]] Task<void> count_review_items();
   [[nodiscard]] Task<void> expire();
 

@@ -7,7 +7,9 @@ std::vector<Member*> ReadRouter::targets_for(const ReadOptions& options) {
   const ReadPreference preference = options.preference.value_or(preference_);
   if (preference == ReadPreference::primary && primary->is_readable()) return {};
   std::vector<Member*> order = stores_.members();
-  std::erase_if(order, [](const Member* member) { return !member->is_readable(); });
+  std::erase_if(order, [primary](const Member* member) {
+    return !member->is_readable() || (member != primary && !member->serves_reads());
+  });
   if (preference == ReadPreference::secondary || preference == ReadPreference::secondary_only) {
     std::erase(order, primary);
     if (!order.empty())

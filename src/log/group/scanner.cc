@@ -8,23 +8,47 @@ namespace {
 
 constexpr std::size_t kScannedRows = 1000;
 
-/// Returns the next keys of the catalog, each with the object that should have its name.
-Result<std::deque<ListEntry>> expected_objects(const CatalogRows& rows, const std::string& after) {
-  std::deque<ListEntry> objects;
-  std::vector<std::string> ids;
-  GODWIT_CHECK(rows.walk(format::OBJECT, "", after + '\0', [&](const format::Row& row) {
-    objects.push_back({.key = row.key(), .size = row.body().size()});
-    ids.push_back(row.body().id());
-    return kv::WalkStep{.stops = ids.size() == kScannedRows};
-  }));
-  for (std::size_t i = 0; i < ids.size(); ++i) {
-    GODWIT_TRY(const auto body, rows.locate(ids[i]));
-    if (body && body->has_name()) objects[i].etag = body->store_etag();
-  }
-  return objects;
+/// Returns true if the object of `name` is the one that the catalog expects there.
+Result<bool> is_expected(const CatalogRows& rows, const NameWalk::Name& name) {
+  if (!name.object || !name.row || name.object->etag.empty()) return false;
+  GODWIT_TRY(const auto body, rows.locate(name.row->body().id()));
+  return body && body->has_name() && body->store_etag() == name.object->etag &&
+         body->size() == name.object->size;
+}
+
+template <class T>
+T take_front(std::deque<T>& queue) {
+  T front = std::move(queue.front());
+  queue.pop_front();
+  return front;
 }
 
 }  // namespace
+
+Task<std::vector<NameWalk::Name>> NameWalk::next(const Context& context) {
+  if (objects_.empty()) {
+    GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing_.next(context));
+    objects_.assign(page.begin(), page.end());
+  }
+  if (rows_.empty()) {
+    const RowKey after{.key = cursor_};
+    GODWIT_CO_TRY(const auto page, co_await catalog_.scan(context, prefix_, after, kScannedRows));
+    rows_.assign(page.begin(), page.end());
+  }
+  // The merge ends with either page, because the next page of that side may have earlier keys.
+  const bool has_objects = !objects_.empty();
+  const bool has_rows = !rows_.empty();
+  std::vector<Name> names;
+  while (has_objects != objects_.empty() && has_rows != rows_.empty() &&
+         (has_objects || has_rows)) {
+    const bool is_listed = has_objects && (!has_rows || objects_[0].key <= rows_[0].key());
+    const bool is_known = has_rows && (!has_objects || rows_[0].key() <= objects_[0].key);
+    Name& name = names.emplace_back(cursor_ = is_listed ? objects_[0].key : rows_[0].key());
+    if (is_listed) name.object = take_front(objects_);
+    if (is_known) name.row = take_front(rows_);
+  }
+  co_return names;
+}
 
 asio::awaitable<ScanReport> Scanner::scan(const Context& context) {
   const MonoTime begun = context.world().mono_now();
@@ -38,41 +62,30 @@ asio::awaitable<ScanReport> Scanner::scan(const Context& context) {
 }
 
 Task<void> Scanner::compare(const Context& context, ScanReport& report) {
-  PlainListing listing(store_, "");
-  std::deque<ListEntry> found;
-  std::deque<ListEntry> expected;
-  std::string cursor;
-  for (bool has_found = true, has_expected = true; has_found || has_expected;) {
-    if (found.empty()) {
-      GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing.next(context));
-      found.assign(page.begin(), page.end());
-    }
-    if (expected.empty()) {
-      GODWIT_CO_TRY(expected,
-                    co_await replica_.catalog().read(context, [&](const CatalogRows& rows) {
-                      return expected_objects(rows, cursor);
-                    }));
-    }
-    has_found = !found.empty();
-    has_expected = !expected.empty();
-    // Merge the two pages until either page ends.
+  NameWalk walk(store_, replica_.catalog());
+  while (true) {
+    GODWIT_CO_TRY(const std::vector<NameWalk::Name> names, co_await walk.next(context));
+    if (names.empty()) break;
+    report.total += names.size();
+    using Unexpected = std::vector<const NameWalk::Name*>;
+    const auto find_unexpected = [&names](const CatalogRows& rows) -> Result<Unexpected> {
+      Unexpected found;
+      for (const NameWalk::Name& name : names) {
+        GODWIT_TRY(const bool is_known, is_expected(rows, name));
+        if (!is_known) found.push_back(&name);
+      }
+      return found;
+    };
+    GODWIT_CO_TRY(const Unexpected unexpected,
+                  co_await replica_.catalog().read(context, find_unexpected));
     std::vector<std::string> differing;
-    while (has_found != found.empty() && has_expected != expected.empty() &&
-           (has_found || has_expected)) {
-      const bool is_found = has_found && (!has_expected || found[0].key <= expected[0].key);
-      const bool is_expected = has_expected && (!has_found || expected[0].key <= found[0].key);
-      cursor = (is_found ? found : expected)[0].key;
-      const bool is_same = is_found && is_expected && found[0].size == expected[0].size &&
-                           !found[0].etag.empty() && found[0].etag == expected[0].etag;
-      if (!is_same && (!is_found || has_settled(context.world(), cursor, found[0].modified)))
-        differing.push_back(cursor);
-      if (is_found) found.pop_front();
-      if (is_expected) expected.pop_front();
-      ++report.total;
+    for (const NameWalk::Name* const name : unexpected) {
+      if (!name->object || has_settled(context.world(), name->key, name->object->modified))
+        differing.push_back(name->key);
     }
     GODWIT_CO_CHECK(co_await inspect(context, differing, report));
   }
-  omissions_ = {listing.left_out(), listing.unreadable()};
+  omissions_ = {walk.listing().left_out(), walk.listing().unreadable()};
   co_return Result<void>();
 }
 

@@ -5,6 +5,33 @@
 
 namespace godwit::log {
 
+/// Merges the plain objects of a store with the current rows of a catalog, in the order of the
+/// keys.
+class NameWalk {
+ public:
+  struct Name {
+    std::string key;
+    std::optional<ListEntry> object = {};
+    OptionalRow row = {};
+  };
+
+  /// The store and the catalog must outlive this object.
+  NameWalk(Store& store, Catalog& catalog, std::string prefix = {})
+      : listing_(store, "", prefix), catalog_(catalog), prefix_(std::move(prefix)) {}
+
+  /// Returns the next names, and none at the end. Errors: the store's and the catalog's.
+  [[nodiscard]] Task<std::vector<Name>> next(const Context& context);
+  [[nodiscard]] const PlainListing& listing() const { return listing_; }
+
+ private:
+  PlainListing listing_;
+  Catalog& catalog_;
+  const std::string prefix_;
+  std::deque<ListEntry> objects_;
+  std::deque<format::Row> rows_;
+  std::string cursor_;
+};
+
 /// Finds the changes of other programs, and has the installer inspect those names.
 /// Thread safety: engine executor only; calls may run concurrently.
 class Scanner {

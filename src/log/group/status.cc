@@ -73,6 +73,16 @@ void add_progress(const Feed& feed, const Leader& leader, TargetStatus& status) 
   status.writes_at_risk = holds_commits ? 0 : feed.backlog();
 }
 
+void add_scrub(const Member& member, GroupStatus& group) {
+  if (member.replica() == nullptr) return;
+  const format::Scrub& last = member.replica()->journal().notes().last_scrub();
+  const Installer::Damage& damage = member.replica()->installer().damage();
+  ScrubStatus status{member.name(), std::nullopt,    last.objects(),
+                     last.bytes(),  damage.repaired, damage.remaining.size()};
+  if (last.has_finished()) status.finished = WallTime(Duration(last.finished()));
+  if (status != ScrubStatus{member.name()}) group.scrubs.push_back(std::move(status));
+}
+
 }  // namespace
 
 GroupStatus status_of(World& world, ReplicaSet& stores) {
@@ -90,6 +100,7 @@ GroupStatus status_of(World& world, ReplicaSet& stores) {
   status.in_doubt = primary.replica()->installer().doubts();
   if (primary.fault() != nullptr) status.primary_error = primary.fault()->to_string();
   for (const Member* const member : stores.members()) {
+    add_scrub(*member, status);
     if (member != &primary) status.targets.push_back(status_of_target(*member, status));
   }
   const std::optional<Error>& obstacle = stores.obstacle();

@@ -340,9 +340,12 @@ Task<PutResult> Bodies::copy_pieces(const Context& context, std::span<const Piec
 Task<PutResult> Bodies::stream(const Context& context, const GetResult& source,
                                const std::string& to, const PutOptions& options) {
   const Bytes size = source.info.size;
+  ObservedBody observed(*source.body, [this] { ++streamed_; });
+  // A small body stays as it is, so that the store can send it again.
+  Body* const bytes = size > kMiB ? &observed : source.body.get();
   if (size <= store_.capabilities().max_put_size)
-    co_return co_await store_.put(context, to, {source.body.get(), size}, options);
-  transfer::PrefetchedBody body{.rest = {.body = source.body.get(), .size = size}};
+    co_return co_await store_.put(context, to, {bytes, size}, options);
+  transfer::PrefetchedBody body{.rest = {.body = bytes, .size = size}};
   co_return co_await transfer::put_body(context, store_, to, body, options);
 }
 

@@ -29,6 +29,23 @@ inline constexpr std::size_t kSpareStemSize = kSpareKeys.size() + 51;
 /// Returns true if `object`, which has the key's own name, holds `body`.
 [[nodiscard]] bool holds(const ObjectInfo& object, const format::Location& body);
 
+/// Reports the progress of a long copy.
+class ObservedBody final : public Body {
+ public:
+  /// `source` must outlive this object.
+  ObservedBody(Body& source, std::function<void()> on_read)
+      : source_(source), on_read_(std::move(on_read)) {}
+
+  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override {
+    on_read_();
+    return source_.read(into);
+  }
+
+ private:
+  Body& source_;
+  const std::function<void()> on_read_;
+};
+
 /// Owns the object of a staged body, and has that object deleted unless the catalog takes over.
 class StagedObject {
  public:
@@ -119,6 +136,8 @@ class Bodies {
   /// Writes the whole object `source` to the name `to`.
   [[nodiscard]] Task<PutResult> stream(const Context& context, const GetResult& source,
                                        const std::string& to, const PutOptions& options);
+  /// Returns a number that grows while `stream` makes progress.
+  [[nodiscard]] std::uint64_t streamed() const { return streamed_; }
 
  private:
   class PiecesBody;
@@ -145,6 +164,7 @@ class Bodies {
   Catalog& catalog_;
   const RunId run_;
   std::uint64_t spares_ = 0;
+  std::uint64_t streamed_ = 0;
   std::set<std::string> unrecorded_;
   std::multimap<MonoTime, std::string> discarded_;
   std::vector<Pieces::weak_type> pins_;

@@ -19,8 +19,8 @@ std::string_view body_id_in(const OptionalRow& row) {
 
 }  // namespace
 
-PlainListing::PlainListing(Store& store, const std::string& after) {
-  ListOptions range{.start_after = after, .end_before = std::string(kOwnKeys)};
+PlainListing::PlainListing(Store& store, const std::string& after, const std::string& prefix) {
+  ListOptions range{.prefix = prefix, .start_after = after, .end_before = std::string(kOwnKeys)};
   range.left_out = [this](const std::string&, std::string_view) { ++left_out_; };
   range.unreadable = [this](const std::string&, std::string_view) { ++unreadable_; };
   if (after < kOwnKeys) ranges_.push_back(store.list(range));

@@ -16,7 +16,7 @@ namespace godwit::log {
 /// Lists a store's objects after the key `after`, without godwit's own.
 class PlainListing final : public Listing {
  public:
-  PlainListing(Store& store, const std::string& after);
+  PlainListing(Store& store, const std::string& after, const std::string& prefix = {});
   [[nodiscard]] Task<std::vector<ListEntry>> next(const Context& context) override;
 
   /// Returns the number of names so far that are no objects, and that could not be read.

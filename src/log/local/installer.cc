@@ -68,6 +68,7 @@ class Installer::Pass {
         installer_.options_.has_other_writers || next_install_step(recorded) == InstallStep::fetch;
     is_seen_ = is_settled() && (is_installed(recorded) || !may_differ);
     while (true) {
+      if (is_seen_ && !stranger_) GODWIT_CO_CHECK(co_await repair_damage());
       const NameFacts facts = gather_facts();
       if (is_installed(facts)) installer_.mark_installed(key_, change);
       const InstallStep step = next_install_step(facts);
@@ -386,6 +387,24 @@ class Installer::Pass {
     });
   }
 
+  Task<void> repair_damage() {
+    std::set<std::string>& damaged = installer_.work_.at(key_).damaged;
+    for (const std::string& id : std::set(damaged)) {
+      Location* const body = find_body([&id](const Location& each) { return each.id() == id; });
+      if (body != nullptr && body->role() != Location::OBSOLETE) {
+        const Result<void> filled = co_await fill(*body);
+        parts_.failures.report({"repair an object", parts_.store.identity().url}, filled);
+        if (filled && body == current() && body->has_name()) GODWIT_CO_CHECK(co_await replace());
+        if (filled) context_.world().mark("a damaged body is repaired");
+        Damage& damage = installer_.damage_;
+        filled ? void(damage.remaining.erase(id)) : void(damage.remaining.insert(id));
+        damage.repaired += filled ? 1 : 0;
+      }
+      damaged.erase(id);
+    }
+    co_return Result<void>();
+  }
+
   /// Gives `body` the spare object that `write` creates.
   Task<void> write_spare(Location& body, std::function<Task<PutResult>(const std::string&)> write) {
     const std::string name = parts_.bodies.new_spare(body.id());
@@ -498,6 +517,7 @@ class Installer::Pass {
     for (Location& body : state_.bodies) {
       if (body.role() != Location::OBSOLETE || needed_parts.contains(body.id())) continue;
       release(body);
+      installer_.damage_.remaining.erase(body.id());
       if (may_forget(facts)) forgotten.push_back(body);
     }
     if (!state_.bodies.empty()) GODWIT_CO_CHECK(co_await save(forgotten));
@@ -594,6 +614,7 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
   parts_.failures.record({"install objects", parts_.store.identity().url}, next);
   if (next || next.error().code() == Code::no_space) is_store_full_ = !next;
   if (next && !refused_.contains(key)) work.failures = 0;
+  if (next) work.passed = change;
   if (!next) {
     ++work.failures;
     // The catalog may have missed the effect of a request.
@@ -628,6 +649,16 @@ void Installer::suspect(const Location& body) {
   doubt(body.key(), world_.mono_now());
   revisit(body.key());
   work_.at(body.key()).suspects.insert(body.id());
+}
+
+void Installer::repair(const Location& body) {
+  suspect(body);
+  work_.at(body.key()).damaged.insert(body.id());
+}
+
+bool Installer::is_busy_with(const std::string& key) const {
+  const auto work = work_.find(key);
+  return work != work_.end() && work->second.passed < work->second.changed;
 }
 
 void Installer::inherit(const std::string& key) {
@@ -699,7 +730,7 @@ void Installer::retry_refusals() {
 
 void Installer::mark_installed(const std::string& key, std::uint64_t change) {
   Work& work = work_.at(key);
-  work.installed = change;
+  installs_ += std::exchange(work.installed, change) != change ? 1 : 0;
   if (work.changed == change) not_installed_.erase(key);
   changed_.notify_all();
 }
@@ -784,6 +815,28 @@ Task<void> Installer::wait_until_installed(const Context& context, const std::st
   const std::uint64_t change = not_installed_.contains(key) ? work_.at(key).changed : 0;
   co_return co_await wait_until(
       context, [&] { return !not_installed_.contains(key) || work_.at(key).installed >= change; });
+}
+
+Task<void> Installer::wait_until_done(const Context& context, const std::string& key) {
+  const std::uint64_t change = changes_;
+  co_return co_await wait_until(
+      context, [&] { return !is_busy_with(key) || work_.at(key).passed >= change; });
+}
+
+Task<void> Installer::catch_up(const Context& context, Duration patience) {
+  const std::uint64_t goal = changes_;
+  for (const std::string& key : std::set(not_installed_)) {
+    const auto is_installed = [&] {
+      return !not_installed_.contains(key) || work_.at(key).installed >= goal;
+    };
+    while (!is_installed()) {
+      // Other keys may be ahead in the queue, and one large copy may take long.
+      const std::uint64_t before = progress();
+      const Result<void> waited = co_await wait_until(context.with_timeout(patience), is_installed);
+      if (!waited && (!context.check() || progress() == before)) co_return waited;
+    }
+  }
+  co_return Result<void>();
 }
 
 Task<void> Installer::wait_for_backlog(const Context& context, std::size_t max_keys) {

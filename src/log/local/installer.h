@@ -73,6 +73,8 @@ class Installer {
   void doubt(const std::string& key, MonoTime late_until = {});
   /// Schedules the key of a body whose copies may be gone.
   void suspect(const format::Location& body);
+  /// Replaces the copies of a damaged body by one from another store, if possible.
+  void repair(const format::Location& body);
   /// Schedules a key that an earlier process may have installed, wholly or in part.
   void inherit(const std::string& key);
   /// Records that a request has just failed. Returns the time until which it can take effect.
@@ -113,6 +115,11 @@ class Installer {
   /// Waits until a program that reads the store finds the applied state of `key`, or the store has
   /// refused that name.
   [[nodiscard]] Task<void> wait_until_installed(const Context& context, const std::string& key);
+  /// Waits until `is_busy_with(key)` is false.
+  [[nodiscard]] Task<void> wait_until_done(const Context& context, const std::string& key);
+  /// Waits until all changes so far are installed. Errors: also timed_out after `patience` without
+  /// an install.
+  [[nodiscard]] Task<void> catch_up(const Context& context, Duration patience);
   /// Waits until at most `max_keys` keys are not installed.
   [[nodiscard]] Task<void> wait_for_backlog(const Context& context, std::size_t max_keys);
   /// Waits until all work is done that needs no further waiting.
@@ -130,6 +137,14 @@ class Installer {
   [[nodiscard]] bool is_store_full() const { return is_store_full_; }
   /// Returns true if reads of `key` may come from a spare, and so not notice another object.
   [[nodiscard]] bool has_work_for(const std::string& key) const { return work_.contains(key); }
+  /// Returns true until a pass over the last change of `key` has ended, at best with a refusal.
+  [[nodiscard]] bool is_busy_with(const std::string& key) const;
+  /// The bodies whose repair has failed, by ID, and the number of successful repairs.
+  struct Damage {
+    std::set<std::string> remaining;
+    std::uint64_t repaired = 0;
+  };
+  [[nodiscard]] const Damage& damage() const { return damage_; }
   [[nodiscard]] bool is_in_doubt(const std::string& key) const { return doubts_.contains(key); }
   /// Returns the number of keys whose plain objects a late request can still change, apart from
   /// the refused keys.
@@ -144,11 +159,13 @@ class Installer {
     std::uint64_t changed = 0;    ///< the number of the key's last change
     std::uint64_t written = 0;    ///< the last change that comes from an entry
     std::uint64_t installed = 0;  ///< the last change that the plain object reflects
+    std::uint64_t passed = 0;     ///< the last change whose pass has ended without an error
     std::optional<MonoTime> due;
     int failures = 0;  ///< of passes, since the last complete one
     std::optional<WallTime> refused_since;
     bool is_awaited = false;
     std::set<std::string> suspects;  ///< the IDs of further bodies to examine
+    std::set<std::string> damaged;   ///< those of them that await their repair
     /// A body that may have the key's name, although the catalog does not know that yet.
     std::optional<format::Location> abandoned;
   };
@@ -161,6 +178,7 @@ class Installer {
   [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
   [[nodiscard]] Task<void> delete_spares(const Context& context);
   [[nodiscard]] asio::awaitable<void> watch_tenure(Context context);
+  [[nodiscard]] std::uint64_t progress() const { return installs_ + parts_.bodies.streamed(); }
   void mark_installed(const std::string& key, std::uint64_t change);
   void set_due(const std::string& key, Work& work, MonoTime due);
   /// Takes the name of `key`, and waits for the end of a pause.
@@ -177,6 +195,7 @@ class Installer {
   std::set<std::string> not_installed_;
   std::map<std::string, MonoTime> doubts_;  ///< with the time of the last possible late request
   std::map<std::string, Refusal> refused_;
+  Damage damage_;
   std::map<std::string, Pin> pins_;  ///< by ID
   KeyLocks names_;  ///< held by a pass, an inspection, or a body that is staged under its name
   std::multiset<std::string> inspected_;
@@ -187,6 +206,7 @@ class Installer {
   ConditionVariable changed_;
   ConditionVariable has_work_;
   std::uint64_t changes_ = 0;
+  std::uint64_t installs_ = 0;
   std::uint64_t unsure_requests_ = 0;  ///< failed with an unknown outcome
   std::uint64_t flushed_ = 0;          ///< their number at the last Store::flush
   std::size_t active_ = 0;

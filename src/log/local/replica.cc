@@ -29,6 +29,32 @@ Error blame_store(Error error) {
   return Error(Code::unavailable, error.message()).caused_by(error).at(error.where());
 }
 
+/// Continues from another source, once, when the first one turns out to be damaged.
+class ResumingBody final : public Body {
+ public:
+  using Resume = std::function<Task<GetResult>(ByteRange rest, Error damage)>;
+
+  ResumingBody(std::unique_ptr<Body> source, ByteRange range, Resume resume)
+      : source_(std::move(source)), rest_(range), resume_(std::move(resume)) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    Result<std::size_t> count = co_await source_->read(into);
+    if (!count && count.error().code() == Code::corrupted && resume_ && rest_.size > 0) {
+      const Resume resume = std::exchange(resume_, nullptr);
+      GODWIT_CO_TRY(GetResult other, co_await resume(rest_, std::move(count).error()));
+      source_ = std::move(other.body);
+      count = co_await source_->read(into);
+    }
+    rest_ = {rest_.offset + count.value_or(0), rest_.size - count.value_or(0)};
+    co_return count;
+  }
+
+ private:
+  std::unique_ptr<Body> source_;
+  ByteRange rest_;
+  Resume resume_;
+};
+
 }  // namespace
 
 Replica::Replica(World& world, Resources resources, const ReplicaOptions& options, Marker marker)
@@ -314,6 +340,13 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
     }
     Result<GetResult> own = no_such_object();
     if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
+    if (!own && own.error().code() == Code::corrupted) installer_->repair(body);
+    if (own) {
+      const ByteRange whole{0, body.size()};
+      own->body = std::make_unique<ResumingBody>(
+          std::move(own->body), resolve_range({.range = range}, body.size()).value_or(whole),
+          std::bind_front(&Replica::resume, this, context, row.body(), body));
+    }
     co_return co_await or_elsewhere(context, std::move(own), row, body, range);
   };
   GODWIT_CO_TRY(Object object, co_await read(context, std::move(find), open));
@@ -322,6 +355,16 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
   GODWIT_CO_TRY(const ByteRange part, resolve_range({.range = range}, value.size()));
   object.content.body = std::make_unique<MemoryBody>(value.substr(part.offset, part.size));
   co_return object;
+}
+
+/// Opens the `rest` of a read that has met `damage`, at another store.
+Task<GetResult> Replica::resume(Context context, format::Body content, Location body,
+                                ByteRange rest, Error damage) {
+  installer_->repair(body);
+  if (resources_.others == nullptr) co_return fail(std::move(damage));
+  world_.mark("a read continues at another store");
+  Result<GetResult> other = co_await resources_.others->open(context, content, rest);
+  co_return other ? std::move(other) : fail(std::move(damage));
 }
 
 Task<Replica::Object> Replica::head(const Context& context, RowFinder find) {

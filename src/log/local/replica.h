@@ -132,6 +132,8 @@ class Replica {
   [[nodiscard]] Task<void> find_new_spares(const Context& context, const std::string& first);
   [[nodiscard]] asio::awaitable<void> discard_late_spares(std::string first);
   [[nodiscard]] asio::awaitable<void> finish_adoption(Context context);
+  [[nodiscard]] Task<GetResult> resume(Context context, format::Body content, format::Location body,
+                                       ByteRange rest, Error damage);
   [[nodiscard]] bool may_have(const format::Location& body) const;
   [[nodiscard]] Task<GetResult> or_elsewhere(const Context& context, Result<GetResult> own,
                                              const format::Row& row, const format::Location& body,

@@ -302,7 +302,12 @@ Task<void> Feed::copy_body(const Context& context, const format::Row& row) {
   if (!found) found = co_await primary().open_body(context, body, std::nullopt);
   GODWIT_CO_TRY(const GetResult source, std::move(found));
   const bool fits_one_put = body.size() <= target.store().capabilities().max_put_size;
-  const transfer::Incoming incoming{.body = source.body.get(),
+  // A copy that is repeated makes no progress, however many bytes it moves.
+  const bool is_first = !failed_copies_.contains(body.id());
+  ObservedBody observed(*source.body, [&] {
+    if (is_first) last_progress_ = world_.mono_now();
+  });
+  const transfer::Incoming incoming{.body = &observed,
                                     .size = body.size(),
                                     .s3_etag = true,
                                     .may_buffer = body.size() <= kMiB || !fits_one_put};
@@ -320,12 +325,13 @@ Task<void> Feed::copy_body(const Context& context, const format::Row& row) {
 bool Feed::gives_up(const format::Row& row, const Error& error) {
   constexpr int kMaxAttempts = 8;
   const Code code = error.code();
+  int& failures = failed_copies_[row.body().id()];
   if (code == Code::no_space || code == Code::throttled || code == Code::cancelled) return false;
   for (Member* const member : {&parts_.primary, &parts_.target}) {
     if (!member->is_available()) return false;
     if (code != Code::not_found) member->check_soon();
   }
-  return ++failed_copies_[row.body().id()] >= kMaxAttempts && is_committed(row);
+  return ++failures >= kMaxAttempts && is_committed(row);
 }
 
 /// Ends the initial sync once the target has every body that any store has.

@@ -333,12 +333,14 @@ Task<void> Leader::wait_for_first_commit(const Context& context) {
   co_return context.check();
 }
 
-Task<void> Leader::wait_for(const Context& context, const Member& target,
-                            std::uint64_t max_backlog) {
+Task<void> Leader::wait_for(const Context& context, const Member& target, std::uint64_t max_backlog,
+                            std::uint64_t index) {
   const Feed& feed =
       *std::ranges::find(feeds_, &target, [](const Feed& each) { return &each.target(); });
   const auto is_near = [&] {
-    return feed.complete_index() > 0 && feed.backlog() <= max_backlog && !target.is_filling();
+    return feed.complete_index() > 0 &&
+           (feed.backlog() <= max_backlog || feed.complete_index() >= index) &&
+           !target.is_filling();
   };
   ++waiters_;
   update();

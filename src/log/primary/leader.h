@@ -51,10 +51,11 @@ class Leader {
                                                 std::uint64_t index, Mode mode);
   /// Waits for a moment, if a commit can soon confirm the entries that this epoch has inherited.
   [[nodiscard]] Task<void> wait_for_first_commit(const Context& context);
-  /// Waits until `target` is filled, and lacks at most `max_backlog` entries. Errors: also
-  /// unavailable if the target is unavailable or has stalled.
+  /// Waits until `target` is filled, and lacks at most `max_backlog` entries or has the entry
+  /// `index`. Errors: also unavailable if the target is unavailable or has stalled.
   [[nodiscard]] Task<void> wait_for(const Context& context, const Member& target,
-                                    std::uint64_t max_backlog = 0);
+                                    std::uint64_t max_backlog = 0,
+                                    std::uint64_t index = Journal::kEverything);
 
   /// Waits until the reachable targets' diverged writes have been replayed, if that is automatic.
   [[nodiscard]] Task<void> wait_for_replay(const Context& context);

@@ -14,6 +14,7 @@ struct MemberOptions {
   Duration sync_timeout = std::chrono::seconds(30);
   Duration check_interval = std::chrono::seconds(30);  ///< of a working store
   Duration check_timeout = std::chrono::seconds(5);
+  Duration scrub_interval{};  ///< 0: never
 };
 
 /// One store of a group, which may be unreachable. Opens the store's replica as soon as possible,
@@ -42,6 +43,7 @@ class Member final : private OtherStores {
   /// Switches between frequent checks of the store and the configured interval.
   void set_check_interval(std::optional<Duration> interval);
   void set_paused(bool is_paused);
+  void set_serves_reads(bool serves_reads) { serves_reads_ = serves_reads; }
 
   [[nodiscard]] const std::string& name() const { return options_.replica.store; }
   [[nodiscard]] const MemberOptions& options() const { return options_; }
@@ -53,6 +55,8 @@ class Member final : private OtherStores {
   /// Returns true until the first attempt to open the store has ended.
   [[nodiscard]] bool is_opening() const { return !replica_ && last_check_.has_value(); }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
+  /// Returns false if an operator has taken this target out of the read preferences.
+  [[nodiscard]] bool serves_reads() const { return serves_reads_; }
   /// Returns why the store takes no entries now, or null.
   [[nodiscard]] const Error* fault() const;
   [[nodiscard]] bool is_available() const { return replica_ && fault() == nullptr && !is_paused_; }
@@ -101,6 +105,7 @@ class Member final : private OtherStores {
   Duration latency_{};
   std::optional<Duration> check_interval_;
   bool is_paused_ = false;
+  bool serves_reads_ = true;
   ConditionVariable is_due_;
 };
 

@@ -105,6 +105,12 @@ Result<Member*> ReplicaSet::find(const std::string& name) {
   return &*found;
 }
 
+Result<Member*> ReplicaSet::find_target(const std::string& name) {
+  GODWIT_TRY(Member* const member, find(name));
+  if (member == primary_) return fail(Code::not_found, "the primary is no target");
+  return member;
+}
+
 void ReplicaSet::on_change(Member& member) {
   if (leader_) leader_->update();
   // The progress of a journal concerns only the leader.
@@ -454,23 +460,30 @@ Task<void> ReplicaSet::lead(const Context& context, Member& primary, format::Epo
   co_return Result<void>();
 }
 
+Task<void> ReplicaSet::catch_up(const Context& context, Member& member) {
+  const std::shared_ptr<Leader> leader = leader_;
+  if (!leader) co_return fail(obstacle_.value_or(primary_has_moved()));
+  const Position goal = leader->primary().replica()->journal().applied().end();
+  if (&member != &leader->primary())
+    GODWIT_CO_CHECK(co_await leader->wait_for(context, member, 0, goal.index));
+  if (const Error* const fault = member.fault()) co_return fail(*fault);
+  Journal& journal = member.replica()->journal();
+  const Duration patience = member.options().sync_timeout;
+  const auto is_applied = [&] {
+    return journal.applied().contains(goal) || !leader->check_targets(policy().mode);
+  };
+  GODWIT_CO_CHECK(co_await journal.wait_until(context.with_timeout(patience), is_applied));
+  co_return co_await member.replica()->installer().catch_up(context, patience);
+}
+
 asio::awaitable<void> ReplicaSet::drain(const Context& context) {
   const std::shared_ptr<Leader> leader = leader_;
   if (!leader) co_return;
-  std::ignore = co_await leader->wait_for_replay(context);
+  std::ignore = co_await leader->wait_for_replay(context.with_timeout(kReplayPatience));
   if (leader->check_targets(policy().mode))
     std::ignore = co_await replica().sequencer().drain(context);
-  for (Member* const member : members()) {
-    if (member != &leader->primary() && !co_await leader->wait_for(context, *member)) continue;
-    if (!member->is_available()) continue;
-    Journal& journal = member->replica()->journal();
-    const auto is_applied = [&] {
-      return journal.unapplied() == 0 || !leader->check_targets(policy().mode);
-    };
-    if (co_await journal.wait_until(context.with_timeout(member->options().sync_timeout),
-                                    is_applied))
-      std::ignore = co_await member->replica()->installer().wait_for_backlog(context, 0);
-  }
+  // The status shows what remains.
+  for (Member* const member : members()) std::ignore = co_await catch_up(context, *member);
 }
 
 asio::awaitable<void> ReplicaSet::close(const Context& context) {

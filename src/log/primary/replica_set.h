@@ -56,8 +56,9 @@ class ReplicaSet final : private Member::Group {
   [[nodiscard]] Member& primary() { return *primary_; }
   [[nodiscard]] Replica& replica() { return *primary_->replica(); }
   [[nodiscard]] std::vector<Member*> members() override;
-  /// Errors: not_found.
+  /// Errors of both calls: not_found.
   [[nodiscard]] Result<Member*> find(const std::string& name);
+  [[nodiscard]] Result<Member*> find_target(const std::string& name);
   /// Returns the number of switchovers and failovers in the group's life.
   [[nodiscard]] std::uint32_t moves() const { return moves_; }
   [[nodiscard]] const Policy& policy() const { return options_.policy; }
@@ -68,6 +69,9 @@ class ReplicaSet final : private Member::Group {
   [[nodiscard]] bool is_failover_paused() const { return is_failover_paused_; }
   [[nodiscard]] std::optional<WallTime> last_failover() const;
 
+  /// Waits until `member` has installed all entries so far. Errors: those of `wait_until_current`;
+  /// timed_out if the installs stall.
+  [[nodiscard]] Task<void> catch_up(const Context& context, Member& member);
   /// Waits until each working store has installed all entries so far, or until `context` ends.
   [[nodiscard]] asio::awaitable<void> drain(const Context& context);
   /// Gives the working stores until the end of `context` to finish their installs, and closes the

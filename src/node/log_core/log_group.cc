@@ -1,6 +1,7 @@
 #include "node/log_core/log_group.h"
 
 #include "node/log_core/log_archive.h"
+#include "node/log_core/log_upkeep.h"
 
 namespace godwit::node {
 namespace {
@@ -24,7 +25,11 @@ class LogRoles final : public Targets, public Failover, public OtherNodes {
   Task<void> resume(const Context&, Name target) override { co_return set_paused(target, false); }
   Result<void> set_workers(Name, std::size_t) override { return not_built(); }
   Result<void> set_remote(const GroupConfig&) override { return not_built(); }
-  Result<void> set_reads_suspended(Name, bool) override { return not_built(); }
+  Result<void> set_reads_suspended(Name target, bool is_suspended) override {
+    GODWIT_TRY(log::Member* const member, stores_.find_target(target));
+    member->set_serves_reads(!is_suspended);
+    return {};
+  }
   Task<void> add(const Context&, const StoreConfig&) override { return refuse(); }
   Task<void> remove(const Context&, Name) override { return refuse(); }
   Result<void> retire(Name) override { return not_built(); }
@@ -59,65 +64,12 @@ class LogRoles final : public Targets, public Failover, public OtherNodes {
 
  private:
   Result<void> set_paused(Name target, bool is_paused) {
-    GODWIT_TRY(log::Member* const member, stores_.find(target));
-    if (member == &stores_.primary()) return fail(Code::not_found, "the primary is no target");
+    GODWIT_TRY(log::Member* const member, stores_.find_target(target));
     member->set_paused(is_paused);
     return {};
   }
 
   log::ReplicaSet& stores_;
-};
-
-class LogUpkeep final : public Upkeep {
- public:
-  explicit LogUpkeep(log::PrimaryGroup& group) : group_(group) {}
-
-  Task<ExternalChange> import_change(const Context& context, const std::string& key,
-                                     const ChangeHint& hint) override {
-    return group_.scanner_of(group_.stores().primary()).import_change(context, key, hint);
-  }
-  asio::awaitable<ScanReport> scan(const Context& context) override {
-    return group_.scanner_of(group_.stores().primary()).scan(context);
-  }
-  Task<std::vector<ObjectLocation>> locate(const Context& context,
-                                           const std::string& key) override {
-    const log::RowKey row{.key = key};
-    GODWIT_CO_TRY(const log::OptionalRow current,
-                  co_await group_.replica().catalog().find(context, row));
-    std::vector<ObjectLocation> locations;
-    for (const log::Member* const member : group_.stores().members()) {
-      ObjectLocation& location = locations.emplace_back(
-          member->name(), member->options().replica.region, CopyState::missing);
-      if (!current || member->replica() == nullptr) continue;
-      GODWIT_CO_TRY(const auto body,
-                    co_await member->replica()->catalog().locate(context, current->body().id()));
-      if (body && log::has_place(*body)) location.state = CopyState::current;
-    }
-    std::ranges::sort(locations, {}, &ObjectLocation::store);
-    co_return locations;
-  }
-  Task<SyncAllReport> sync(const Context&, const std::string&, const ProgressSink&) override {
-    if (group_.stores().members().size() > 1) co_return not_built();
-    co_return SyncAllReport();
-  }
-  asio::awaitable<void> expire_copies(const Context&, Duration) override { co_return; }
-
-  Task<RepairReport> verify(const Context&, const std::string&, const VerifyOptions&,
-                            const FindingSink&) override {
-    return refuse<RepairReport>();
-  }
-  Task<RepairReport> repair(const Context&, const std::string&, const RepairOptions&,
-                            const FindingSink&) override {
-    return refuse<RepairReport>();
-  }
-  Task<std::uint64_t> begin_job(const Context&, const std::string&, Priority) override {
-    return refuse<std::uint64_t>();
-  }
-  Result<JobStatus> job_status(std::uint64_t) const override { return not_built(); }
-  Task<JobStatus> await_job(const Context&, std::uint64_t) override { return refuse<JobStatus>(); }
-
- private:
-  log::PrimaryGroup& group_;
 };
 
 /// Every acknowledged write is in the log, so a stop waits only for the targets and the installs.
@@ -156,7 +108,9 @@ class LogShutdown final : public Shutdown {
 };
 
 log::MemberOptions options_of(const GroupConfig& config, const StoreConfig& store,
-                              const LogTuning& tuning) {
+                              const Capabilities& capabilities, const LogTuning& tuning) {
+  // A service checks its own disks, and may bill every byte that is read.
+  const Duration scrub_interval = std::chrono::days(capabilities.no_late_writes ? 30 : 0);
   return {
       .replica = {.group = config.name,
                   .store = store.name,
@@ -168,7 +122,8 @@ log::MemberOptions options_of(const GroupConfig& config, const StoreConfig& stor
       .is_read_replica = store.is_read_replica,
       .sync_timeout = store.sync_timeout > Duration() ? store.sync_timeout : std::chrono::days(365),
       .check_interval = config.health_check_interval,
-      .check_timeout = config.health_check_timeout};
+      .check_timeout = config.health_check_timeout,
+      .scrub_interval = config.scrub_interval.value_or(scrub_interval)};
 }
 
 log::GroupOptions options_of(const GroupConfig& config) {
@@ -202,14 +157,14 @@ class LogGroup final : public OpenGroup {
       const LogGroupSetup::Member& member = setup_.members.at(store.name);
       const auto open_catalog = [&] { return setup_.engine.open(member.catalog_directory, {}); };
       GODWIT_CO_TRY(databases_.emplace_back(), co_await run_blocking(world_, open_catalog));
-      stores.push_back(
-          {*member.store, *databases_.back(), options_of(config, store, setup_.tuning)});
+      stores.push_back({*member.store, *databases_.back(),
+                        options_of(config, store, member.store->capabilities(), setup_.tuning)});
     }
     const log::GroupOptions options = options_of(config);
     GODWIT_CO_TRY(group_,
                   co_await log::PrimaryGroup::open(context, std::move(stores), options, failures_));
     roles_.emplace(group_->stores());
-    upkeep_.emplace(*group_);
+    upkeep_ = upkeep_of(*group_);
     archive_ = archive_of(*group_);
     shutdown_.emplace(*group_);
     co_return Result<void>();
@@ -245,7 +200,7 @@ class LogGroup final : public OpenGroup {
   std::vector<std::unique_ptr<kv::Database>> databases_;
   std::unique_ptr<log::PrimaryGroup> group_;
   std::optional<LogRoles> roles_;
-  std::optional<LogUpkeep> upkeep_;
+  std::unique_ptr<Upkeep> upkeep_;
   std::unique_ptr<Archive> archive_;
   std::optional<LogShutdown> shutdown_;
 };

@@ -422,6 +422,8 @@ Plan draw_local_targets(std::uint64_t seed, const Ingredients& required) {
   if (dice.chance(40) && std::ranges::none_of(drawn, is_disaster))
     drawn.insert(dice.any_of(kDisasters));
   if (dice.chance(30) && plan.stores == 3) drawn.insert(repeated_failovers);
+  if (dice.chance(15)) drawn.insert(scrub);
+  if (dice.chance(15) && !drawn.contains(directories)) drawn.insert(bit_rot);
   prepare_lossy_failovers(plan);
   plan.enabled = drawn;
   return plan;

@@ -1,0 +1,226 @@
+#include "log/group/verifier.h"
+
+#include "log/group/scanner.h"
+#include "transfer/block_checksums.h"
+#include "world/for_each.h"
+
+namespace godwit::log {
+namespace {
+
+using format::Row;
+
+enum class Verdict : std::uint8_t { same, unproven, in_flight, missing, extra, replaced, damaged };
+
+constexpr std::array kOlderTables{format::VERSION, format::RETAINED, format::REVIEW};
+
+class Verifier {
+ public:
+  Verifier(const Context& context, ReplicaSet& stores, Member& store, const Comparison& comparison)
+      : context_(context),
+        primary_(stores.primary()),
+        store_(store),
+        comparison_(comparison),
+        options_(comparison.options) {}
+
+  asio::awaitable<RepairReport> finish(Task<void> work) {
+    const MonoTime begun = context_.world().mono_now();
+    const Result<void> ended = co_await std::move(work);
+    report_.found.target = store_.name();
+    report_.found.duration = context_.world().mono_now() - begun;
+    if (!ended) report_.error = report_.found.error = ended.error();
+    if (ended && options_.progress) options_.progress({report_.found.total, report_.found.total});
+    co_return report_;
+  }
+
+  Task<void> compare() {
+    constexpr std::size_t kConcurrentKeys = 16;
+    for (NameWalk walk(store_.store(), primary_.replica()->catalog(), options_.prefix);;) {
+      GODWIT_CO_TRY(const std::vector<NameWalk::Name> names, co_await walk.next(context_));
+      if (names.empty()) break;
+      const auto visit = [&](std::size_t i) { return visit_name(names[i]); };
+      GODWIT_CO_CHECK(
+          co_await for_each_index(context_.world(), names.size(), kConcurrentKeys, visit));
+      if (options_.progress) options_.progress({report_.found.total});
+    }
+    for (const format::Table table : kOlderTables) {
+      if (options_.level == VerifyLevel::content) GODWIT_CO_CHECK(co_await read_table(table));
+    }
+    co_return co_await remove_extras();
+  }
+
+  Task<void> read_everything() {
+    GODWIT_CO_CHECK(co_await read_table(format::OBJECT));
+    for (const format::Table table : kOlderTables) GODWIT_CO_CHECK(co_await read_table(table));
+    co_return Result<void>();
+  }
+
+ private:
+  using Judge = std::function<Task<Verdict>()>;
+
+  Task<void> visit_name(const NameWalk::Name& name) {
+    report_.found.primary_count += name.row ? 1 : 0;
+    report_.found.target_count += name.object ? 1 : 0;
+    Result<Verdict> verdict = co_await judge_name(name);
+    // A damaged copy at the primary matters as much.
+    if (verdict == Verdict::same && options_.level == VerifyLevel::content) {
+      const Judge read = [&] { return judge_bytes(primary_, *name.row); };
+      if (Result<Verdict> own = co_await read(); own != Verdict::same && own != Verdict::unproven)
+        co_return co_await conclude(primary_, name.key, name.row, std::move(own));
+    }
+    co_return co_await conclude(store_, name.key, name.row, std::move(verdict));
+  }
+
+  Task<void> read_table(format::Table table) {
+    constexpr std::size_t kPageSize = 1000;
+    for (RowKey after{table, ""};;) {
+      GODWIT_CO_TRY(const std::vector<Row> rows, co_await primary_.replica()->catalog().scan(
+                                                     context_, options_.prefix, after, kPageSize));
+      if (rows.empty()) co_return Result<void>();
+      after = RowKey::of(rows.back());
+      for (const Row& row : rows) {
+        if (row.body().block_checksums().empty()) continue;
+        Result<Verdict> verdict = co_await judge_bytes(store_, row);
+        GODWIT_CO_CHECK(co_await conclude(store_, row.key(), row, std::move(verdict)));
+      }
+    }
+  }
+
+  Task<Verdict> judge_name(const NameWalk::Name& name) {
+    if (!name.row) co_return Verdict::extra;
+    const format::Body& content = name.row->body();
+    GODWIT_CO_TRY(const auto body,
+                  co_await store_.replica()->catalog().locate(context_, content.id()));
+    // The store may have refused the name, and then has the body in a spare.
+    if (!name.object || !body || !body->has_name())
+      co_return co_await judge_bytes(store_, *name.row);
+    if (name.object->size != content.size()) co_return Verdict::replaced;
+    const bool has_etag = !name.object->etag.empty() && name.object->etag == body->store_etag();
+    if (options_.level == VerifyLevel::listing && name.object->etag.empty())
+      co_return Verdict::unproven;
+    if (has_etag && options_.level != VerifyLevel::content) co_return Verdict::same;
+    // The installer adopts an object whose ETag has changed, if the bytes are equal.
+    GODWIT_CO_TRY(const Verdict verdict, co_await judge_bytes(store_, *name.row));
+    co_return verdict == Verdict::missing ? Verdict::replaced : verdict;
+  }
+
+  /// Returns the checksums of the bytes that `member` has for `body`.
+  Task<std::string> read(Member& member, const format::Body& body) {
+    GODWIT_CO_TRY(const GetResult object,
+                  co_await member.replica()->open_body(context_, body, std::nullopt));
+    transfer::BlockChecksums checksums;
+    transfer::BlockHashingBody hashed(*object.body, checksums);
+    std::vector<std::byte> buffer(std::min(body.size() + 1, transfer::BlockChecksums::kBlockSize));
+    for (std::size_t count = 1; count > 0; report_.found.bytes_read += count) {
+      GODWIT_CO_TRY(count, co_await hashed.read(buffer));
+    }
+    co_return checksums.encode();
+  }
+
+  /// Without checksums, the primary's copy counts as correct.
+  Task<Verdict> judge_bytes(Member& member, const Row& row) {
+    const Result<std::string> own = co_await read(member, row.body());
+    if (!own && own.error().code() == Code::not_found) co_return Verdict::missing;
+    if (!own && own.error().code() == Code::corrupted) co_return Verdict::damaged;
+    if (!own) co_return fail(own.error());
+    if (!row.body().block_checksums().empty() || row.body().size() == 0) co_return Verdict::same;
+    if (&member == &primary_) co_return Verdict::unproven;
+    GODWIT_CO_TRY(const std::string wanted, co_await read(primary_, row.body()));
+    co_return wanted == *own ? Verdict::same : Verdict::damaged;
+  }
+
+  /// Returns true if either store has moved on from `row`, or `member` has yet to install it.
+  Task<bool> is_in_flight(Member& member, const RowKey& key, const OptionalRow& row) {
+    for (const Member* const each : {&primary_, &member}) {
+      GODWIT_CO_TRY(const OptionalRow now, co_await each->replica()->catalog().find(context_, key));
+      if (now.has_value() != row.has_value() || (now && now->body().id() != row->body().id()))
+        co_return true;
+    }
+    co_return member.replica()->installer().is_busy_with(key.key);
+  }
+
+  /// Counts and reports the verdict on one row or name, and repairs a difference.
+  Task<void> conclude(Member& member, const std::string& key, const OptionalRow& row,
+                      Result<Verdict> verdict) {
+    GODWIT_CO_CHECK(context_.check());
+    if (!verdict || *verdict > Verdict::in_flight) {
+      const RowKey name = row ? RowKey::of(*row) : RowKey{.key = key};
+      GODWIT_CO_TRY(const bool has_moved, co_await is_in_flight(member, name, row));
+      if (has_moved) verdict = Verdict::in_flight;
+    }
+    VerifyReport& found = report_.found;
+    const std::array counts{&found.same,  &found.unproven,  &found.in_flight, &found.missing,
+                            &found.extra, &found.different, &found.different};
+    ++found.total;
+    ++*(verdict ? counts.at(std::to_underlying(*verdict)) : &found.unreadable);
+    if (verdict && *verdict <= Verdict::in_flight) co_return Result<void>();
+
+    godwit::Finding finding{store_.name(),
+                            verdict ? FindingKind::different : FindingKind::unreadable, key};
+    if (verdict == Verdict::missing) finding.kind = FindingKind::missing;
+    if (verdict == Verdict::extra) finding.kind = FindingKind::extra;
+    if (!verdict) finding.error = verdict.error();
+    if (comparison_.sink) GODWIT_CO_CHECK(co_await comparison_.sink(std::move(finding)));
+    if (!comparison_.repairs) co_return Result<void>();
+    if (verdict == Verdict::extra) {
+      extras_.push_back(key);
+    } else {
+      Result<bool> is_repaired = false;
+      if (verdict) is_repaired = co_await repair(member, *row, *verdict);
+      ++(is_repaired == true ? report_.repaired : report_.failed);
+    }
+    co_return context_.check();
+  }
+
+  /// Returns true if `member` now has the body of `row`.
+  Task<bool> repair(Member& member, const Row& row, Verdict verdict) {
+    Replica& replica = *member.replica();
+    GODWIT_CO_TRY(const auto body, co_await replica.catalog().locate(context_, row.body().id()));
+    if (!body) co_return false;
+    verdict == Verdict::damaged ? replica.installer().repair(*body)
+                                : replica.installer().suspect(*body);
+    GODWIT_CO_CHECK(co_await replica.installer().wait_until_done(context_, row.key()));
+    GODWIT_CO_TRY(const Verdict after, co_await judge_bytes(member, row));
+    if (after <= Verdict::unproven) co_return true;
+    co_return co_await is_in_flight(member, RowKey::of(row), row);
+  }
+
+  /// So many extra objects that they are most of the target suggest that the primary has lost data.
+  Task<void> remove_extras() {
+    const std::uint64_t limit = options_.max_delete.value_or(report_.found.target_count / 2);
+    if (options_.extra == Extra::keep || extras_.size() > limit) {
+      report_.unchanged += extras_.size();
+      co_return Result<void>();
+    }
+    Installer& installer = store_.replica()->installer();
+    for (const std::string& key : extras_) installer.doubt(key);
+    for (const std::string& key : extras_) {
+      GODWIT_CO_CHECK(co_await installer.wait_until_done(context_, key));
+      ++(installer.refusals().contains(key) ? report_.failed : report_.repaired);
+    }
+    co_return Result<void>();
+  }
+
+  const Context& context_;
+  Member& primary_;
+  Member& store_;
+  const Comparison& comparison_;
+  const RepairOptions& options_;
+  RepairReport report_;
+  std::vector<std::string> extras_;
+};
+
+}  // namespace
+
+asio::awaitable<RepairReport> compare_target(const Context& context, ReplicaSet& stores,
+                                             Member& target, const Comparison& comparison) {
+  Verifier verifier(context, stores, target, comparison);
+  co_return co_await verifier.finish(verifier.compare());
+}
+
+asio::awaitable<RepairReport> scrub(const Context& context, ReplicaSet& stores, Member& member) {
+  const Comparison everything{.repairs = true};
+  Verifier verifier(context, stores, member, everything);
+  co_return co_await verifier.finish(verifier.read_everything());
+}
+
+}  // namespace godwit::log

@@ -1,0 +1,204 @@
+#include "node/log_core/log_upkeep.h"
+
+#include <fmt/core.h>
+
+#include "log/group/verifier.h"
+
+namespace godwit::node {
+namespace {
+
+/// The replication of one change, which the targets receive like any other.
+struct ReplicationTicket {
+  JobStatus status;
+  log::Position change;
+};
+
+TargetJob progress_of(const log::Member& target, const ReplicationTicket& job) {
+  TargetJob progress{target.name()};
+  log::Replica* const replica = target.replica();
+  if (replica == nullptr || !replica->journal().received().contains(job.change)) return progress;
+  progress.state = JobState::in_progress;
+  const log::Installer& installer = replica->installer();
+  if (!replica->journal().applied().contains(job.change) || installer.is_busy_with(job.status.key))
+    return progress;
+  const auto refusal = installer.refusals().find(job.status.key);
+  if (refusal != installer.refusals().end()) progress.error = refusal->second.error;
+  progress.state = progress.error ? JobState::failed : JobState::completed;
+  return progress;
+}
+
+class LogUpkeep final : public Upkeep {
+ public:
+  explicit LogUpkeep(log::PrimaryGroup& group) : group_(group), stores_(group.stores()) {}
+
+  Task<ExternalChange> import_change(const Context& context, const std::string& key,
+                                     const ChangeHint& hint) override {
+    return group_.scanner_of(group_.stores().primary()).import_change(context, key, hint);
+  }
+  asio::awaitable<ScanReport> scan(const Context& context) override {
+    return group_.scanner_of(group_.stores().primary()).scan(context);
+  }
+  Task<std::vector<ObjectLocation>> locate(const Context& context,
+                                           const std::string& key) override {
+    const log::RowKey row{.key = key};
+    GODWIT_CO_TRY(const log::OptionalRow current,
+                  co_await group_.replica().catalog().find(context, row));
+    std::vector<ObjectLocation> locations;
+    for (const log::Member* const member : group_.stores().members()) {
+      ObjectLocation& location = locations.emplace_back(
+          member->name(), member->options().replica.region, CopyState::missing);
+      if (!current || member->replica() == nullptr) continue;
+      GODWIT_CO_TRY(const auto body,
+                    co_await member->replica()->catalog().locate(context, current->body().id()));
+      if (body && log::has_place(*body)) location.state = CopyState::current;
+    }
+    std::ranges::sort(locations, {}, &ObjectLocation::store);
+    co_return locations;
+  }
+  asio::awaitable<void> expire_copies(const Context&, Duration) override { co_return; }
+
+  Task<RepairReport> verify(const Context& context, const std::string& name,
+                            const VerifyOptions& options, const FindingSink& sink) override {
+    GODWIT_CO_TRY(log::Member* const target, open_target(name));
+    const log::Comparison comparison{
+        {.level = options.level, .prefix = options.prefix, .progress = options.progress},
+        /*repairs=*/false,
+        sink};
+    co_return co_await log::compare_target(context, stores_, *target, comparison);
+  }
+
+  Task<RepairReport> repair(const Context& context, const std::string& name,
+                            const RepairOptions& options, const FindingSink& sink) override {
+    if (options.copy_back)
+      co_return fail(Code::unsupported, "a group on the log cannot copy objects back yet");
+    GODWIT_CO_TRY(log::Member* const target, open_target(name));
+    if (target->is_paused()) co_return fail(Code::precondition_failed, "the target is paused");
+    GODWIT_CO_CHECK(co_await stores_.catch_up(context, *target));
+    const log::Comparison comparison{options, /*repairs=*/true, sink};
+    co_return co_await log::compare_target(context, stores_, *target, comparison);
+  }
+
+  Task<SyncAllReport> sync(const Context& context, const std::string& name,
+                           const ProgressSink& progress) override {
+    std::vector<log::Member*> targets = stores_.members();
+    targets.erase(targets.begin());
+    if (!name.empty()) {
+      GODWIT_CO_TRY(log::Member* const target, stores_.find_target(name));
+      targets = {target};
+    }
+    const ScanReport scanned = co_await scan(context);
+    SyncAllReport all;
+    for (const log::Member* const target : targets) {
+      TargetSync& own = all.targets.emplace_back(target->name());
+      own.error = scanned.error;
+      if (!scanned.error) co_await sync_target(context, own, progress);
+      all.total += own.total;
+      all.replicated += own.replicated;
+      all.skipped += own.skipped;
+      all.failed += own.failed;
+      all.pending += own.pending;
+    }
+    co_return all;
+  }
+
+  Task<std::uint64_t> begin_job(const Context& context, const std::string& key, Priority) override {
+    constexpr std::size_t kMaxJobs = 10'000;
+    const WallTime asked = context.world().wall_now();
+    GODWIT_CO_CHECK(check_user_key(key));
+    log::Replica& primary = group_.replica();
+    GODWIT_CO_CHECK(co_await primary.importer().adopt_early(context, key));
+    GODWIT_CO_CHECK(co_await primary.installer().inspect(context, key));
+    const log::RowKey name{.key = key};
+    GODWIT_CO_TRY(const log::OptionalRow row, co_await primary.catalog().find(context, name));
+    if (!row) co_return fail(Code::not_found, fmt::format("the primary has no object '{}'", key));
+    if (jobs_.size() == kMaxJobs && !status_of(jobs_.begin()->second).completed_at)
+      co_return fail(Code::limit_exceeded, "10,000 jobs are unfinished");
+    if (jobs_.size() == kMaxJobs) jobs_.erase(jobs_.begin());
+    jobs_[++last_job_] = {{.key = key, .size = row->body().size(), .asked = asked},
+                          log::from_message(row->changed_at())};
+    co_return last_job_;
+  }
+
+  Result<JobStatus> job_status(std::uint64_t number) const override {
+    const auto job = jobs_.find(number);
+    if (job == jobs_.end()) return fail(Code::not_found, "the job is no longer known");
+    return status_of(job->second);
+  }
+
+  Task<JobStatus> await_job(const Context& context, std::uint64_t number) override {
+    constexpr Duration kMaxPause = std::chrono::milliseconds(100);
+    for (Duration pause = kMaxPause / 100;; pause = std::min(2 * pause, kMaxPause)) {
+      GODWIT_CO_TRY(JobStatus status, job_status(number));
+      for (const TargetJob& target : status.targets) {
+        if (status.completed_at && target.error) co_return fail(*target.error);
+      }
+      if (status.completed_at) co_return status;
+      GODWIT_CO_CHECK(co_await context.sleep(pause));
+    }
+  }
+
+ private:
+  Result<log::Member*> open_target(const std::string& name) {
+    GODWIT_TRY(log::Member* const target, stores_.find_target(name));
+    if (target->replica() != nullptr) return target;
+    return fail(Code::unavailable, fmt::format("store '{}' is not open", name));
+  }
+
+  asio::awaitable<void> sync_target(const Context& context, TargetSync& result,
+                                    const ProgressSink& progress) {
+    const MonoTime begun = context.world().mono_now();
+    const auto tasks = [&] {
+      const std::vector<TargetStatus> targets = group_.status().targets;
+      const auto own = std::ranges::find(targets, result.target, &TargetStatus::name);
+      return own == targets.end() ? 0 : own->tasks;
+    };
+    const std::uint64_t backlog = tasks();
+    const RepairOptions options{.level = VerifyLevel::listing, .progress = progress};
+    const FindingSink no_sink;
+    const Result<RepairReport> report = co_await repair(context, result.target, options, no_sink);
+    result.error = report ? report->error : report.error();
+    result.pending = result.error ? tasks() : 0;
+    if (report) {
+      const std::uint64_t total = report->found.total;
+      result.failed = report->failed;
+      result.replicated = std::min(report->repaired + backlog, total - result.failed);
+      result.skipped = total - result.failed - result.replicated;
+    }
+    result.total = result.replicated + result.skipped + result.failed + result.pending;
+    result.duration = context.world().mono_now() - begun;
+  }
+
+  /// The times of a job are those at which a caller has first seen its progress.
+  JobStatus status_of(ReplicationTicket& job) const {
+    JobStatus& status = job.status;
+    if (status.completed_at) return status;
+    status.targets.clear();
+    for (const log::Member* const member : stores_.members()) {
+      if (member != &stores_.primary()) status.targets.push_back(progress_of(*member, job));
+    }
+    const auto count = [&status](JobState state) {
+      return std::ranges::count(status.targets, state, &TargetJob::state);
+    };
+    const bool has_ended = count(JobState::pending) + count(JobState::in_progress) == 0;
+    if (!has_ended && count(JobState::pending) == std::ssize(status.targets)) return status;
+    status.state = JobState::in_progress;
+    if (!status.started_at) status.started_at = group_.world().wall_now();
+    if (!has_ended) return status;
+    status.state = count(JobState::failed) > 0 ? JobState::failed : JobState::completed;
+    status.completed_at = group_.world().wall_now();
+    return status;
+  }
+
+  log::PrimaryGroup& group_;
+  log::ReplicaSet& stores_;
+  mutable std::map<std::uint64_t, ReplicationTicket> jobs_;
+  std::uint64_t last_job_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<Upkeep> upkeep_of(log::PrimaryGroup& group) {
+  return std::make_unique<LogUpkeep>(group);
+}
+
+}  // namespace godwit::node
