@@ -90,6 +90,13 @@ class Bucket:
             after = entries[-1][0]
         return sizes["log"], sizes["checkpoints"], sum(sizes.values())
 
+    def overhead_at_rest(self):
+        """Returns the MiB below .godwit/, once that figure has not changed for five seconds."""
+        last = None
+        while last != (last := self.overhead()[-1]):
+            time.sleep(5)
+        return last
+
     def peak_overhead_during(self, work):
         """Returns the result of `work`, and the largest overhead among one sample a second."""
         samples = []
@@ -135,9 +142,11 @@ def million():
                 numbers = range(done, done + BATCH) if is_filling else random.choices(range(ARGS.objects), k=BATCH)
                 keys = list(map(key, numbers))
                 rate, overhead = bucket.peak_overhead_during(lambda: put_all(server.port, keys, ARGS.size, 64))
-                rows.append([done + BATCH, *(f"{figure:.0f}" for figure in (rate, *overhead, peak_memory(process.pid)))])
+                figures = rate, bucket.overhead_at_rest(), *overhead, peak_memory(process.pid)
+                rows.append([done + BATCH, *(f"{figure:.0f}" for figure in figures)])
         print(f"{ARGS.objects} objects have {ARGS.objects * ARGS.size / 2**20:.0f} MiB.\n")
-        table(["PUTs", "PUT/s", "Segments", "Checkpoints", "Peak overhead, MiB", "Peak memory, MiB"], rows)
+        table(["PUTs", "PUT/s", "Overhead left, MiB", "At the peak: segments", "checkpoints", "all",
+               "Peak memory, MiB"], rows)
 
         shutil.rmtree(home / "data")
         requests, begun = bucket.requests(), time.monotonic()

@@ -8,8 +8,8 @@ godwit_add_library(log
           stored/inspect.cc stored/place.cc stored/reader.cc stored/run.cc
           decide/attributes.cc decide/decide.cc decide/history.cc
           local/bodies.cc local/catalog.cc local/checkpointer.cc local/importer.cc
-          local/inline_bodies.cc local/installer.cc local/journal.cc local/opening.cc local/replica.cc local/sequencer.cc
-          local/stager.cc ${generated}.cc
+          local/inline_bodies.cc local/install_pass.cc local/installer.cc local/journal.cc
+          local/opening.cc local/replica.cc local/sequencer.cc local/stager.cc ${generated}.cc
   DEPS base world kv store clock transfer replica_format
   LINK nlohmann_json::nlohmann_json PkgConfig::PROTOBUF PkgConfig::ZSTD
   TESTS decisions_test.cc stored/stored_log_test.cc local/replica_test.cc

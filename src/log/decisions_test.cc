@@ -38,6 +38,7 @@ TEST(Decisions, a_damaged_log_is_replaced_only_from_the_catalog_or_another_store
   EXPECT_EQ(open_step({.log = LogState::damaged}), OpenStep::refuse);
   EXPECT_EQ(open_step({LogState::damaged, CatalogState::ahead}), OpenStep::rewrite);
   EXPECT_EQ(open_step({.log = LogState::damaged, .has_other_source = true}), OpenStep::refill);
+  EXPECT_EQ(open_step({LogState::damaged, CatalogState::diverged, true, true}), OpenStep::refuse);
 }
 
 TEST(Decisions, in_a_group_an_intact_log_overrules_its_catalog) {

@@ -60,7 +60,7 @@ struct OpenFacts {
   LogState log = LogState::absent;
   CatalogState catalog = CatalogState::absent;
   bool is_in_group = false;       ///< of several stores
-  bool has_other_source = false;  ///< another member of the group has a log
+  bool has_other_source = false;  ///< another member has a log, in which this store is a target
 };
 
 /// Returns how to open a store.
@@ -70,7 +70,8 @@ struct OpenFacts {
   if (store.log == LogState::intact && (store.is_in_group || !is_ahead)) return OpenStep::replay;
   if (is_ahead) return OpenStep::rewrite;
   if (store.log == LogState::absent) return OpenStep::adopt;
-  return store.has_other_source ? OpenStep::refill : OpenStep::refuse;
+  return store.has_other_source && store.catalog == CatalogState::absent ? OpenStep::refill
+                                                                         : OpenStep::refuse;
 }
 
 }  // namespace godwit::log

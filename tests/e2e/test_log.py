@@ -369,3 +369,99 @@ def test_a_lost_body_and_a_lost_store_block_no_other_write(trio):
     trio.daemon.cli("targets", "resume", "c")
     trio.daemon.cli("failover", "b", "--yes")
     put_eventually(trio, "later")
+
+
+def damage_silently(path):
+    """Flips a bit in the middle of a file, and keeps the file's times."""
+    before = path.stat()
+    with path.open("r+b") as file:
+        file.seek(before.st_size // 2)
+        byte = file.read(1)[0]
+        file.seek(-1, os.SEEK_CUR)
+        file.write(bytes([byte ^ 1]))
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def put_everywhere(trio, bodies):
+    for key, body in bodies.items():
+        trio.put(key, body)
+    eventually(lambda: all((trio.home / store / key).exists() for store in "abc" for key in bodies))
+    trio.daemon.wait_settled()
+
+
+def run_job(trio, **request):
+    path = f"/api/v1/jobs/{json.loads(trio.daemon.request('POST', f'{GROUP}/jobs', request)[1])['id']}"
+    eventually(lambda: trio.daemon.get_json(path)["state"] != "running")
+    return trio.daemon.get_json(path)
+
+
+def test_a_read_of_a_damaged_block_continues_at_a_target_and_repairs_the_file(trio):
+    body = noise(3 * MIB)
+    put_everywhere(trio.start(), {"k": body})
+    damage_silently(trio.home / "a/k")
+    assert trio.get("k") == body
+    eventually(lambda: (trio.home / "a/k").read_bytes() == body)
+
+
+def test_repair_restores_what_verify_has_found_in_any_store(trio):
+    bodies = {key: noise(100_000) for key in ("good", "deleted", "replaced", "rotten", "rotten at the primary")}
+    put_everywhere(trio.start(), bodies)
+    assert run_job(trio, kind="verify", target="b", level="content")["all_well"]
+    (trio.home / "b/deleted").unlink()
+    (trio.home / "b/replaced").write_bytes(b"another program's")
+    (trio.home / "b/extra").write_bytes(b"extra")
+    damage_silently(trio.home / "b/rotten")
+    damage_silently(trio.home / "a/rotten at the primary")
+
+    found = run_job(trio, kind="verify", target="b", level="content")["report"]
+    assert [found[each] for each in ("same", "missing", "extra", "different")] == [1, 1, 1, 3]
+    assert not (trio.home / "b/deleted").exists()
+    assert run_job(trio, kind="repair", target="b", level="content", extra="remove")["all_well"]
+    for store in "ab":
+        assert {path.name: path.read_bytes() for path in (trio.home / store).iterdir() if path.is_file()} == bodies
+    assert sorted(item["key"] for item in trio.daemon.get_json(f"{GROUP}/review")["items"]) == ["extra", "replaced"]
+
+
+def test_a_truncated_version_is_read_from_a_target(trio):
+    trio.start().s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+    body = noise(12 * MIB)
+    version = trio.put("k", body)["VersionId"]
+    trio.put("k", b"newer")
+    eventually(lambda: (trio.home / "a/k").read_bytes() == b"newer")
+    for spare in (trio.home / "a/.godwit/bodies").rglob("*-*"):
+        if spare.is_file() and spare.stat().st_size == len(body):
+            spare.write_bytes(bytes(11 * MIB))
+    assert trio.s3.get_object(Bucket="bucket", Key="k", VersionId=version)["Body"].read() == body
+
+
+def test_repair_overwrites_neither_of_two_copies_without_checksums(trio):
+    body = noise(100_000)
+    (trio.home / "a").mkdir()
+    (trio.home / "a/adopted").write_bytes(body)
+    trio.start()
+    eventually((trio.home / "b/adopted").exists)
+    trio.daemon.wait_settled()
+    damage_silently(trio.home / "a/adopted")
+    assert not run_job(trio, kind="repair", target="b", level="content")["all_well"]
+    assert (trio.home / "b/adopted").read_bytes() == body
+
+
+def test_no_write_is_replayed_into_a_new_bucket_of_the_same_name(trio):
+    del trio.stores["c"]
+    s3 = trio.start(group='diverged_writes = "replay"\n', s3=NEW_BUCKETS).s3
+    for bucket in "tenant", "other":
+        s3.create_bucket(Bucket=bucket)
+    s3.put_object(Bucket="other", Key="barrier", Body=b"")
+    trio.daemon.wait_settled().cli("targets", "pause", "b")
+    s3.put_object(Bucket="tenant", Key="secret", Body=b"secret")
+    s3.delete_object(Bucket="other", Key="barrier")  # Its replay follows that of the put.
+    trio.daemon.kill()
+    take_away(trio, "a")
+    s3 = trio.crash_and_restart().s3
+    trio.daemon.cli("failover", "b", "--yes")
+    s3.delete_bucket(Bucket="tenant")
+    s3.create_bucket(Bucket="tenant")
+    bring_back(trio, "a")
+    eventually(lambda: "Contents" not in s3.list_objects_v2(Bucket="other"))
+    assert "Contents" not in s3.list_objects_v2(Bucket="tenant")
+    assert "tenant/secret" in [item["key"] for item in trio.daemon.get_json(f"{GROUP}/review")["items"]]

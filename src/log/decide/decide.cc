@@ -240,6 +240,17 @@ Result<group::Notice> notice_in(const Row& row) {
   return fail(Code::corrupted, "the row of an event is damaged");
 }
 
+Result<std::string> bucket_state_of(const std::string& key, const RowLookup& find) {
+  const std::string name = key.substr(0, key.find('/'));
+  GODWIT_TRY(const OptionalRow bucket, find({format::RECORD, replica::bucket_key(name)}));
+  std::string state = pack(bucket ? replica::incarnation_in(bucket->value()) : "");
+  for (std::string& record : replica::policy_keys_of(key)) {
+    GODWIT_TRY(const OptionalRow policy, find({format::RECORD, std::move(record)}));
+    state += pack(policy ? policy->value() : "");
+  }
+  return state;
+}
+
 Row review_item(Row version) {
   version.set_table(format::REVIEW);
   version.set_subkey(to_hex(as_bytes(version.body().id())));

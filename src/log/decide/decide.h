@@ -1,5 +1,7 @@
 #pragma once
 
+#include <functional>
+
 #include "group/interface/outbox.h"
 #include "log/decide/draft.h"
 #include "replica/format/operation.h"
@@ -25,6 +27,11 @@ struct ClientWrite {
 
 /// Returns the notification in a row of EVENT. Errors: corrupted.
 [[nodiscard]] Result<group::Notice> notice_in(const format::Row& row);
+
+using RowLookup = std::function<Result<OptionalRow>(const RowKey&)>;
+/// Returns the incarnation of the bucket of `key`, and its versioning and locks, as a text.
+/// Errors: those of `find`.
+[[nodiscard]] Result<std::string> bucket_state_of(const std::string& key, const RowLookup& find);
 
 /// Returns the review item that keeps the body of `version`. Every store may lack that body.
 [[nodiscard]] format::Row review_item(format::Row version);

@@ -360,8 +360,11 @@ asio::awaitable<void> PrimaryGroup::scan_where_due(const Context& context) {
       continue;
     const MonoTime begun = world_.mono_now();
     const ScanReport report = co_await scanner_of(*member).scan(context);
-    if (!report.error && report.failed == 0)
-      failures_.report({"end a scan", member->name()}, member->replica()->finish_scan(begun));
+    const bool is_complete = !report.error && report.failed == 0;
+    const Result<void> finished =
+        is_complete ? co_await member->replica()->finish_scan(context, begun) : Result<void>();
+    failures_.report({"end a scan", member->name()}, finished);
+    if (context.check() && (!is_complete || !finished)) member->replica()->postpone_scan();
   }
 }
 

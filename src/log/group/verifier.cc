@@ -9,7 +9,16 @@ namespace {
 
 using format::Row;
 
-enum class Verdict : std::uint8_t { same, unproven, in_flight, missing, extra, replaced, damaged };
+enum class Verdict : std::uint8_t {
+  same,
+  unproven,
+  in_flight,
+  missing,
+  extra,
+  replaced,  ///< by another program
+  damaged,
+  disputed  ///< Two copies without checksums differ, so either may be the damaged one.
+};
 
 constexpr std::array kOlderTables{format::VERSION, format::RETAINED, format::REVIEW};
 
@@ -116,7 +125,6 @@ class Verifier {
     co_return checksums.encode();
   }
 
-  /// Without checksums, the primary's copy counts as correct.
   Task<Verdict> judge_bytes(Member& member, const Row& row) {
     const Result<std::string> own = co_await read(member, row.body());
     if (!own && own.error().code() == Code::not_found) co_return Verdict::missing;
@@ -125,7 +133,7 @@ class Verifier {
     if (!row.body().block_checksums().empty() || row.body().size() == 0) co_return Verdict::same;
     if (&member == &primary_) co_return Verdict::unproven;
     GODWIT_CO_TRY(const std::string wanted, co_await read(primary_, row.body()));
-    co_return wanted == *own ? Verdict::same : Verdict::damaged;
+    co_return wanted == *own ? Verdict::same : Verdict::disputed;
   }
 
   /// Returns true if either store has moved on from `row`, or `member` has yet to install it.
@@ -149,7 +157,7 @@ class Verifier {
     }
     VerifyReport& found = report_.found;
     const std::array counts{&found.same,  &found.unproven,  &found.in_flight, &found.missing,
-                            &found.extra, &found.different, &found.different};
+                            &found.extra, &found.different, &found.different, &found.different};
     ++found.total;
     ++*(verdict ? counts.at(std::to_underlying(*verdict)) : &found.unreadable);
     if (verdict && *verdict <= Verdict::in_flight) co_return Result<void>();
@@ -165,7 +173,8 @@ class Verifier {
       extras_.push_back(key);
     } else {
       Result<bool> is_repaired = false;
-      if (verdict) is_repaired = co_await repair(member, *row, *verdict);
+      if (verdict && verdict != Verdict::disputed)
+        is_repaired = co_await repair(member, *row, *verdict);
       ++(is_repaired == true ? report_.repaired : report_.failed);
     }
     co_return context_.check();

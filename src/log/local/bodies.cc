@@ -140,7 +140,8 @@ std::string Bodies::first_unrecorded() const {
 Task<void> Bodies::visit_spares(const Context& context, const std::string& first,
                                 const SpareVisitor& visit) {
   // The bound is exclusive, and the name without its ID sorts just before the name.
-  const std::string before = first.substr(0, kSpareStemSize);
+  const std::string before =
+      std::max(first.substr(0, kSpareStemSize), spare_stem({first_known_run_, 0}, 0));
   const auto listing = store_.list({.prefix = std::string(kSpareKeys),
                                     .start_after = before,
                                     .end_before = spare_stem(run_, 0)});
@@ -271,14 +272,18 @@ Task<GetResult> Bodies::open(const Context& context, const format::Body& body,
     // The location is a hint, so the body may have its key's name by now.
     name = &location.key();
     object = co_await store_.get(context, *name, sent);
+    if (object && !holds(object->info, location)) object = no_such_object();
     // A range can be outside another body that has the name.
-    const bool is_other = object ? !holds(object->info, location)
-                                 : range && object.error().code() == Code::invalid_argument;
-    if (is_other) object = no_such_object();
+    if (!object && range && object.error().code() == Code::invalid_argument) {
+      GODWIT_CO_TRY(const auto occupant, co_await head_if_exists(context, store_, *name));
+      if (!occupant || !holds(*occupant, location)) object = no_such_object();
+    }
   }
   // Parts come last, because a missing part shows only in the middle of the read.
   if (location.has_spare_parts() && !object) object = co_await open_spare(context, location, sent);
   if (!object) co_return object;
+  if (object->info.size != body.size())
+    co_return fail(Code::corrupted, "the stored object has the wrong size");
   const std::string etag = object->info.etag;
   GODWIT_CO_CHECK(
       co_await verify(context, {store_, *name, sent, etag}, *object, wanted, std::move(checksums)));
@@ -341,11 +346,9 @@ Task<PutResult> Bodies::stream(const Context& context, const GetResult& source,
                                const std::string& to, const PutOptions& options) {
   const Bytes size = source.info.size;
   ObservedBody observed(*source.body, [this] { ++streamed_; });
-  // A small body stays as it is, so that the store can send it again.
-  Body* const bytes = size > kMiB ? &observed : source.body.get();
   if (size <= store_.capabilities().max_put_size)
-    co_return co_await store_.put(context, to, {bytes, size}, options);
-  transfer::PrefetchedBody body{.rest = {.body = bytes, .size = size}};
+    co_return co_await store_.put(context, to, {&observed, size}, options);
+  transfer::PrefetchedBody body{.rest = {.body = &observed, .size = size}};
   co_return co_await transfer::put_body(context, store_, to, body, options);
 }
 

@@ -40,6 +40,7 @@ class ObservedBody final : public Body {
     on_read_();
     return source_.read(into);
   }
+  [[nodiscard]] Result<void> rewind() override { return source_.rewind(); }
 
  private:
   Body& source_;
@@ -101,6 +102,8 @@ class Bodies {
   [[nodiscard]] std::string first_unrecorded() const;
 
   using SpareVisitor = std::function<Task<void>(const std::string& name, const std::string& id)>;
+  /// Hides the spares of the runs before `generation` from `visit_spares`, so that none is deleted.
+  void ignore_runs_before(std::uint64_t generation) { first_known_run_ = generation; }
   /// Visits the earlier processes' spares from the name `first` on, oldest first.
   [[nodiscard]] Task<void> visit_spares(const Context& context, const std::string& first,
                                         const SpareVisitor& visit);
@@ -163,6 +166,7 @@ class Bodies {
   LogObjects& log_;
   Catalog& catalog_;
   const RunId run_;
+  std::uint64_t first_known_run_ = 0;
   std::uint64_t spares_ = 0;
   std::uint64_t streamed_ = 0;
   std::set<std::string> unrecorded_;

@@ -8,7 +8,10 @@ namespace {
 /// Opening a store takes a request per segment, unless the segments share files.
 constexpr std::size_t kSegmentsInObjects = 64;
 constexpr std::size_t kSegmentsInFiles = 16'384;
-constexpr int kMaxDeltas = 8;
+constexpr Bytes kMaxGrowth = 16 * kMiB;
+constexpr Duration kRenewalInterval = std::chrono::hours(24);
+constexpr int kMaxDeltas = 16;
+constexpr std::size_t kMinMergeLimit = 64'000;
 /// Bounds the memory for the keys of the deltas.
 constexpr std::size_t kMaxDeltaKeys = 500'000;
 
@@ -24,6 +27,7 @@ Checkpointer::Checkpointer(World& world, Parts parts, const OpenedLog& log,
       interval_(
           interval.value_or(parts.objects.has_files() ? kSegmentsInFiles : kSegmentsInObjects)),
       newest_(log.tail.checkpoint),
+      next_renewal_(world.mono_now() + (log.tail.is_fallback ? Duration() : kRenewalInterval)),
       writer_(world) {
   if (log.origin == CatalogOrigin::loaded) changes_[from_message(newest_.place())];
   for (const format::Segment& segment : log.tail.segments) {
@@ -40,46 +44,55 @@ Journal::Growth Checkpointer::growth() const {
           inherited_.bytes + own.bytes - covered_.bytes};
 }
 
-bool Checkpointer::is_due() const {
-  return growth().segments >= interval_ || growth().bytes >= 16 * kMiB;
+bool Checkpointer::is_due(Journal::Growth added) const {
+  return added.segments >= interval_ || added.bytes >= kMaxGrowth;
 }
 
 void Checkpointer::notify() {
-  if (is_due()) became_due_.notify_all();
+  if (is_due(growth())) became_due_.notify_all();
 }
 
 asio::awaitable<void> Checkpointer::run(Context context) {
   constexpr Duration kPauseAfterFailure = std::chrono::seconds(10);
-  constexpr Duration kRenewalInterval = std::chrono::hours(24);
   World& world = context.world();
-  for (MonoTime renewal = world.mono_now() + kRenewalInterval; context.check();) {
-    const bool renews = world.mono_now() >= renewal;
-    if (!renews && !is_due()) {
-      std::ignore = co_await became_due_.wait(context, renewal);
+  while (context.check()) {
+    const bool renews = world.mono_now() >= next_renewal_;
+    if (!renews && !is_due(growth())) {
+      std::ignore = co_await became_due_.wait(context, next_renewal_);
       continue;
     }
     const Result<void> written = co_await (renews ? renew(context) : write_if_due(context));
-    if (renews && written) renewal = world.mono_now() + kRenewalInterval;
+    if (renews && written) next_renewal_ = world.mono_now() + kRenewalInterval;
     parts_.failures.record({"write a checkpoint", parts_.objects.store().identity().url}, written);
     if (!written) std::ignore = co_await context.sleep(kPauseAfterFailure);
   }
 }
 
-Task<void> Checkpointer::write_if_due(const Context& context) {
+Task<void> Checkpointer::write_if_due(const Context& context, Bytes limit) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
-  if (is_due()) GODWIT_CO_CHECK(co_await write(context, Kind::any));
-  co_return Result<void>();
+  if (!is_due(growth()) && growth().bytes < limit) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await gather_changes(context));
+  const Layers bases = choose_bases();
+  co_return co_await (is_worth_extending(bases) ? write_delta(context, bases)
+                                                : write_full(context));
 }
 
 Task<void> Checkpointer::renew(const Context& context) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
-  GODWIT_CO_CHECK(co_await write(context, Kind::full));  // This one becomes the fallback.
-  co_return co_await write(context, Kind::full);
+  GODWIT_CO_CHECK(co_await write_full(context));  // This one becomes the fallback.
+  co_return co_await write_full(context);
 }
 
 Task<void> Checkpointer::rewrite_log(const Context& context) {
   GODWIT_CO_TRY(const KeyLocks::Held turn, co_await writer_.acquire(context, {}));
-  co_return co_await write(context, Kind::rewrite);
+  changes_.clear();
+  co_return co_await write_full(context, Remains::kept);
+}
+
+Task<void> Checkpointer::gather_changes(const Context& context) {
+  GODWIT_CO_TRY(ChangedKeys changed, co_await parts_.catalog.take_changes(context));
+  if (!changes_.empty()) changes_.rbegin()->second.merge(changed);
+  co_return Result<void>();
 }
 
 bool Checkpointer::knows_changes_since(const format::Place& checkpoint) const {
@@ -111,6 +124,7 @@ void Checkpointer::forget_old_changes() {
   };
   for (; !changes_.empty(); changes_.erase(changes_.begin())) {
     const Place& oldest = changes_.begin()->first;
+    if (oldest == unfinished_) break;
     const bool is_useful = is_base(newest_, oldest) || (fallback_ && is_base(*fallback_, oldest));
     if (is_useful && count_changes_since(to_message(oldest)) <= kMaxDeltaKeys) break;
   }
@@ -120,26 +134,34 @@ bool Checkpointer::can_extend_fallback() const {
   return fallback_ && knows_changes_since(fallback_->place());
 }
 
-/// Returns the layers below the next delta, or none if the next layer should be full.
+/// Returns the layers below the next delta, or none if no delta is possible.
 Checkpointer::Layers Checkpointer::choose_bases() const {
   Layers bases = can_extend_fallback() ? fallback_->layers() : newest_.layers();
   const auto below_top = [&bases](int depth) { return bases[bases.size() - 1 - depth]; };
   if (bases.empty() || !knows_changes_since(below_top(0).place())) return {};
-  if (!can_extend_fallback() && newest_.log_size() + growth().bytes >= size_of(bases[0])) return {};
+  // No segment goes while a delta is being written, so a merged delta should take under a second.
+  const std::uint64_t max_merged = std::max<std::uint64_t>(kMinMergeLimit, bases[0].records() / 32);
   while (bases.size() > 1 && knows_changes_since(below_top(1).place()) &&
-         below_top(0).records() <= 2 * count_changes_since(below_top(0).place()))
+         below_top(0).records() <= 2 * count_changes_since(below_top(0).place()) &&
+         count_changes_since(below_top(1).place()) <= max_merged)
     bases.RemoveLast();
+  return bases;
+}
 
-  std::uint64_t in_deltas = count_changes_since(below_top(0).place());
+bool Checkpointer::is_worth_extending(const Layers& bases) const {
+  if (bases.empty() || bases.size() > kMaxDeltas) return false;
+  if (!can_extend_fallback() && newest_.log_size() + growth().bytes >= size_of(bases[0]))
+    return false;
+  std::uint64_t in_deltas = count_changes_since(bases.rbegin()->place());
   for (int i = 1; i < bases.size(); ++i) in_deltas += bases[i].records();
-  // No segment goes while a full layer is being written, so two of those should not be adjacent.
-  const std::uint64_t limit = bases[0].records() / (newest_.layers_size() == 1 ? 2 : 4);
-  return bases.size() <= kMaxDeltas && in_deltas <= limit ? bases : Layers();
+  return in_deltas <= bases[0].records() / 4;
 }
 
 /// Describes the applied state, before any row is read.
-Task<format::Manifest> Checkpointer::begin_manifest(const Context& context) {
-  format::Manifest manifest;
+Task<Checkpointer::Attempt> Checkpointer::begin(const Context& context) {
+  Attempt attempt{.covered = parts_.journal.growth()};
+  format::Manifest& manifest = attempt.manifest;
+  manifest.set_log_size(growth().bytes);
   parts_.journal.describe(manifest);
   manifest.set_first_unlisted_spare(parts_.bodies.first_unrecorded());
   Place first = from_message(manifest.replay_from());
@@ -148,49 +170,80 @@ Task<format::Manifest> Checkpointer::begin_manifest(const Context& context) {
     if (body.has_spare_segment()) first = std::min(first, from_message(body.spare_segment()));
   }
   *manifest.mutable_keep_from() = to_message(first);
-  co_return manifest;
+  GODWIT_CO_CHECK(co_await gather_changes(context));
+  GODWIT_CO_CHECK(co_await parts_.run.begin_checkpoint(context, manifest));
+  changes_[from_message(manifest.place())];
+  co_return attempt;
 }
 
-Task<void> Checkpointer::write(const Context& context, Kind kind) {
-  const Journal::Growth covered = parts_.journal.growth();
-  const Bytes log_growth = growth().bytes;
-  GODWIT_CO_TRY(format::Manifest manifest, co_await begin_manifest(context));
-  GODWIT_CO_TRY(ChangedKeys changed, co_await parts_.catalog.take_changes(context));
-  if (kind == Kind::rewrite) changes_.clear();
-  if (!changes_.empty()) changes_.rbegin()->second.merge(changed);
-  forget_old_changes();
+Task<void> Checkpointer::write_delta(const Context& context, Layers bases) {
+  GODWIT_CO_TRY(Attempt attempt, co_await begin(context));
+  attempt.keeps_fallback = !newest_.layers().empty() && from_message(bases[0].place()) ==
+                                                            from_message(newest_.layers(0).place());
+  context.world().mark(attempt.keeps_fallback ? "a delta extends the newest checkpoint"
+                                              : "a delta extends the fallback");
+  const format::Place base = bases.rbegin()->place();
+  std::vector<std::string> keys =
+      co_await run_blocking(context.world(), [&] { return changes_since(base); });
+  *attempt.manifest.mutable_layers() = std::move(bases);
+  const BlockSource rows = [&] { return parts_.catalog.dump(context, keys); };
+  GODWIT_CO_CHECK(co_await write_layer(context, parts_.objects, attempt.manifest, rows));
+  co_return co_await finish(context, std::move(attempt), Remains::deleted);
+}
 
-  if (kind == Kind::any) *manifest.mutable_layers() = choose_bases();
-  const bool is_delta = !manifest.layers().empty();
-  const bool keeps_fallback = is_delta && !can_extend_fallback();
-  manifest.set_log_size(log_growth + (keeps_fallback ? newest_.log_size() : 0));
-  std::vector<std::string> keys;
-  if (is_delta) {
-    context.world().mark(keeps_fallback ? "a delta extends the newest checkpoint"
-                                        : "a delta extends the fallback");
-    const format::Place& base = manifest.layers().rbegin()->place();
-    keys = co_await run_blocking(context.world(), [&] { return changes_since(base); });
-  }
-  std::string cursor;
-  const BlockSource rows = [&] {
-    return is_delta ? parts_.catalog.dump(context, keys) : parts_.catalog.dump(context, cursor);
+// A large layer takes long, so deltas continue between its blocks, and let the segments go. The
+// layer then needs a delta of its own.
+Task<void> Checkpointer::write_full(const Context& context, Remains remains) {
+  GODWIT_CO_TRY(Attempt attempt, co_await begin(context));
+  unfinished_ = from_message(attempt.manifest.place());
+  std::size_t deltas = 0;
+  const auto add_delta = [&]() -> Task<void> {
+    Layers bases = can_extend_fallback() ? choose_bases() : Layers();
+    if (bases.empty()) co_return Result<void>();
+    ++deltas;
+    co_return co_await write_delta(context, std::move(bases));
   };
-  GODWIT_CO_TRY(manifest, co_await parts_.run.checkpoint(context, manifest, rows));
+  std::string cursor;
+  const BlockSource rows = [&]() -> Task<format::Block> {
+    const Journal::Growth now = parts_.journal.growth();
+    const Journal::Growth since = deltas > 0 ? covered_ : attempt.covered;
+    if (is_due({now.segments - since.segments, now.bytes - since.bytes}))
+      GODWIT_CO_CHECK(co_await add_delta());
+    co_return co_await parts_.catalog.dump(context, cursor);
+  };
+  Result<void> written = co_await write_layer(context, parts_.objects, attempt.manifest, rows);
+  // The newest layers stay, and should be the same as at the beginning.
+  if (written && deltas % 2 == 1) written = co_await add_delta();
+  if (written && deltas > 0) {
+    context.world().mark("deltas interrupt a full layer");
+    written = co_await write_delta(context, attempt.manifest.layers());
+  } else if (written) {
+    written = co_await finish(context, std::move(attempt), remains);
+  }
+  unfinished_.reset();
+  co_return written;
+}
+
+Task<void> Checkpointer::finish(const Context& context, Attempt attempt, Remains remains) {
+  format::Manifest& manifest = attempt.manifest;
+  if (attempt.keeps_fallback) manifest.set_log_size(manifest.log_size() + newest_.log_size());
+  GODWIT_CO_CHECK(co_await parts_.run.end_checkpoint(context, manifest));
   fallback_.reset();
   newest_ = manifest;
-  changes_[from_message(manifest.place())];
   inherited_ = {};
-  covered_ = covered;
+  covered_ = attempt.covered;
   GODWIT_CO_CHECK(co_await parts_.catalog.set_checkpoint(context, manifest));
-  // The remains of a damaged log are no fallback, but may help an operator for a while.
-  Result<std::optional<format::Manifest>> collected;
-  if (kind != Kind::rewrite) collected = co_await collect(context, parts_.objects, manifest);
+  has_lost_objects_ &= remains == Remains::deleted;
+  if (remains == Remains::kept) co_return Result<void>();
+
+  const auto collected = co_await collect(context, parts_.objects, manifest, unfinished_);
   if (collected) fallback_ = *collected;
   // Unless the old fallback stays, the previous checkpoint should have become the fallback.
-  const bool has_lost = collected ? !*collected && !keeps_fallback : is_unusable(collected.error());
-  has_lost_objects_ = kind != Kind::rewrite && (has_lost_objects_ || has_lost);
+  has_lost_objects_ |=
+      collected ? !fallback_ && !attempt.keeps_fallback : is_unusable(collected.error());
   parts_.failures.record({"delete old parts of the log", parts_.objects.store().identity().url},
                          collected);
+  forget_old_changes();
   co_return Result<void>();
 }
 

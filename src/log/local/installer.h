@@ -139,7 +139,7 @@ class Installer {
   [[nodiscard]] bool has_work_for(const std::string& key) const { return work_.contains(key); }
   /// Returns true until a pass over the last change of `key` has ended, at best with a refusal.
   [[nodiscard]] bool is_busy_with(const std::string& key) const;
-  /// The bodies whose repair has failed, by ID, and the number of successful repairs.
+  /// The bodies that await their repair, by ID, and the number of successful repairs.
   struct Damage {
     std::set<std::string> remaining;
     std::uint64_t repaired = 0;
@@ -178,11 +178,14 @@ class Installer {
   [[nodiscard]] Task<void> wait_until(const Context& context, std::function<bool()> is_met);
   [[nodiscard]] Task<void> delete_spares(const Context& context);
   [[nodiscard]] asio::awaitable<void> watch_tenure(Context context);
-  [[nodiscard]] std::uint64_t progress() const { return installs_ + parts_.bodies.streamed(); }
   void mark_installed(const std::string& key, std::uint64_t change);
   void set_due(const std::string& key, Work& work, MonoTime due);
   /// Takes the name of `key`, and waits for the end of a pause.
   [[nodiscard]] Task<KeyLocks::Held> take_turn(const Context& context, const std::string& key);
+  /// Installs the key's change number `change`. Returns the time of the next pass, or kNoDeadline.
+  [[nodiscard]] Task<MonoTime> run_pass(const Context& context, const std::string& key,
+                                        std::uint64_t change);
+  [[nodiscard]] Task<ExternalChange> run_inspection(const Context& context, const std::string& key);
   [[nodiscard]] asio::awaitable<void> install(Context context, std::string key);
 
   World& world_;

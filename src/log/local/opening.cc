@@ -89,8 +89,7 @@ class Opening {
     if (!opened && !is_unusable(opened.error())) co_return fail(std::move(opened).error());
 
     OpenFacts facts{.log = opened ? LogState::intact : LogState::damaged,
-                    .is_in_group = others_ != nullptr,
-                    .has_other_source = others_ != nullptr && others_->has_log()};
+                    .is_in_group = others_ != nullptr};
     if (opened && has_catalog) facts.catalog = compare(history_of(opened->tail));
     if (!opened) GODWIT_CO_CHECK(co_await examine_remains(facts, has_marker, has_catalog));
     switch (open_step(facts)) {
@@ -144,6 +143,9 @@ class Opening {
     GODWIT_CO_TRY(const auto segments, co_await objects_.list(context_, kSegmentKeys));
     GODWIT_CO_TRY(const auto checkpoints, co_await objects_.list(context_, kCheckpointKeys));
     if (!has_marker && segments.empty() && checkpoints.empty()) facts.log = LogState::absent;
+    if (others_ != nullptr) {
+      GODWIT_CO_TRY(facts.has_other_source, co_await others_->can_refill(context_));
+    }
     if (!has_catalog) co_return Result<void>();
     if (facts.log == LogState::absent) GODWIT_CO_CHECK(co_await check_not_emptied());
     const auto end = co_await find_last_entry(segments);
@@ -180,7 +182,9 @@ class Opening {
     context_.world().mark("a store with a damaged log is refilled");
     const format::Manifest no_rows;
     GODWIT_CO_CHECK(co_await catalog_.begin_load(context_, no_rows));
-    co_return co_await begin_anew();
+    GODWIT_CO_TRY(OpenedLog log, co_await begin_anew());
+    log.remainder.notes.set_first_known_run(log.run->id().generation);
+    co_return log;
   }
 
   Task<OpenedLog> catch_up(Run::Opened opened, CatalogState state) {

@@ -4,6 +4,7 @@
 #include "replica/format/marker.h"
 #include "replica/format/operation.h"
 #include "store/errors.h"
+#include "transfer/block_checksums.h"
 
 namespace godwit::log {
 namespace {
@@ -20,13 +21,20 @@ Duration late_time(World& world, const Tail& tail, Duration window) {
                               kInstallerHandoverTime + window);
 }
 
-/// Makes sure that a store's refusal of an object does not look like a fault of the client.
+/// Makes sure that a store's refusal of an object does not look like a fault of the client or of
+/// godwit.
 Error blame_store(Error error) {
   const Code code = error.code();
-  const bool blames_client = code == Code::invalid_argument || code == Code::unsupported ||
-                             code == Code::precondition_failed;
-  if (!blames_client || error.where().store.empty()) return error;
+  const bool is_telling = code == Code::corrupted || code == Code::throttled ||
+                          code == Code::timed_out || code == Code::cancelled;
+  if (is_telling || code == Code::unavailable || error.where().store.empty()) return error;
   return Error(Code::unavailable, error.message()).caused_by(error).at(error.where());
+}
+
+/// Returns false if a read can return bytes before their check, so that it cannot be resumed.
+bool is_verified_before_release(const format::Body& body) {
+  return !body.block_checksums().empty() &&
+         body.size() <= transfer::BlockChecksums::kMaxBlocks * kMiB;
 }
 
 /// Continues from another source, once, when the first one turns out to be damaged.
@@ -110,6 +118,7 @@ Task<void> Replica::assemble(const Context& context, const OpenedLog& log) {
     return importer_->review(caller, finding);
   };
   bodies_.emplace(world_, store, objects_, catalog_, run_->id());
+  bodies_->ignore_runs_before(log.remainder.notes.first_known_run());
   installer_.emplace(world_,
                      Installer::Parts{store, *run_, catalog_, *bodies_, resources_.failures, review,
                                       resources_.others},
@@ -203,7 +212,8 @@ Task<void> Replica::rewrite_log(const Context& context) {
 
 Result<void> Replica::request_scan() {
   strays_until_ = std::max(world_.mono_now(), installer_->late_until());
-  last_scan_.reset();
+  next_scan_ = {};
+  scan_pause_ = {};
   format::Notes change;
   change.set_needs_scan(true);
   if (!journal_->notes().needs_scan()) GODWIT_CHECK(journal_->note(change));
@@ -213,15 +223,23 @@ Result<void> Replica::request_scan() {
 // A short process must not leave the scan to its successors, so one scan precedes the late
 // requests.
 bool Replica::is_scan_due() const {
-  return journal_->notes().needs_scan() && (!last_scan_ || world_.mono_now() >= strays_until_);
+  return journal_->notes().needs_scan() && world_.mono_now() >= next_scan_;
 }
 
-Result<void> Replica::finish_scan(MonoTime begun) {
-  last_scan_ = begun;
+void Replica::postpone_scan() {
+  scan_pause_ =
+      std::clamp<Duration>(2 * scan_pause_, std::chrono::seconds(1), std::chrono::hours(24));
+  next_scan_ = world_.mono_now() + scan_pause_;
+}
+
+Task<void> Replica::finish_scan(const Context& context, MonoTime begun) {
+  next_scan_ = strays_until_;
+  if (begun < strays_until_) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await sweep_spares(context));
   format::Notes change;
   change.set_needs_scan(false);
-  if (begun >= strays_until_) GODWIT_CHECK(journal_->note(change));
-  return {};
+  if (begun >= strays_until_) GODWIT_CO_CHECK(journal_->note(change));
+  co_return Result<void>();
 }
 
 /// Has the installer check that each spare still exists, and fetch the others from another store.
@@ -341,7 +359,7 @@ Task<Replica::Object> Replica::get(const Context& context, RowFinder find,
     Result<GetResult> own = no_such_object();
     if (may_have(body)) own = co_await bodies_->open(context, row.body(), body, range);
     if (!own && own.error().code() == Code::corrupted) installer_->repair(body);
-    if (own) {
+    if (own && is_verified_before_release(row.body())) {
       const ByteRange whole{0, body.size()};
       own->body = std::make_unique<ResumingBody>(
           std::move(own->body), resolve_range({.range = range}, body.size()).value_or(whole),
@@ -452,8 +470,9 @@ Task<void> Replica::close(const Context& context) {
   Result<void> finished = co_await sequencer_->drain(context);
   if (finished) finished = co_await installer_->wait_until_idle(context);
   if (finished) {
+    // The next process would examine every key that has been written since the last checkpoint.
     resources_.failures.report({"write a checkpoint", resources_.store.identity().url},
-                               co_await checkpointer_->write_if_due(context));
+                               co_await checkpointer_->write_if_due(context, kMiB));
   }
   stop_.cancel();
   co_await resign();

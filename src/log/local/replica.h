@@ -98,8 +98,10 @@ class Replica {
   [[nodiscard]] Task<void> check_store(const Context& context, Duration timeout);
   /// Returns true if the plain objects may differ from the catalog, after a new log or a crash.
   [[nodiscard]] bool is_scan_due() const;
-  /// Records a complete scan that has begun at `begun`. Errors: those of Journal::note.
-  [[nodiscard]] Result<void> finish_scan(MonoTime begun);
+  /// Records a failed scan.
+  void postpone_scan();
+  /// Records a complete scan that has begun at `begun`, and deletes the needless spares.
+  [[nodiscard]] Task<void> finish_scan(const Context& context, MonoTime begun);
   /// Deletes the earlier processes' spares that the catalog does not know, from the name `first`
   /// on. A crash between a release and its delete leaves such a spare.
   [[nodiscard]] Task<void> sweep_spares(const Context& context, const std::string& first = {});
@@ -160,7 +162,8 @@ class Replica {
   MonoTime next_probe_{};
   bool has_lost_log_ = false;
   MonoTime strays_until_{};  ///< A scan that begins earlier can miss an object.
-  std::optional<MonoTime> last_scan_;
+  MonoTime next_scan_{};
+  Duration scan_pause_{};  ///< after the last failed scan
   CancelSource resignation_;
   TaskGroup adoption_;
   TaskGroup loops_;

@@ -445,6 +445,32 @@ TEST_F(ManyRows, any_object_of_a_checkpoint_may_be_damaged) {
   }
 }
 
+TEST_F(ManyRows, writes_during_a_full_layer_survive_although_their_segments_go) {
+  Node& node = start();
+  world.disk().faults("/").longest_delay = 20ms;  // Reading a block takes time.
+  const auto interruptions = [this] {
+    return std::map(world.marks())["deltas interrupt a full layer"];
+  };
+  const auto before = interruptions();
+  int written = 0;
+  while (interruptions() == before && written < 4000)
+    write(node, key(written++), Verb::put, "ours");
+  EXPECT_GT(interruptions(), before);
+  for (const int end = written + 5; written < end;) write(node, key(written++), Verb::put, "ours");
+  std::ignore = finish(kill(node));
+  ++disk;
+  EXPECT_EQ(count_overwritten(), written);
+}
+
+TEST_F(ManyRows, a_damaged_checkpoint_is_replaced_at_once) {
+  overwrite_in_one_process(0, 10);
+  const std::string part = part_key(from_message(newest_checkpoint().layers(0).place()), 0);
+  overwrite(part, "damaged");
+  start();
+  ASSERT_TRUE(finish(context.sleep(1min)));
+  EXPECT_FALSE(objects(kCheckpointKeys).contains(part));
+}
+
 TEST_F(ManyRows, a_short_job_writes_no_full_layer) {
   overwrite_in_one_process(0, 10);
   const Place full = from_message(newest_checkpoint().layers(0).place());

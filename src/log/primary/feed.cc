@@ -224,6 +224,7 @@ Task<void> Feed::hand_over(const Context& context, std::span<const format::Row> 
     if (history.contains(from_message(row.changed_at()))) continue;
     if (OptionalRow kept = set_aside(row, divergence)) rows.push_back(*std::move(kept));
   }
+  GODWIT_CO_CHECK(co_await bind_to_buckets(context, *parts_.target.replica(), rows));
   if (!rows.empty()) world_.mark("a target's diverged writes are set aside");
   const auto add = [&](std::size_t i) -> Task<void> {
     GODWIT_CO_TRY(const auto body,

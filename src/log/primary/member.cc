@@ -127,10 +127,13 @@ Task<void> Member::save_last_epoch(const LastEpoch& last) {
       world_, [&] { return resources_.database.write(batch, kv::Durability::now); });
 }
 
-bool Member::has_log() {
-  return std::ranges::any_of(group_.members(), [](const Member* other) {
-    return other->replica_ && !other->replica_->journal().received().empty();
-  });
+Task<bool> Member::can_refill(const Context& context) {
+  for (Member* const other : group_.members()) {
+    if (!other->replica_ || other->is_filling()) continue;
+    GODWIT_CO_TRY(const auto record, co_await other->read_record(context));
+    if (record && record->primary() != name()) co_return true;
+  }
+  co_return false;
 }
 
 Task<GetResult> Member::open(const Context& context, const format::Body& body,

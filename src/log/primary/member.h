@@ -86,7 +86,7 @@ class Member final : private OtherStores {
   [[nodiscard]] Task<void> save_last_epoch(const LastEpoch& last);
 
  private:
-  bool has_log() override;
+  Task<bool> can_refill(const Context& context) override;
   Task<GetResult> open(const Context& context, const format::Body& body,
                        const std::optional<ByteRange>& range) override;
   Task<void> add_review_item(const Context& context, const format::Row& item) override;

@@ -50,6 +50,30 @@ Result<void> apply_write(Draft& draft, KeyHistory& history, Row item) {
   return {};
 }
 
+/// Replays or drops the review item `key`, or leaves it to an operator.
+Result<void> decide_replay(Draft& draft, const RowKey& key, bool may_replay) {
+  GODWIT_TRY(OptionalRow item, draft.rows.find(key));
+  if (!item || !item->awaits_replay()) return {};
+  GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key.key));
+  GODWIT_TRY(const Horizon horizon, read_horizon(draft.rows));
+  const auto find = [&draft](const RowKey& record) { return draft.rows.find(record); };
+  GODWIT_TRY(const std::string bucket, bucket_state_of(key.key, find));
+  const OptionalRow& last = history.current() ? history.current() : history.tombstone();
+  const Handover handover =
+      handover_of(write_in(*item), last ? std::optional(write_in(*last)) : std::nullopt, horizon);
+  // A bucket can refuse a write, for example one with a lock.
+  const bool is_replayed = may_replay && bucket == item->value() && handover == Handover::replay &&
+                           apply_write(draft, history, *item);
+  if (is_replayed || handover == Handover::drop) {
+    draft.erase(key);
+    return {};
+  }
+  draft.entry.clear_rows();
+  item->set_awaits_replay(false);
+  draft.put(*std::move(item));
+  return {};
+}
+
 enum class Arrival : std::uint8_t { arrived, awaited, lost };
 
 Task<Arrival> arrival_of(const Context& context, Replica& primary, const Row& item) {
@@ -87,24 +111,20 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
   return item;
 }
 
-Result<void> decide_replay(Draft& draft, const RowKey& key) {
-  GODWIT_TRY(OptionalRow item, draft.rows.find(key));
-  if (!item || !item->awaits_replay()) return {};
-  GODWIT_TRY(KeyHistory history, KeyHistory::load(draft, key.key));
-  GODWIT_TRY(const Horizon horizon, read_horizon(draft.rows));
-  const OptionalRow& last = history.current() ? history.current() : history.tombstone();
-  const Handover handover =
-      handover_of(write_in(*item), last ? std::optional(write_in(*last)) : std::nullopt, horizon);
-  // A bucket can refuse a write, for example one with a lock.
-  const bool is_replayed = handover == Handover::replay && apply_write(draft, history, *item);
-  if (is_replayed || handover == Handover::drop) {
-    draft.erase(key);
+Task<void> bind_to_buckets(const Context& context, Replica& writer, std::span<Row> items) {
+  const std::map<RowId, Row> unapplied = writer.journal().unapplied_rows();
+  co_return co_await writer.catalog().read(context, [&](const CatalogRows& rows) -> Result<void> {
+    const auto find = [&](const RowKey& key) -> Result<OptionalRow> {
+      const auto later = unapplied.find({key.table, key.name()});
+      if (later == unapplied.end()) return rows.find(key);
+      return later->second.is_tombstone() ? std::nullopt : OptionalRow(later->second);
+    };
+    for (Row& item : items) {
+      if (!item.awaits_replay() || !item.value().empty()) continue;
+      GODWIT_TRY(*item.mutable_value(), bucket_state_of(item.key(), find));
+    }
     return {};
-  }
-  draft.entry.clear_rows();
-  item->set_awaits_replay(false);
-  draft.put(*std::move(item));
-  return {};
+  });
 }
 
 Task<bool> replay_set_aside(const Context& context, Replica& primary) {
@@ -118,18 +138,29 @@ Task<bool> replay_set_aside(const Context& context, Replica& primary) {
     after = RowKey::of(page.back());
   }
   std::ranges::sort(items, {}, &Row::original_time);
+  const auto submit = [&](const Row& item, bool may_replay) {
+    // The key's later writes must have later times, whatever the clock of the diverged writer.
+    primary.sequencer().raise_clock({item.original_time()});
+    return primary.sequencer().submit(context, [key = RowKey::of(item), may_replay](Draft& draft) {
+      return decide_replay(draft, key, may_replay);
+    });
+  };
   bool has_all_bodies = true;
+  std::vector<const Row*> lost;
   for (const Row& item : items) {
     GODWIT_CO_TRY(const Arrival arrival, co_await arrival_of(context, primary, item));
     has_all_bodies &= arrival != Arrival::awaited;
+    if (arrival == Arrival::lost) lost.push_back(&item);
     // A backup tool deletes an old backup only because it has written a new one.
     if (arrival != Arrival::arrived || (!item.has_body() && !has_all_bodies)) continue;
+    const bool follows_loss = std::ranges::any_of(lost, [&item](const Row* put) {
+      return from_message(put->diverged_at()) == from_message(item.diverged_at());
+    });
     context.world().mark(item.has_body() ? "a put is replayed" : "a delete is replayed");
-    // The key's later writes must have later times, whatever the clock of the diverged writer.
-    primary.sequencer().raise_clock({item.original_time()});
-    const RowKey key = RowKey::of(item);
-    GODWIT_CO_CHECK(co_await primary.sequencer().submit(
-        context, [&key](Draft& draft) { return decide_replay(draft, key); }));
+    GODWIT_CO_CHECK(co_await submit(item, item.has_body() || !follows_loss));
+  }
+  for (const Row* const put : lost) {
+    if (has_all_bodies) GODWIT_CO_CHECK(co_await submit(*put, /*may_replay=*/false));
   }
   if (!items.empty()) GODWIT_CO_CHECK(co_await primary.sequencer().drain(context));
   co_return has_all_bodies;

@@ -25,8 +25,10 @@ struct Divergence {
 /// without a body is a delete.
 [[nodiscard]] inline bool is_set_aside(const format::Row& item) { return item.has_diverged_at(); }
 
-/// Replays or drops the review item `key`, or leaves it to an operator. Errors: the catalog's.
-[[nodiscard]] Result<void> decide_replay(Draft& draft, const RowKey& key);
+/// Records in each of `items` how `writer`, the store with the diverged log, has seen the item's
+/// bucket. No write is replayed into another bucket of that name. Errors: the catalog's.
+[[nodiscard]] Task<void> bind_to_buckets(const Context& context, Replica& writer,
+                                         std::span<format::Row> items);
 
 /// Replays the items that await their replay, in the order of their writes. Returns false if an
 /// item still waits for a body. REQUIRES: no target is handing over. Errors: those of a write.

@@ -289,12 +289,27 @@ TEST_F(Jobs, that_have_written_the_same_key_leave_the_earlier_put_for_review) {
   EXPECT_THAT(review(), ElementsAre(Pair("k1", "first"), Pair("k2", "first")));
 }
 
+TEST_F(Jobs, replay_no_delete_after_a_put_whose_body_is_lost) {
+  run("b", {{"k0", kLarge + "new"}, {"k1", ""}});
+  erase_all("a", "k0");
+  erase_all("a", kSpareKeys);
+  run("a", {{"k3", "at b"}});
+  run("a", {{"k4", "at b"}});
+  run("", {});
+  sleep(3min);
+  EXPECT_EQ(objects("b")["k1"], "old");
+  EXPECT_THAT(review(), ElementsAre(Pair("k0", "lost"), Pair("k1", testing::_)));
+}
+
 TEST_F(Group, a_target_without_a_usable_log_or_a_catalog_is_refilled) {
   start({"a", "b"});
   ASSERT_TRUE(finish(put("k1", kLarge + "both")));
   sleep(5s);
   kill();
   erase_all("b", kCheckpointKeys);
+  const std::string unknown_version =
+      std::string(kSpareKeys) + "0000000000000001-0000000000000001/0000000000000/000-00";
+  plant("b", unknown_version, "precious");
   ++disk;
   start({"a", "b"});
   sleep(10s);
@@ -303,6 +318,20 @@ TEST_F(Group, a_target_without_a_usable_log_or_a_catalog_is_refilled) {
   EXPECT_FALSE(set->find("b").value()->is_filling());
   EXPECT_EQ(objects("a"), objects("b"));
   EXPECT_THAT(review(), IsEmpty());
+  EXPECT_EQ(objects("b", kSpareKeys)[unknown_version], "precious");
+}
+
+TEST_F(Group, a_primary_without_a_usable_log_is_left_to_the_operator) {
+  policy.mode = Mode::async;
+  start({"a", "b"});
+  ASSERT_TRUE(finish(put("k", "data")));
+  sleep(5s);
+  kill();
+  erase_all("a", kCheckpointKeys);
+  ++disk;
+  start({"a", "b"});
+  sleep(1min);
+  EXPECT_EQ(set->find("a").value()->replica(), nullptr);
 }
 
 TEST_F(Group, the_recovery_point_advances_although_a_key_changes_faster_than_it_is_copied) {

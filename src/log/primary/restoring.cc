@@ -127,6 +127,7 @@ Task<std::vector<Delivery>> first_entry(const Context& context, Replica& success
   for (const auto& [id, row] : unapplied) {
     if (OptionalRow kept = set_aside(row, divergence)) added.push_back(*std::move(kept));
   }
+  GODWIT_CO_CHECK(co_await bind_to_buckets(context, successor, added));
   added.push_back(record_row(std::string(kEpochKey), record.SerializeAsString()));
   for (format::Row& row : added) {
     GODWIT_CO_TRY(const auto body, co_await successor.catalog().locate(context, row.body().id()));

@@ -102,7 +102,8 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
 
   // A primary that has lost its log may have had later writes, like an unreachable store.
   const bool has_lost_log = !is_new && former != nullptr && !former->has_log();
-  plan.is_proven = !has_lost_log && std::ranges::all_of(stores, &Candidate::is_reached);
+  const bool has_reached_all = std::ranges::all_of(stores, &Candidate::is_reached);
+  plan.is_proven = has_reached_all && !has_lost_log;
   const auto may_continue = [&] {
     if (!can_commit(policy, stores, roles.members)) return false;
     if (is_new) return !last;
@@ -117,7 +118,7 @@ Result<Succession> plan_opening(const Policy& policy, Stores stores,
                                            : !policy.degrades && !is_outdated && !members.empty();
     return knows_members && are_reached(stores, members);
   };
-  if (!plan.is_proven && !may_continue())
+  if (!has_reached_all && !may_continue())
     return too_few_stores("an unreachable store may have later writes");
   plan.wanted = wanted->name;
   plan.successor = is_new ? plan.wanted : best_log(stores, plan.wanted).name;

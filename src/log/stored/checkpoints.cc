@@ -139,7 +139,8 @@ Task<void> write_manifest(const Context& context, LogObjects& objects,
 }
 
 Task<std::optional<format::Manifest>> collect(const Context& context, LogObjects& objects,
-                                              const format::Manifest& newest) {
+                                              const format::Manifest& newest,
+                                              std::optional<Place> unfinished) {
   const Place own = from_message(newest.place());
   GODWIT_CO_TRY(const auto checkpoints, co_await objects.list(context, kCheckpointKeys));
   const auto written = std::ranges::find(checkpoints, manifest_key(own), &ListedObject::key);
@@ -162,7 +163,7 @@ Task<std::optional<format::Manifest>> collect(const Context& context, LogObjects
   std::vector<std::string> manifests;
   std::vector<std::string> others;
   for (const ListedObject& object : checkpoints) {
-    if (object.place < own && !kept_keys.contains(object.key))
+    if (object.place < own && object.place != unfinished && !kept_keys.contains(object.key))
       (is_manifest(object) ? manifests : others).push_back(object.key);
   }
   GODWIT_CO_TRY(first_kept, co_await objects.find_holder(context, first_kept));

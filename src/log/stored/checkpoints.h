@@ -44,10 +44,11 @@ using BlockSink = std::function<Task<void>(format::Block)>;
                                         const format::Manifest& manifest);
 
 /// Deletes the checkpoints and segments that neither `newest` nor its fallback needs, and returns
-/// that fallback. Errors: not_found if the store has lost a part of `newest`; the store's.
-/// REQUIRES: `newest` is the last result of Run::checkpoint.
+/// that fallback. Keeps the layer `unfinished`. Errors: not_found if the store has lost a part of
+/// `newest`; the store's. REQUIRES: `newest` is from the last Run::end_checkpoint.
 [[nodiscard]] Task<std::optional<format::Manifest>> collect(const Context& context,
                                                             LogObjects& objects,
-                                                            const format::Manifest& newest);
+                                                            const format::Manifest& newest,
+                                                            std::optional<Place> unfinished = {});
 
 }  // namespace godwit::log

@@ -55,6 +55,7 @@ Task<format::Manifest> LogReader::load_checkpoint(const Context& context) {
       co_return fail(Code::corrupted, "the log is damaged: no checkpoint is readable");
     tried = std::move(places);
     for (const Place& place : tried) {
+      is_fallback_ = place != tried.front();
       auto manifest = co_await read_manifest(context, objects_, place);
       if (!manifest && !is_unusable(manifest.error())) co_return manifest;
       if (!manifest) continue;
@@ -104,7 +105,9 @@ std::map<RunId, Place> LogReader::recorded_ends(const RunId& first) const {
 LogReader::Walk LogReader::walk() const {
   using Kind = SegmentSummary::Kind;
   const Place first = from_message(checkpoint_->replay_from());
-  Walk walk{.tail = {.checkpoint = *checkpoint_, .end = {first.run, first.number - 1}}};
+  Walk walk{.tail = {.checkpoint = *checkpoint_,
+                     .end = {first.run, first.number - 1},
+                     .is_fallback = is_fallback_}};
   Tail& tail = walk.tail;
   const auto ends =
       objects_.fencing() != Fencing::seals ? recorded_ends(first.run) : std::map<RunId, Place>();

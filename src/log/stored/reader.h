@@ -25,7 +25,8 @@ struct Tail {
   format::Manifest checkpoint;
   /// From `checkpoint.replay_from()` on, including seals, and without the inline bodies' bytes.
   std::vector<format::Segment> segments = {};
-  Place end = {};  ///< the last segment; has the number 0 if the newest run has none
+  Place end = {};            ///< the last segment; has the number 0 if the newest run has none
+  bool is_fallback = false;  ///< A newer checkpoint is unusable.
   /// The runs that have a claim but no segment, and are newer than the run of `end`.
   std::vector<RunId> later_claims = {};
 
@@ -59,6 +60,7 @@ class LogReader {
   LogObjects& objects_;
   RowLoader& loader_;
   std::optional<format::Manifest> checkpoint_;
+  bool is_fallback_ = false;
   /// The segments from the checkpoint on. A claim and a damaged segment have no value.
   std::map<Place, std::optional<format::Segment>> found_;
 };

@@ -389,8 +389,7 @@ Task<void> Run::append_empty_segment(const Context& context) {
   co_return co_await wait(context, empty);
 }
 
-Task<format::Manifest> Run::checkpoint(const Context& context, format::Manifest manifest,
-                                       const BlockSource& rows) {
+Task<void> Run::begin_checkpoint(const Context& context, format::Manifest& manifest) {
   if (error_) co_return fail(*error_);
   // A late request of an earlier attempt must not hit this checkpoint, so each needs a new segment.
   if (durable() == last_attempt_) GODWIT_CO_CHECK(co_await append_empty_segment(context));
@@ -400,13 +399,18 @@ Task<format::Manifest> Run::checkpoint(const Context& context, format::Manifest 
   GODWIT_ASSERT(manifest.replay_from().number() > 0);
   if (from_message(manifest.replay_from()) > place.next())
     *manifest.mutable_replay_from() = to_message(place.next());
-  GODWIT_CO_CHECK(co_await write_layer(context, objects_, manifest, rows));
+  co_return Result<void>();
+}
+
+Task<void> Run::end_checkpoint(const Context& context, format::Manifest& manifest) {
+  const Place place = from_message(manifest.place());
+  GODWIT_ASSERT(place == last_attempt_);
   *manifest.mutable_log_end() = to_message(durable());
   GODWIT_CO_CHECK(co_await write_manifest(context, objects_, manifest));
   // The new checkpoint proves nothing about the tenure, so the check is for the previous one.
   GODWIT_CO_CHECK(co_await confirm_tenure(context));
   checkpoint_ = place;
-  co_return manifest;
+  co_return Result<void>();
 }
 
 asio::awaitable<void> Run::abort_soon() {

@@ -86,12 +86,14 @@ class Run {
   /// slow link needs for the segments' bytes.
   [[nodiscard]] bool is_hung(Duration patience) const;
 
-  /// Writes a checkpoint. The caller sets every field of `manifest` except `place`, `log_end` and
-  /// the last layer. Appends may continue meanwhile. Returns the complete manifest, for `collect`.
-  /// REQUIRES: no other checkpoint is being written; the rows are from acknowledged entries.
-  /// Errors: those of `wait`, and of `write_layer`.
-  [[nodiscard]] Task<format::Manifest> checkpoint(const Context& context, format::Manifest manifest,
-                                                  const BlockSource& rows);
+  // A checkpoint takes `begin_checkpoint`, `write_layer` and `end_checkpoint`, while appends
+  // continue. Errors of both calls: those of `wait`, and of `write_manifest`.
+
+  /// Sets the `place` of `manifest`. The caller sets the other fields, except `log_end`.
+  [[nodiscard]] Task<void> begin_checkpoint(const Context& context, format::Manifest& manifest);
+  /// Completes `manifest`, for `collect`. REQUIRES: no other checkpoint has begun meanwhile; the
+  /// rows are from acknowledged entries.
+  [[nodiscard]] Task<void> end_checkpoint(const Context& context, format::Manifest& manifest);
 
   /// Checks that no other process had opened the store `kInstallCheckLifetime` ago. Call this
   /// before each request that destroys an object. Errors: as for `wait`.

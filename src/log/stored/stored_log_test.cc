@@ -80,7 +80,9 @@ class Process final : RowLoader {
         block.add_rows()->mutable_row()->set_key(rest.extract(rest.begin()).value());
       co_return block;
     };
-    GODWIT_CO_TRY(manifest, co_await run->checkpoint(context_, manifest, rows));
+    GODWIT_CO_CHECK(co_await run->begin_checkpoint(context_, manifest));
+    GODWIT_CO_CHECK(co_await write_layer(context_, objects, manifest, rows));
+    GODWIT_CO_CHECK(co_await run->end_checkpoint(context_, manifest));
     last_checkpoint_ = manifest;
     GODWIT_CO_CHECK(co_await collect(context_, objects, manifest));
     co_return Result<void>();

@@ -67,7 +67,8 @@ asio::awaitable<std::optional<Violation>> OneStore::check_reviews() {
   co_return std::nullopt;
 }
 
-asio::awaitable<std::optional<Violation>> OneStore::check_plain_objects(sim::Cluster::Names lost) {
+asio::awaitable<std::optional<Violation>> OneStore::check_plain_objects(sim::Cluster::Names lost,
+                                                                        bool can_commit) {
   Contents contents;
   for (const Operation& each : client_.history()) {
     if (!each.is_final || each.request.verb != Verb::get) continue;
@@ -79,12 +80,13 @@ asio::awaitable<std::optional<Violation>> OneStore::check_plain_objects(sim::Clu
   }
   for (const std::string& name : node().config) {
     if (lost.contains(name)) continue;
-    if (auto violation = co_await compare(name, contents)) co_return violation;
+    if (auto violation = co_await compare(name, contents, can_commit)) co_return violation;
   }
   co_return std::nullopt;
 }
 
-asio::awaitable<std::optional<Violation>> OneStore::compare(std::string name, Contents contents) {
+asio::awaitable<std::optional<Violation>> OneStore::compare(std::string name, Contents contents,
+                                                            bool can_commit) {
   const std::unique_ptr<Store> store = cluster_.view_of(name);
   const std::vector<ListEntry> entries = co_await sim::list_all(context_, *store);
   for (const ListEntry& entry : entries) {
@@ -101,6 +103,15 @@ asio::awaitable<std::optional<Violation>> OneStore::compare(std::string name, Co
     // The judges of backups and of outages read their objects on their own.
     if (path.contains("/backup/") || path.contains("/probe")) continue;
     if (read == stored || may_be_encrypted || path.contains(kRefusedPrefix)) continue;
+    const auto is_undecided_put = [&](const Operation& each) {
+      return each.request.verb <= Verb::restore && !each.is_decided() &&
+             path_of(each.request) == path;
+    };
+    // The body of a new key has its name before the commit, which needs the lost store.
+    if (!can_commit && read.empty() && std::ranges::any_of(client_.history(), is_undecided_put)) {
+      context_.world().mark("the body of an uncommitted write keeps its plain name");
+      continue;
+    }
     co_return Violation{
         "a plain object differs from what clients read",
         fmt::format("{} has '{}' at {}, and clients read '{}'", path, stored, name, read)};

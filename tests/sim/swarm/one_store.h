@@ -27,7 +27,7 @@ class OneStore {
   /// Checks that the plain objects of each store but the `lost` ones are exactly those that the
   /// final gets have returned.
   [[nodiscard]] asio::awaitable<std::optional<Violation>> check_plain_objects(
-      sim::Cluster::Names lost);
+      sim::Cluster::Names lost, bool can_commit);
 
  private:
   [[nodiscard]] sim::Cluster::Node& node() { return cluster_.nodes().front(); }
@@ -35,7 +35,8 @@ class OneStore {
   /// The contents that clients have read, and those of a store, by path.
   using Contents = std::map<std::string, std::pair<std::string, std::string>>;
   [[nodiscard]] asio::awaitable<std::optional<Violation>> compare(std::string name,
-                                                                  Contents contents);
+                                                                  Contents contents,
+                                                                  bool can_commit);
 
   const Context context_;
   const Plan& plan_;

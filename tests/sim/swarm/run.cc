@@ -612,7 +612,8 @@ class Run {
       // A late request can change a plain object, as long as the status reports that doubt.
       if (cluster_.nodes().front().replicas().status().in_doubt > 0)
         co_await one_store_.until_settled();
-      if (auto violation = co_await one_store_.check_plain_objects(disaster_.victims()))
+      if (auto violation = co_await one_store_.check_plain_objects(disaster_.victims(),
+                                                                   disaster_.permits_writes()))
         violations_.push_back(*std::move(violation));
     }
     if (plan_.has(Ingredient::events)) check_events();
