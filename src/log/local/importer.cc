@@ -135,9 +135,9 @@ Task<ExternalChange> Importer::review(const Context& context, const Finding& fin
   bool is_archived = false;
   if (finding.object) {
     version = version_of(row_of(*finding.object));
-    // A dead process may have staged such an object, for a write that has never happened. If the
-    // key has a row, the store has been restored, and other stores have the later write.
-    const bool is_stray = (!finding.row || parts_.others != nullptr) &&
+    // A dead process may have staged such an object, for a write that has never happened, or the
+    // store has been restored. Such an object replaces no version whose body still exists.
+    const bool is_stray = (!finding.row || finding.has_spare || parts_.others != nullptr) &&
                           !options_.has_other_writers && finding.key <= cursor_ &&
                           is_body_id_of(body_id_of(*finding.object), options_.group, finding.key);
     is_archived = finding.is_uninstalled || is_stray;

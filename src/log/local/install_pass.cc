@@ -16,7 +16,7 @@ using format::Location;
 constexpr Duration kMinRefusalPause = std::chrono::seconds(10);
 constexpr Duration kMaxRefusalPause = std::chrono::minutes(10);
 /// After this many failed passes in a row, any error of a working store counts as a refusal.
-constexpr int kFailuresBeforeRefusal = 3;
+constexpr int kFailuresBeforeRefusal = 2;
 
 /// Returns true if a retry of the request is unlikely to succeed soon.
 bool is_lasting(const Error& error) {
@@ -191,7 +191,9 @@ class Installer::Pass {
       // Some stores refuse an object with the same error as when they fail altogether.
       if (work.failures < kFailuresBeforeRefusal || executed.error().code() == Code::no_space)
         co_return executed;
-      GODWIT_CO_CHECK(co_await parts_.store.head(context_, replica::kMarkerKey));
+      const bool answers = (co_await parts_.store.head(context_, replica::kMarkerKey)).has_value();
+      // The store may have returned just now, so it must also have answered before the request.
+      if (!std::exchange(work.has_store_answered, answers) || !answers) co_return executed;
     }
     World& world = context_.world();
     const WallTime since = *(work.refused_since = work.refused_since.value_or(world.wall_now()));

@@ -87,7 +87,10 @@ asio::awaitable<void> Installer::install(Context context, std::string key) {
   const Result<MonoTime> next = name ? co_await run_pass(context, key, change) : fail(name.error());
   parts_.failures.record({"install objects", parts_.store.identity().url}, next);
   if (next || next.error().code() == Code::no_space) is_store_full_ = !next;
-  if (next && !refused_.contains(key)) work.failures = 0;
+  if (next && !refused_.contains(key)) {
+    work.failures = 0;
+    work.has_store_answered = false;
+  }
   if (next) work.passed = change;
   if (!next) {
     ++work.failures;

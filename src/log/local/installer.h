@@ -161,7 +161,8 @@ class Installer {
     std::uint64_t installed = 0;  ///< the last change that the plain object reflects
     std::uint64_t passed = 0;     ///< the last change whose pass has ended without an error
     std::optional<MonoTime> due;
-    int failures = 0;  ///< of passes, since the last complete one
+    int failures = 0;                 ///< of passes, since the last complete one
+    bool has_store_answered = false;  ///< after the last of those failures
     std::optional<WallTime> refused_since;
     bool is_awaited = false;
     std::set<std::string> suspects;  ///< the IDs of further bodies to examine
