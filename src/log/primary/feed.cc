@@ -233,7 +233,12 @@ Task<void> Feed::hand_over(const Context& context, std::span<const format::Row> 
     co_return co_await primary().sequencer().submit(
         context, [&row = rows[i]](Draft& draft) { return put_if_absent(draft, row); });
   };
-  co_return co_await for_each_index(world_, rows.size(), kConcurrentCopies, add);
+  GODWIT_CO_CHECK(co_await for_each_index(world_, rows.size(), kConcurrentCopies, add));
+  // The jump ends the divergence, so a crash must not lose these rows afterwards.
+  Journal& own = primary().journal();
+  const Position last = own.received().end();
+  co_return co_await own.wait_until(context,
+                                    [&] { return rows.empty() || own.complete() >= last; });
 }
 
 bool Feed::is_committed(const format::Row& row) const {

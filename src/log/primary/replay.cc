@@ -95,9 +95,10 @@ OptionalRow set_aside(const Row& row, const Divergence& divergence) {
     return record_row(row.key(), row.value());
   const bool is_write = table == format::DELETED || table == format::REVIEW ||
                         (row.has_body() && table != format::PART);
+  // A review item is no client's write, so a proof says nothing about the item.
+  const bool is_void = divergence.is_proven && table != format::REVIEW;
   // A moved row keeps the body's time, so an older body predates the diverged log.
-  if (divergence.is_proven || !is_write || row.time() <= divergence.common.time())
-    return std::nullopt;
+  if (is_void || !is_write || row.time() <= divergence.common.time()) return std::nullopt;
   Row item = review_item(row);
   if (table == format::REVIEW) {
     item.set_subkey(row.subkey());
