@@ -137,7 +137,8 @@ def test_another_programs_file_is_verified_after_its_first_copy(gateway, target)
     assert holds_body(original) and not damaged_stores(daemon)
 
 
-def test_checksums_from_a_rotten_original_never_replace_a_good_copy(disks):
+def copy_a_rotten_original(disks):
+    """Returns true if the scrubs dispute the copies. The good copy must survive in any case."""
     original = write_file(disks.home / "dir/k", BODY)
     shutil.copytree(disks.home / "dir", disks.home / "dir2")  # Equal files are not copied.
     disks.start().daemon.stop()
@@ -151,12 +152,29 @@ def test_checksums_from_a_rotten_original_never_replace_a_good_copy(disks):
 
     def has_judged():
         scrubs.update(each["finished"] for each in daemon.status()["scrubs"] if each["store"] == "dir2")
-        return is_disputed() or len(scrubs) > 4  # Rarely, the first copy leaves no checksums.
+        return is_disputed() or len(scrubs) > 4
 
     eventually(has_judged)
     assert holds_body(disks.home / "dir2/k")
-    if is_disputed():
-        eventually(lambda: damaged_stores(daemon))
+    return is_disputed()
+
+
+def start_afresh(disks):
+    disks.daemon.stop()
+    del disks.stores["dir3"]
+    for folder in disks.daemon.data_dir, *(disks.home / name for name in ("dir", "dir2", "dir3")):
+        shutil.rmtree(folder)
+
+
+def test_checksums_from_a_rotten_original_never_replace_a_good_copy(disks):
+    # The first copy sometimes records no checksums, and the scenario has then not happened.
+    for _ in range(4):
+        if copy_a_rotten_original(disks):
+            break
+        start_afresh(disks)
+    else:
+        pytest.fail("no scrub has disputed the copies")
+    assert damaged_stores(disks.daemon)
 
 
 def test_a_damaged_write_that_awaits_review_is_not_restored(gateway):
