@@ -2,6 +2,7 @@
 
 #include "log/group/scanner.h"
 #include "transfer/block_checksums.h"
+#include "transfer/bodies.h"
 #include "world/for_each.h"
 
 namespace godwit::log {
@@ -118,10 +119,10 @@ class Verifier {
                   co_await member.replica()->open_body(context_, body, std::nullopt));
     transfer::BlockChecksums checksums;
     transfer::BlockHashingBody hashed(*object.body, checksums);
-    std::vector<std::byte> buffer(std::min(body.size() + 1, transfer::BlockChecksums::kBlockSize));
-    for (std::size_t count = 1; count > 0; report_.found.bytes_read += count) {
-      GODWIT_CO_TRY(count, co_await hashed.read(buffer));
-    }
+    Bytes size = 0;
+    const Result<void> ended = co_await transfer::read_through(hashed, size);
+    report_.found.bytes_read += size;
+    GODWIT_CO_CHECK(ended);
     co_return checksums.encode();
   }
 

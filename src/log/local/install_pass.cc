@@ -7,6 +7,7 @@
 #include "store/etag.h"
 #include "store/objects.h"
 #include "transfer/block_checksums.h"
+#include "transfer/bodies.h"
 
 namespace godwit::log {
 namespace {
@@ -26,12 +27,10 @@ bool is_lasting(const Error& error) {
 
 /// Reads `body` to its end. Returns false if the body fails its verification.
 Task<bool> is_intact(Body& body) {
-  std::vector<std::byte> buffer(transfer::BlockChecksums::kBlockSize);
-  while (true) {
-    const Result<std::size_t> count = co_await body.read(buffer);
-    if (!count && count.error().code() != Code::corrupted) co_return fail(count.error());
-    if (count.value_or(0) == 0) co_return count.has_value();
-  }
+  Bytes size = 0;
+  const Result<void> read = co_await transfer::read_through(body, size);
+  if (!read && read.error().code() != Code::corrupted) co_return fail(read.error());
+  co_return read.has_value();
 }
 
 }  // namespace
