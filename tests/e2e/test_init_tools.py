@@ -52,6 +52,15 @@ class Dashboard:
         """Returns the number of pending or firing alerts with these labels."""
         return len(self.prometheus.values(f"ALERTS{{{labels}}}"))
 
+    def wait_until_quiet(self):
+        """Ignores the alert about the disk, whose free space depends on the machine."""
+
+        def is_quiet():
+            assert self.prometheus.series('ALERTS{alertname!="GodwitDiskFilling"}') == []
+            return True
+
+        eventually(is_quiet)
+
 
 @contextlib.contextmanager
 def monitored(sites):
@@ -96,7 +105,7 @@ def test_every_panel_has_data_and_counts_each_value_once(sites, minio):
         dashboard.wait_for("Primary", {"main a": 1})
         dashboard.wait_for("Problems", {"none": 0})
         eventually(lambda: begun < dashboard.totals("Recovery point").get("main b", 0) / 1000 < time.time())
-        eventually(lambda: dashboard.alerts("") == 0)
+        dashboard.wait_until_quiet()
 
         a.kill()
         dashboard.wait_for("Nodes", {"a": 0, "b": 1})
